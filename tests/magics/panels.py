@@ -1,4 +1,4 @@
-"""A panel without a browser: comms that remember, and a hub that believes them."""
+"""Test the panel without a browser: fake comms that record messages, and a PanelSession that uses them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ids = itertools.count(1)
 
 
 class Comm:
-    """What ipykernel hands to the callback of a comm target."""
+    """A fake of the comm that ipykernel passes to a comm target's callback."""
 
     def __init__(self) -> None:
         self.comm_id = f"comm{next(_ids)}"
@@ -36,7 +36,7 @@ class Comm:
         self.closed = True
 
     def say(self, **data: Any) -> None:
-        """As the browser."""
+        """Deliver a message as if the browser had sent it."""
         self._heard({"content": {"data": data}})
 
     def leave(self) -> None:
@@ -48,7 +48,7 @@ class Comm:
     def wait(
         self, op: str, ok: Callable[[dict[str, Any]], object] = bool, timeout: float = 10
     ) -> dict[str, Any]:
-        """The newest message of that kind, as soon as it is as wished."""
+        """Wait until the newest message with this `op` satisfies `ok`, and return it."""
         end = time.monotonic() + timeout
         while True:
             if (found := self.of(op)) and ok(found[-1]):
@@ -57,19 +57,19 @@ class Comm:
             time.sleep(0.01)
 
     def ask(self, op: str, **data: Any) -> dict[str, Any]:
-        """Ask, and wait for the answer."""
+        """Send a request and return its reply."""
         number = next(_ids)
         self.say(op=op, id=number, **data)
         return self.wait("answer", lambda m: m["id"] == number)
 
 
 def a_hub() -> PanelSession:
-    """A hub that runs lines as the magics do."""
+    """Return a PanelSession that runs commands as the magics do."""
     return PanelSession(lambda line: parse(line, python=False).run())
 
 
 def opened(hub: PanelSession, client: str = "page", session: str = "tab", watch: bool = True) -> Comm:
-    """A panel that came in."""
+    """Connect a new fake panel to the session, and return its comm."""
     comm = Comm()
     hub.opened(comm, {"header": {"session": session}, "content": {"data": {"version": 1, "client": client}}})
     if watch:

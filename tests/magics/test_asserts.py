@@ -1,4 +1,4 @@
-"""A bare assert in a cell says what did not hold."""
+"""A bare assert in a cell reports the expression and the values that failed."""
 
 from __future__ import annotations
 

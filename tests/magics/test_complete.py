@@ -1,4 +1,4 @@
-"""Completion of lines, in the middle and at the end, with what the lab knows."""
+"""Completion of commands, in the middle and at the end of a line, including names from the lab."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the editor is told: what a word means, what is wrong, what could come next."""
+"""The kernel's editor support: hover help, diagnostics and completion."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.kit.wording import mentions
 
 
 def marked(cell: str) -> list[str]:
-    """The words that are complained of."""
+    """Return the words of the cell that have a diagnostic."""
     rows = cell.split("\n")
     return [rows[c["line"]][c["from"] : c["to"]] for c in lines.check(cell)]
 

@@ -1,4 +1,4 @@
-"""Cells, panels and the warming up import natslab at the same time, each in a thread of its own."""
+"""A cell, the panel and the background warm-up can import natslab concurrently, each in its own thread."""
 
 from __future__ import annotations
 

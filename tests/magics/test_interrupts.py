@@ -1,4 +1,4 @@
-"""An interrupt is told in two lines wherever it hits, but for a person's own code."""
+"""An interrupt is reported in two lines, without a traceback, unless it occurs in the user's own code."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def ip() -> Iterator[Any]:
 def test_a_cell(ip: Any, capsys: pytest.CaptureFixture[str], snapshot) -> None:
     ip.push({"result": Interrupted()})
     assert isinstance(ip.run_cell("result").error_in_exec, KeyboardInterrupt)
-    assert capsys.readouterr().out.partition(": ")[2] == snapshot  # behind the prompt
+    assert capsys.readouterr().out.partition(": ")[2] == snapshot  # the text after the prompt
     ip.run_cell("while True:\n    raise KeyboardInterrupt")
     assert "Traceback" in capsys.readouterr().out
 

@@ -1,4 +1,4 @@
-"""`%js` and `%%js` in a real IPython shell, and IPython's own `%%js`, which stays what it is."""
+"""`%js` and `%%js` in a real IPython shell. IPython's own `%%js` for JavaScript keeps working."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.kit.shell import ipython
 
 
 class Shell:
-    """An IPython whose errors are raised and whose displays are kept."""
+    """An IPython shell that raises the errors of cells and records their display outputs."""
 
     def __init__(self) -> None:
         self.ip = ipython()

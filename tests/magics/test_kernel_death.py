@@ -1,4 +1,6 @@
-"""When a kernel dies by SIGKILL, its servers, their folder, their ports and wires go with it."""
+"""When a kernel is killed with SIGKILL, its servers, their directory, their ports and the proxy are cleaned
+up.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What makes no sense in a cluster, in a real kernel: a sentence and a hint, and the lab is as it was."""
+"""Invalid cluster commands in a real kernel give a problem and a hint, and leave the lab unchanged."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FACTS = "print({n: s.state for n, s in lab.servers.items()}, [k.state for k in l
 
 @pytest.fixture(scope="module")
 def cell() -> Iterator[Cell]:
-    """`cell(code)`: how it ended, and the lines that a person sees: the error's, or else the output's."""
+    """`cell(code)` returns the status and the visible lines: the error if any, or else the output."""
     manager, client = start_new_kernel(kernel_name="python3")
 
     def run(code: str) -> tuple[str, list[str]]:
@@ -53,7 +53,7 @@ def cell() -> Iterator[Cell]:
 
 
 def refused(cell: Cell, line: str) -> list[str]:
-    """The sentence and the hint; the servers and wires are as before."""
+    """Assert that the command fails and changes no server or link. Return the problem and the hint."""
     before = cell(FACTS)
     status, lines = cell(line)
     assert status == "error", lines

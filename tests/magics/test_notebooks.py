@@ -1,4 +1,6 @@
-"""The magics in real kernels: failing cells fail everywhere, interrupts cancel, outputs stay the same."""
+"""The magics in real kernels: errors fail the cell in every runner, interrupts cancel, outputs are
+repeatable.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +83,7 @@ def test_a_failing_cell_fails_in_nbclient() -> None:
 def test_failing_cells_fail_in_nbval(tmp_path: Path) -> None:
     good = book("%natslab up", "%nats pub fine x", "%natslab down")
     execute(good)
-    # Cells that are stored as if they had gone well.
+    # Store the failing cells as if they had succeeded.
     bad = book(*FAILING).cells[1:]
     for cell in bad:
         cell.execution_count = 1
@@ -121,7 +123,7 @@ def test_outputs_are_the_same_twice(tmp_path: Path) -> None:
         "%nats req py abc\n%natslab status\n%natslab down",
     )
     execute(made)
-    # As JupyterLab stores it, where the view went beside the notebook.
+    # This is the output that JupyterLab stores when the view was docked.
     (docked,) = made.cells[2].outputs
     docked.data = {"text/plain": f"{docked.data['text/plain']}, beside the notebook"}
     path = tmp_path / "twice.ipynb"
@@ -147,7 +149,7 @@ class Kernel:
         self.client.wait_for_ready(60)
 
     def begin(self, code: str) -> str:
-        # Not aborted because the cell before it failed.
+        # Do not abort the cell if the previous one failed.
         return str(self.client.execute(code, stop_on_error=False))
 
     def end(self, message: str, timeout: float = 30) -> dict[str, Any]:
@@ -166,7 +168,7 @@ class Kernel:
         return str(reply["user_expressions"]["x"]["data"]["text/plain"])
 
     def under_way(self, message: str) -> None:
-        """Wait until the cell says so."""
+        """Wait until the cell with this message id prints "under way"."""
         while True:
             said = self.client.get_iopub_msg(timeout=30)
             if said["parent_header"].get("msg_id") == message and "under way" in str(said["content"]):
@@ -185,7 +187,7 @@ def kernel() -> Iterator[Kernel]:
         made.manager.cleanup_resources()
 
 
-# From now on a command says when it has reached natslab's loop.
+# After this cell, each command prints a marker once it is submitted to natslab's event loop.
 TELL = """
 from natslab.loop import Loop
 submit = Loop.submit

@@ -1,4 +1,4 @@
-"""The kernel's half of the panel: what it says of a lab, to whom, how often, and what it does for them."""
+"""The kernel side of the panel: the state it sends, to which panels and how often, and their requests."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ def test_news_come_twice_a_second_at_most_and_only_when_there_are_some(hub: Pane
     assert len(panel.of("state")) - before <= 2 * (time.monotonic() - began) + 1
     numbers = [m["seq"] for m in panel.of("state")]
     assert numbers == sorted(set(numbers))
-    # At rest nothing travels but what the server itself says anew: its memory.
+    # While idle, only the server's own figures change, such as its memory use.
     time.sleep(2)
     for later in panel.of("state"):
         if later["seq"] > at_rest["seq"]:
@@ -158,7 +158,7 @@ def test_a_click_can_do_nothing_that_a_line_cannot(hub: PanelSession, lab: Lab) 
     refused = panel.ask("run", line="natslab kill n9")
     assert mentions(refused["error"], "n9")
     assert "n1" in refused["hint"]
-    # Python is not run, and no shell is behind it.
+    # Neither Python expressions nor shell commands are evaluated.
     assert panel.ask("run", line="pub a {=1/0}")["said"].startswith("Published")
     assert "error" in panel.ask("run", line="rm -rf /")
     assert panel.ask("run", line="natslab kill n1")["said"].startswith("n1 is dead")
@@ -166,7 +166,7 @@ def test_a_click_can_do_nothing_that_a_line_cannot(hub: PanelSession, lab: Lab) 
     assert {"kind": "down", "of": "n1"} in state["alarms"]
     panel.ask("run", line="natslab restart n1")
     panel.wait("state", lambda m: m["servers"]["rows"][0]["state"] == "up" and not m["alarms"])
-    # It is on the tape like a line of a cell.
+    # The command is recorded on the tape, like one from a cell.
     assert any(getattr(e, "text", "") == "natslab kill n1" for e in lab.tape.between(0, lab.tape.head))
 
 
@@ -238,9 +238,9 @@ def test_of_what_is_frozen_it_says_at_once_what_follows(hub: PanelSession) -> No
         lab.server(other).freeze()
         state = panel.wait("state", frozen(other))
         (stream,) = state["streams"]["rows"]
-        # The servers themselves find out some seconds later: until then it is inferred.
+        # The servers notice only some seconds later; until then the panel infers it.
         assert (stream["leader"], stream["reach"], stream["mute"]) == (leader, 1, False)
-        # Who does not run leads nothing, whatever it said last.
+        # A frozen server is not shown as leader, whatever it last reported.
         assert {s["name"] for s in state["servers"]["rows"] if s["meta"]} <= {leader}
         for name in (first, other):
             lab.server(name).thaw()
@@ -268,7 +268,7 @@ def test_the_connections_of_leafnodes_are_no_clients(hub: PanelSession) -> None:
         parse("stream add ORDERS --subjects 'orders.>' --defaults --on hub").run()
         parse("stream add ORDERS --subjects 'local.>' --defaults --as clerk --on edge1").run()
         parse("kv add CFG --as clerk --on edge1").run()
-        # A report from the middle of a command above still lists the connection of that command.
+        # A report taken during one of the commands above still lists that command's connection.
         state = panel.wait(
             "state",
             lambda m: (
@@ -283,7 +283,7 @@ def test_the_connections_of_leafnodes_are_no_clients(hub: PanelSession) -> None:
         assert counts == {"hub": 1, "edge1": 0}
         assert lab.view("routing").state.strangers == []
         assert "1 client" in lab.view("topology").text()
-        # Two domains may use one name; each says whose it is, and what its own domain calls it.
+        # Two domains may use the same name, so each row has its domain and its unqualified name.
         rows = [*state["streams"]["rows"], *state["buckets"]["rows"]]
         assert [(row["name"], row["plain"], row["domain"]) for row in rows] == [
             ("ORDERS", "ORDERS", "hub"),
@@ -357,7 +357,7 @@ def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession)
                 told = panel.wait("acted")
                 assert (told["line"], told["lab"], told["error"]) == ("natslab kill n1", began, "")
                 assert told["said"].startswith("n1 is dead")
-            # What could not be done says so there as well, and to the stage.
+            # A failed action is reported to the panels too, and raised to the renderer.
             with pytest.raises(NatslabError):
                 frontend.run_command("natslab cut n1 n9")
             assert "n9" in here.wait("acted", lambda m: m["act"] > told["act"])["error"]
@@ -368,7 +368,7 @@ def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession)
 
 
 def marks_of(one: Any) -> Iterator[dict[str, Any]]:
-    """Everything in a scene that has a key."""
+    """Yield every dict in a scene that has a "key"."""
     if isinstance(one, dict):
         if "key" in one:
             yield one
@@ -398,7 +398,7 @@ def test_a_docked_view_shows_its_lab_and_the_next_one(hub: PanelSession) -> None
         place.wait("delta", lambda _: "orders.new" in str(place.of("delta")))
         assert lab.view("routing").stages == 1
         head = lab.tape.head
-    # What was seen stays; the next lab takes its place.
+    # The last scene remains until the next lab replaces it.
     assert len(place.of("sorry")) == 1 and head
     with natslab.Lab.up() as lab:
         place.wait("fresh", lambda m: len(place.of("fresh")) == 2)
@@ -448,11 +448,11 @@ def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.Mo
             later.start()
         done = targets.dock(view, "right")
         if comes:
-            later.join()  # the page is there before the test has it
+            later.join()  # the page connects before it is added to `came`
         assert not done or came[0].wait("dock")["view"] == "routing"
         return done
 
-    # A notebook whose kernel had natslab before it was opened, and one whose cells run all at once.
+    # Two cases: natslab was loaded before the notebook was opened, and all cells are run at once.
     assert asked("opened", comes=True)
     targets.open()
     assert asked("all at once", comes=True)

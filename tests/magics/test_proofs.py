@@ -1,4 +1,4 @@
-"""`%%natslab proves`: a cell whose asserts say in a sentence what they show, or why not."""
+"""`%%natslab proves`: a cell of asserts that prints the statement they prove, or why they failed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,9 @@ def ip() -> Iterator[Any]:
 
 @pytest.fixture
 def cell(ip: Any, capsys: pytest.CaptureFixture[str]) -> Callable[..., str]:
-    """Runs the body of a proof: what is shown, and the error that it has to raise."""
+    """A function that runs a proof's body, asserts that it raises `error` (or nothing), and returns the
+    output.
+    """
 
     def run(body: str, error: type[Exception] | None = None, sentence: str = "It holds.") -> str:
         done = ip.run_cell(f"%%natslab proves {sentence}\n{body}", store_history=True)

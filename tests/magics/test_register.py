@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[2]
 
 
 class Shell:
-    """An IPython whose errors are raised and whose displays are kept."""
+    """An IPython shell that raises the errors of cells and records their display outputs."""
 
     def __init__(self) -> None:
         self.ip = ipython()
@@ -67,7 +67,7 @@ def test_the_result_of_a_line(shell: Shell) -> None:
 
 def test_every_line_shows_its_result(shell: Shell) -> None:
     shell.run("%nats pub a 1\nx = %nats pub b 22\n%nats pub c 333\n1 + 1\n%nats pub d 4444")
-    # The last one is IPython's own to show.
+    # IPython itself displays the last result.
     assert shell.shown[:2] == ["Published 1 byte to a", "Published 3 bytes to c"]
     assert "Published 4 bytes to d" in str(shell.shown[2:]) + shell.said
 
@@ -217,7 +217,7 @@ def test_quiet_shows_nothing(shell: Shell) -> None:
 
 def test_load_twice_and_unload() -> None:
     ip = InteractiveShell(config=WITHOUT_HISTORY)
-    ip.find_cell_magic("js")  # IPython loads its own when they are first looked up
+    ip.find_cell_magic("js")  # IPython loads its own magics on first lookup
     before = {kind: dict(found) for kind, found in ip.magics_manager.magics.items()}
     cleanup, transformers = list(ip.input_transformers_cleanup), list(ip.ast_transformers)
     matchers = list(ip.Completer.custom_matchers)

@@ -1,4 +1,4 @@
-"""A line that says what is waited for: seen by a person, and in no output that is compared."""
+"""The status line of a waiting command is shown to interactive users, but is not in compared output."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def test_nothing_in_a_file(capsys: pytest.CaptureFixture[str]) -> None:
 
 @pytest.mark.parametrize("asked", [True, False])
 def test_in_a_notebook(monkeypatch: pytest.MonkeyPatch, asked: bool) -> None:
-    """Only where somebody looks on: a notebook that is run by a program may not ask questions."""
+    """A notebook that is run by a program does not allow stdin, which is how the two are distinguished."""
     shown: list[tuple[str, str]] = []
 
     def show(bundle: dict[str, str], *, raw: bool, display_id: str) -> None:
