@@ -1,4 +1,4 @@
-"""Bets that come back with other numbers: what their cell describes, and what is refused."""
+"""Variants of a bet with other values: how their cell is parsed, and which cells are refused."""
 
 from __future__ import annotations
 

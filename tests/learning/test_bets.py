@@ -1,4 +1,4 @@
-"""Bets: what a cell describes, what is said, and how it is held against what was seen."""
+"""Bets: parsing the cell, recording the learner's choice, and checking it against the observed result."""
 
 from __future__ import annotations
 
@@ -109,7 +109,7 @@ def test_chance_is_held_against_its_band() -> None:
 def test_a_number_may_be_typed_in_any_way() -> None:
     bet = bets.read("n", "How many?")
     bet.say("1,000")
-    bet.say("1,000")  # a field tells it when Enter is pressed, and again when it is left
+    bet.say("1,000")  # an input field submits on Enter, and again on blur
     assert bets.answer(bet, ["1000"], "").right
 
 

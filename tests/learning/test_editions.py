@@ -1,4 +1,4 @@
-"""The learner's edition has no solution; a lesson can be started over, and nothing written is lost."""
+"""The learner's edition contains no solutions, and resetting a lesson keeps the learner's work."""
 
 from __future__ import annotations
 

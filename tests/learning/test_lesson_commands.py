@@ -1,4 +1,4 @@
-"""Bets, checks, hints and progress, as the cells of a lesson run them."""
+"""The commands for bets, checks, hints and progress, as a lesson's cells run them."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The file of progress: only added to, and readable whatever happened to it."""
+"""The progress file is append-only, and stays readable when it is damaged."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`natslab progress` and `natslab summary`, by the lines of the teacher's page."""
+"""`natslab progress` and `natslab summary`, with the commands in docs/teaching.md."""
 
 from __future__ import annotations
 

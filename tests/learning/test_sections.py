@@ -1,4 +1,4 @@
-"""Minutes follow from what a section holds, and stand in the learner's edition."""
+"""A section's duration is estimated from its contents, and appears in the learner's edition."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Checks of tasks: a verdict in a sentence for whatever the learner has, never an error."""
+"""Task checks return a one-sentence verdict for any state of the learner's work, and never raise."""
 
 from __future__ import annotations
 
