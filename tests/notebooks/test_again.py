@@ -1,4 +1,4 @@
-"""Every bet that comes back with other numbers: the server answers each of them, and with one of its options."""
+"""Every variant of a bet runs on a real server, and its result is one of its options."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from IPython.utils.capture import capture_output
 from natslab.commands.learning import own_run
 from natslab.learning import again, bets, editions
 from natslab.learning.lessons import shipped
-from tests.kit.shell import WITHOUT_HISTORY, ipython
+from tests.kit.shell import ipython
 
 
 def named(path: Path) -> list[str]:
-    """The bets of a lesson that come back with other numbers."""
+    """Return the name of the bet that each variant cell of the lesson refers to."""
     cells = json.loads(path.read_bytes())["cells"]
     return [editions.source_of(cell).partition(":")[0] for cell in cells if "again" in editions.tags_of(cell)]
 
@@ -42,6 +42,8 @@ def test_the_server_answers_what_comes_back(path: Path, shell: InteractiveShell)
             with capture_output() as said:
                 seen = own_run.answer(shell, one.cell)
             answer = bets.answer(one.bet, seen, one.answer, one.band)
-            assert not one.bet.options or {*seen} <= {*one.bet.options}, f"{one.bet.text} {seen} {said.stdout}"
+            assert not one.bet.options or {*seen} <= {*one.bet.options}, (
+                f"{one.bet.text} {seen} {said.stdout}"
+            )
             one.bet.say(seen[0]) if one.bet.kind in ("one", "number") else one.bet.said.extend(seen)
             assert answer.right, f"{one.bet.text} {seen}"

@@ -1,4 +1,4 @@
-"""What a lesson says can be skipped, can: each such section alone, and all of them together."""
+"""A lesson still passes without its skippable sections, whether one or all of them are skipped."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def cuts() -> Iterator[object]:
                 yield pytest.param(path.name, [title], id=f"{path.stem}-{title}")
 
 
-@pytest.mark.soak  # `make test` tries the cuts of the ninety-minute workshop: test_workshop.py
+@pytest.mark.soak  # `make test` covers the 90-minute workshop's cuts: test_workshop.py
 @pytest.mark.parametrize(("name", "titles"), list(cuts()))
 def test_the_rest_of_the_lesson_holds(name: str, titles: list[str], tmp_path: Path) -> None:
     book = editions.learners(json.loads((lessons.shipped() / name).read_bytes()))

@@ -25,14 +25,14 @@ def read(path: Path) -> nbformat.NotebookNode:
 
 
 def outputs(notebook: nbformat.NotebookNode, but: str = "") -> list[nbformat.NotebookNode]:
-    """What its cells put out; those with the tag `but` are left out."""
+    """Return the outputs of all code cells, except those of cells tagged `but`."""
     cells = (c for c in notebook.cells if c.cell_type == "code" and but not in c.metadata.get("tags", []))
     return [output for cell in cells for output in cell.outputs]
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
 def test_a_lesson_is_stored_without_errors(path: Path) -> None:
-    # `natslab test` holds each run against these outputs.
+    # `natslab test` compares each run with these outputs.
     for output in outputs(read(path), but="raises-exception"):
         assert output.output_type != "error", output.ename
         if output.output_type == "stream" and output.name == "stderr":
@@ -76,7 +76,7 @@ def test_a_lesson_asks_before_it_shows_and_checks_after(path: Path) -> None:
             assert cell in checks, f"{cell.id} needs the tag check"
             assert re.fullmatch(r"%%natslab proves [A-Z0-9`].*[^ ]\.", cell.source.splitlines()[0]), cell.id
     assert len({c.id for c in notebook.cells}) == len(notebook.cells)
-    # By this the panel tells the lesson's cells from those that a learner adds.
+    # The panel uses this prefix to distinguish the lesson's cells from those that a learner adds.
     assert all(c.id.startswith(f"{path.name[:2]}-") for c in notebook.cells)
 
 
@@ -86,7 +86,7 @@ def test_every_lesson_leads_to_the_next() -> None:
 
 
 def test_progress_can_tell_every_bet_and_task_from_the_others() -> None:
-    # It is kept by the number of the lesson, and two lessons may share one.
+    # Progress is stored by lesson number, and two lessons may have the same number.
     keys = [(path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.asked(read(path))]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 

@@ -1,4 +1,4 @@
-"""The program of lesson 08 stands in its text, where no run of the lesson tries it."""
+"""The graceful-shutdown program of lesson 08. It is in a Markdown cell, so the lesson does not run it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The functions that people paste from lessons 18 and 25, under load and failure."""
+"""The functions that users copy from lessons 18 and 25, under load and failure."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from natslab.lab import Lab
 
 
 def pasted(lesson: str, **given: Any) -> dict[str, Any]:
-    """The imports and functions of a lesson."""
+    """Execute a lesson's imports and function definitions in the namespace `given`, and return it."""
     (path,) = (Path(__file__).parents[2] / "notebooks").glob(f"{lesson}-*.ipynb")
     kinds = ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef
     for cell in json.loads(path.read_bytes())["cells"]:
@@ -83,7 +83,7 @@ def test_each_letter_comes_back_once_through_failures_and_a_crash(shop: Lab) -> 
             async def unlucky(*args: Any, **more: Any) -> None:
                 await publish(*args, **more)
                 if dice.random() < 0.3:
-                    raise TimeoutError  # it is stored, and the answer is lost
+                    raise TimeoutError  # the message is stored, but its ack is lost
 
             for n in range(count):
                 await publish("tea", b"%d" % n, headers={"Nats-Msg-Id": str(n)})

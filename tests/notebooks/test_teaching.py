@@ -1,4 +1,4 @@
-"""Every task of a lesson, as a learner meets it: the gap, what people get wrong, and the solution."""
+"""Every task of every lesson, checked with its placeholder, its wrong solutions and its solution."""
 
 from __future__ import annotations
 

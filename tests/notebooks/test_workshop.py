@@ -1,4 +1,4 @@
-"""The ninety-minute path of the teacher's page adds up, and a class gets through it."""
+"""The 90-minute workshop in docs/teaching.md has correct timings, and learners can complete it."""
 
 from __future__ import annotations
 
