@@ -14,7 +14,9 @@ Typed = Callable[..., str]
 
 @pytest.fixture
 def typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Typed:
-    """`typed("natslab new 60-a")`: run a terminal's line in an empty folder; what it said."""
+    """`typed("natslab new 60-a")` runs a command in an empty folder, checks its exit code and returns its
+    output.
+    """
     monkeypatch.chdir(tmp_path)
 
     def run(line: str, code: int = 0) -> str:

@@ -1,4 +1,4 @@
-"""A full disk changes nothing in a course folder, and a damaged file in it costs only itself."""
+"""A full disk leaves a course folder unchanged, and a damaged file does not affect the other files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`natslab lessons`: the chosen lessons, and nobody's work lost."""
+"""`natslab lessons` copies the selected lessons and never loses a learner's work."""
 
 from __future__ import annotations
 

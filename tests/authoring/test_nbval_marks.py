@@ -1,4 +1,4 @@
-"""`store` and `test` obey the same markers, and go on after a damaged notebook."""
+"""`store` and `test` obey the same markers, and continue after a damaged notebook."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From `natslab new` to a learner who asks for the solution, as docs/your-own-lesson.md leads there."""
+"""Follow docs/your-own-lesson.md, from `natslab new` to a learner who requests the solution."""
 
 from __future__ import annotations
 
