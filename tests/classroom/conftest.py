@@ -1,4 +1,4 @@
-"""A class on this machine: each person has a folder, and a relay stands for the network."""
+"""A class on one machine: each participant has a folder, and a TCP relay simulates the network."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ BET = "How many copies?\n- 1\n- 5"
 
 
 class Forward:
-    """What `ssh -L` does, from one port of 127.0.0.1 to another."""
+    """Forward one port of 127.0.0.1 to another, like `ssh -L`."""
 
     def __init__(self, to):
         self.port, self.to, self.writers = free_port(), to, []

@@ -1,4 +1,4 @@
-"""A class over a real hub and real leafnodes; this process is the teacher, and holds the learners too."""
+"""A class over a real hub and real leafnodes. The teacher and the learners all run in this process."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote)
     loop().submit(second.attend())
     run(second.show(lambda: Scene(view="v", title="", height=1, marks=[label("k", 0, 0, "", "jp-Dialog")])))
     until(lambda: "cannot draw" in card.html(True) and teacher._draw is None)
-    run(teacher._broker.stop())  # of two kernels one gets the port again
+    run(teacher._broker.stop())  # one of the two teachers rebinds the port
     vote(card.member, "5")
     until(lambda: all(one.roster.tally(bets.read("copies", BET)).voted for one in (teacher, second)))
     run(Member.end(second))
@@ -169,7 +169,7 @@ def test_yesterday_s_class_is_not_resumed():
 
 
 def test_the_hub_itself_refuses_what_a_leafnode_should_not_have_sent(teacher, join):
-    """A nats-server as leafnode holds such a message back, so the tests above do not reach this guard."""
+    """A real leafnode server does not forward such a message, so the tests above do not reach this guard."""
     learner = join("A")
     login = json.dumps({"user": "learner", "pass": teacher.ticket.code, "name": "by hand"})
     closed = '{"type":"closed"}'

@@ -1,4 +1,4 @@
-"""The lines of "A live class" in docs/teaching.md: the teacher is a kernel, this process a learner."""
+"""The commands of "A live class" in docs/teaching.md. The teacher is a kernel; this process is a learner."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_the_lines_of_the_page_outlast_labs_and_the_teacher_s_kernel(kernel, for
     client.wait_for_ready(60)
     connections = len(network.writers)
     teacher("%load_ext natslab")
-    until(lambda: len(network.writers) > connections)  # the hub is back without a line about the class
+    until(lambda: len(network.writers) > connections)  # the hub restarts without a class command
 
     teacher(f"%natslab up\n{lines.pop('show')}\n%natslab down\n%natslab up")
     card = go(lines.pop("follow"))
