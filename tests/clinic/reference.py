@@ -1,4 +1,4 @@
-"""The reference diagnosis. It is blind: it has the servers' reports and logs, and nothing of the patient."""
+"""The reference diagnosis. It uses only the servers' reports and logs, and has no access to the patient."""
 
 from collections import Counter, defaultdict
 
@@ -6,7 +6,7 @@ from natslab._util.times import unix_time
 
 
 def diagnose(lab):
-    """The names of the diseases that the evidence points to."""
+    """Return the names of the diseases that the lab's reports and logs indicate."""
     servers = [server for server in lab.servers.values() if server.state == "up"]
     first = servers[0]
     jsz = first.report("jsz", accounts=True, streams=True, consumer=True, config=True)

@@ -1,4 +1,4 @@
-"""Each patient is ill, can be diagnosed from the broker's reports, and is cured by its cure."""
+"""Each patient has symptoms, can be diagnosed from the server's reports, and recovers after its cure."""
 
 from random import Random
 
@@ -54,7 +54,7 @@ def test_a_patient(seed):
 
     events = lab.tape.between(0, lab.tape.head)
     assert not [event for event in events if isinstance(event, Mark)]
-    # Why a server refused a login is evidence, which the view of logins has in any lab.
+    # The reason for a refused login is legitimate evidence: the logins view shows it in any lab.
     texts = [told, ill, *(repr(event) for event in events if event.source != "logins")]
     assert not [text for text in texts if name in text.lower().replace(" ", "_")]
 
