@@ -1,6 +1,7 @@
-"""The public surface: what notebooks and programs of people may use, as rows of a name and what it has.
+"""The public API that users' notebooks and programs may rely on, as rows of a name and its members.
 
-python -m tests.released.surface prints today's; `tests/data/released/surface.tsv` is the first release's.
+`python -m tests.released.surface` prints the current one. `tests/data/released/surface.tsv` is that of the
+first release.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ OBJECTS = [
 
 
 def rows() -> dict[str, set[str]]:
-    """Everything, by name."""
+    """Return the members of each module, class, event, command, view state, result and error, by name."""
     load()
     out = {"natslab": set(natslab.__all__), "natslab.commands": {"parse", "Command"}}
     out |= {f"class {one.__name__}": set(members(one)) for one in OBJECTS}
@@ -58,7 +59,7 @@ def rows() -> dict[str, set[str]]:
 
 
 def members(one: type) -> Iterator[str]:
-    """Attributes and methods that a class of natslab has, and the arguments of these, with their places."""
+    """Yield the public attributes and methods that natslab defines for a class, and their parameters."""
     for klass in one.__mro__:
         if klass.__module__.partition(".")[0] != "natslab":
             continue
@@ -77,7 +78,7 @@ def members(one: type) -> Iterator[str]:
 
 
 def arguments(signature: inspect.Signature) -> Iterator[str]:
-    """Each argument; one that may be given by its place, with that."""
+    """Yield each parameter's name, followed by @POSITION unless it is keyword-only."""
     for place, one in enumerate(signature.parameters.values()):
         if one.name not in ("self", "cls"):
             yield one.name if one.kind is one.KEYWORD_ONLY else f"{one.name}@{place}"

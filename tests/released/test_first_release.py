@@ -26,7 +26,8 @@ LESSONS = Path(__file__).parents[2] / "notebooks"
 
 def test_nothing_of_the_released_surface_is_gone() -> None:
     today = rows()
-    today["class Lab"].add("up(options@8)")  # `**options` have names now: see tests/lab/test_sessions.py
+    # `**options` are named parameters now: see tests/lab/test_sessions.py
+    today["class Lab"].add("up(options@8)")
     lines = (RELEASED / "surface.tsv").read_text(encoding="utf-8").splitlines()
     gone = {
         name: missing
@@ -66,7 +67,7 @@ def cells(path: Path) -> list[str]:
     return ["".join(cell["source"]) for cell in book["cells"] if cell["cell_type"] == "code"]
 
 
-#: Those that are as they were are run as today's.
+#: Unchanged lessons are already tested as current lessons.
 CHANGED = [
     path
     for path in sorted((RELEASED / "lessons").glob("*.ipynb"))

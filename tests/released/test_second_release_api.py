@@ -72,7 +72,7 @@ def attribute_paths(annotation, prefix="", depth=3):
 
 @pytest.fixture
 def documented_objects():
-    """The objects that the documentation hands to users."""
+    """The objects that the documentation exposes to users."""
     go("natslab up --auth callout --tls --websocket --mqtt")
     with natslab.current() as lab:
         with natslab.attach("natslab") as attached:

@@ -1,4 +1,4 @@
-"""Files that commit 5f1054a stored open whole. The samples are in `tests/data/released/5f1054a`."""
+"""Files written by commit 5f1054a open without loss. The samples are in `tests/data/released/5f1054a`."""
 
 import json
 import shutil
