@@ -1,1 +1,1 @@
-"""How fast natslab is against the bare thing, measured in the same run: `python -m tests.benchmarks`."""
+"""Benchmarks of natslab against baselines measured in the same run: `python -m tests.benchmarks`."""

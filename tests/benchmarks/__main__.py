@@ -1,6 +1,6 @@
-"""Run the benchmarks, print their table, and write bench.json here.
+"""Run the benchmarks, print a table of results, and write bench.json in the current directory.
 
-`python -m tests.benchmarks` runs all of them, with names only these.
+`python -m tests.benchmarks` runs all of them; pass names to run only those.
 """
 
 from __future__ import annotations
@@ -53,14 +53,16 @@ def _table(rows: list[Row]) -> str:
 
 
 def main(names: list[str]) -> int:
-    """Returns how many aims were missed."""
+    """Run the named benchmarks, or all. Return the exit code: 1 if a target was missed, 2 for an unknown
+    name.
+    """
     if unknown := [n for n in names if n not in NAMES]:
         print(f"There is no benchmark {unknown[0]!r}. There are: {', '.join(NAMES)}.", file=sys.stderr)
         return 2
     results: dict[str, list[Row]] = {}
     for name in names or NAMES:
         print(f"{name} ...", file=sys.stderr, flush=True)
-        # Each in a process of its own: none finds what another has left.
+        # Run each in a separate process, so that they cannot affect each other.
         results[name] = msgspec.convert(child("__main__", "--rows", name, timeout=1200), list[Row])
     rows = [row for found in results.values() for row in found]
     print(_table(rows))

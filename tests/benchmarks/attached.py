@@ -1,7 +1,7 @@
-"""A large attached NATS: 5 servers, 500 streams, 5 000 consumers, 1 000 connections.
+"""Benchmark a large attached NATS: 5 servers, 500 streams, 5,000 consumers and 1,000 connections.
 
-One stream in ten has three replicas, as have its consumers. All is in memory, so that it is made soon.
-natslab runs in a process of its own, with the two read-only users and every view open.
+One stream in ten has three replicas, as do its consumers. Memory storage keeps the setup fast.
+natslab runs in a separate process, with the two read-only users and every view open.
 """
 
 from __future__ import annotations
@@ -30,8 +30,8 @@ from tests.benchmarks.measure import Row, at_most, child, middle
 from tests.kit.foreign import PASSWORD, Foreign
 
 SERVERS, STREAMS = 5, 500
-ROUNDS = 10  # in which every consumer changes: they fill the tape's memory
-BATCH = 5  # rounds in one sample: a single one drowns in the servers' garbage collection
+ROUNDS = 10  # polls in which every consumer changes; they fill the tape's memory
+BATCH = 5  # polls per sample: a single poll is lost in the noise of the servers' GC
 
 
 async def _fill(shop: Foreign, streams: int) -> None:
@@ -55,7 +55,7 @@ async def _fill(shop: Foreign, streams: int) -> None:
 
 @contextlib.contextmanager
 def large(streams: int) -> Iterator[Foreign]:
-    """So many streams, each with ten consumers and two connections."""
+    """Run an external cluster with `streams` streams, each with ten consumers and two connections."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))
     with contextlib.ExitStack() as stack:
@@ -71,13 +71,13 @@ def large(streams: int) -> Iterator[Foreign]:
 
 
 def _cpu(pids: list[int]) -> float:
-    """Seconds that these processes have run."""
+    """Return the CPU seconds that the processes have used."""
     threads = (path for pid in pids for path in Path(f"/proc/{pid}/task").glob("*/schedstat"))
     return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
 
 
 def _round(there, pids: list[int], whole: bool) -> float:
-    """Seconds of the servers' processor time for one round, less what they take at rest for as long."""
+    """Return the servers' CPU seconds for one poll, minus what they use when idle for the same time."""
     began, before = time.monotonic(), _cpu(pids)
     for _ in range(BATCH):
         loop.run(there.survey.poll(whole=whole))
@@ -88,7 +88,9 @@ def _round(there, pids: list[int], whole: bool) -> float:
 
 
 def _compile(viewer: str, watcher: str) -> None:
-    """An installed package has its bytecode: making it is no part of the first picture."""
+    """Compile the bytecode in advance, as in an installed package, so that it does not count as start-up
+    time.
+    """
     with natslab.attach(viewer, system=watcher) as there:
         for name in ("overview", "acks"):
             there.view(name).svg()

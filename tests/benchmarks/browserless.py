@@ -1,4 +1,4 @@
-"""Live views without a browser: a comm that does what a kernel's does with each frame and keeps its size."""
+"""Live views without a browser: a fake comm encodes each frame as a kernel does, and records its size."""
 
 from __future__ import annotations
 
@@ -38,12 +38,12 @@ class RecordingComm(BaseComm):
 
 
 def install() -> None:
-    """Widgets made from now on send to a RecordingComm."""
+    """Make all widgets that are created from now on send to a RecordingComm."""
     comm.create_comm = lambda *args, **keys: RecordingComm(*args, **keys)
 
 
 def wait(condition: Callable[[], object], timeout: float = 20.0) -> None:
-    """Poll until it is true."""
+    """Poll until the condition is true. Raise TimeoutError after `timeout` seconds."""
     end = time.monotonic() + timeout
     while not condition():
         if time.monotonic() > end:
@@ -52,7 +52,7 @@ def wait(condition: Callable[[], object], timeout: float = 20.0) -> None:
 
 
 class Window:
-    """A view that a browser has open."""
+    """A view that behaves as if it were open in a browser."""
 
     def __init__(self, view: View) -> None:
         self.view = view

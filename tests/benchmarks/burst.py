@@ -1,6 +1,6 @@
-"""A burst of 100 000 messages with every view open: exact counts and bytes, small frames.
+"""Benchmark a burst of 100,000 messages with every view open: counts must be exact, and frames small.
 
-The truth is what was handed to the client and what the server counted for its connections.
+The expected counts and bytes are those that were passed to the publishing client.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from tests.benchmarks.measure import Row, at_most
 
 MESSAGES = 100_000
 SUBJECTS = [f"burst.{place}.{kind}" for place in range(25) for kind in ("hot", "warm", "cool", "cold")]
-RATE = 10.0  # scenes a second
+RATE = 10.0  # scenes per second
 
 
 async def _burst(lab: natslab.Lab, count: int) -> int:
-    """Half singly, half in bulk, payloads of different lengths; returns the bytes."""
+    """Publish `count` messages of varying size, half singly and half in bulk. Return the payload bytes."""
     feeder, reader = await lab.connect("feeder"), await lab.connect("reader")
     worker = await lab.connect("worker")
     got, size = 0, 0
@@ -54,7 +54,7 @@ async def _burst(lab: natslab.Lab, count: int) -> int:
 
 
 def _on_tape(lab: natslab.Lab, client: str, way: str) -> tuple[int, int]:
-    """Messages and bytes that the tape has for a client."""
+    """Return the messages and bytes on the tape for a client, in the direction `way` ("pub" or "recv")."""
     count = size = 0
     kind = Pub if way == "pub" else Recv
     for event in lab.tape.between(0, lab.tape.head):
@@ -66,7 +66,7 @@ def _on_tape(lab: natslab.Lab, client: str, way: str) -> tuple[int, int]:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     browserless.install()
     with natslab.Lab.up() as lab:
         windows = {name: browserless.Window(lab.view(name)) for name in _contract.names()}

@@ -1,8 +1,9 @@
-"""Three servers whose routes go through watched wires, against three that are joined directly.
+"""Benchmark three servers whose routes go through the monitored proxy against three with direct routes.
 
-Until it is ready: from the start to the first message stored three times; bare are nats-servers started by
-hand, all at once, with ports given before. Then messages from a client of one server: stored in a stream
-that another leads, and to a subscriber at another.
+Start-up is timed until the first message is stored on three replicas. The baseline starts plain nats-server
+processes, all at once, on preassigned ports.
+Throughput is measured from a client of one server: to a stream led by another server, and to a subscriber on
+another server.
 """
 
 from __future__ import annotations
@@ -36,15 +37,13 @@ from tests.benchmarks.measure import Row, at_least, at_most, interleaved, middle
 SERVERS = 3
 STARTS = 9
 REPEATS = 9
-STORED = (
-    15_000  # on two processors the rate of one second is often twice that of the next, with or without wires
-)
+STORED = 15_000  # on two cores, the rate often varies twofold between seconds, with or without the proxy
 CORE = 50_000
 PAYLOAD = b"a payload of 32 bytes, or so ..."
 
 
 async def _store(client: Client) -> None:
-    """Make a stream of three replicas and store a message in it, trying until it is possible."""
+    """Create a stream with three replicas and store a message in it, retrying until that succeeds."""
     js = client.jetstream(timeout=1)
     end = time.monotonic() + 60
     while True:
@@ -59,7 +58,7 @@ async def _store(client: Client) -> None:
 
 
 def _bare_start() -> float:
-    """Milliseconds with servers started by hand."""
+    """Return the start-up time of plain nats-server processes, in milliseconds."""
     ports: dict[str, int] = {}
     with contextlib.ExitStack() as probes:
         for name in ("n1", "n2", "n3"):
@@ -113,7 +112,7 @@ def _url(server: subprocess.Popen[bytes], folder: Path) -> str:
 
 
 def _our_start() -> float:
-    """Milliseconds of a Fleet that is ready."""
+    """Return the start-up time of a Fleet, in milliseconds."""
     began = time.perf_counter()
     fleet = loop().run(Fleet.start(cluster(SERVERS)))
     try:
@@ -131,7 +130,7 @@ def _our_start() -> float:
 
 
 async def stored(here: Client, there: Client) -> int:
-    """Publish to the stream, a thousand acks open at a time; every one came."""
+    """Publish to the stream with up to 1,000 pending acks, wait for all acks, and return their count."""
     js = here.jetstream(publish_async_max_pending=1_000)
     acks = [await js.publish_async("bench.a", PAYLOAD, wait_stall=30) for _ in range(STORED)]
     assert (await asyncio.gather(*acks))[-1].seq > STORED
@@ -150,7 +149,7 @@ async def _across(here: Client, there: Client) -> int:
 
     sub = await there.subscribe("core.a", cb=heard, pending_msgs_limit=-1, pending_bytes_limit=-1)
     await there.flush()
-    await asyncio.sleep(0.1)  # the interest crosses
+    await asyncio.sleep(0.1)  # let the subscription interest propagate
     for n in range(CORE):
         await here.publish("core.a", PAYLOAD)
         if n % 1000 == 0:
@@ -162,7 +161,9 @@ async def _across(here: Client, there: Client) -> int:
 
 
 def rate(fleet: Fleet, what: Callable[[Client, Client], Awaitable[int]]) -> float:
-    """Messages a second between clients of two servers, with a new stream BENCH that the third leads."""
+    """Return the messages per second of `what` with clients of two servers. The third leads a new stream
+    BENCH.
+    """
 
     async def measure() -> float:
         probe = await nats.connect(**fleet.login())
@@ -177,7 +178,7 @@ def rate(fleet: Fleet, what: Callable[[Client, Client], Awaitable[int]]) -> floa
             await nats.connect(**fleet.login(name=other)),
             await nats.connect(**fleet.login(name=third)),
         )
-        while True:  # until `here` knows of the stream
+        while True:  # until the server of `here` knows the stream
             with contextlib.suppress(nats.js.errors.NoStreamResponseError):
                 await here.jetstream().publish("bench.a", PAYLOAD)
                 break
@@ -192,7 +193,7 @@ def rate(fleet: Fleet, what: Callable[[Client, Client], Awaitable[int]]) -> floa
 
 
 def _rates() -> dict[str, list[float]]:
-    """Both ways, in turn, with two clusters up."""
+    """Measure a proxied and a direct cluster alternately, and return the samples by name."""
     ours, bare = (
         loop().run(Fleet.start(cluster(SERVERS))),
         loop().run(Fleet.start(cluster(SERVERS, wires=False))),
@@ -223,7 +224,7 @@ def _rates() -> dict[str, list[float]]:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     supervisor()  # as %load_ext does, long before
     _our_start(), _bare_start()
     starts = interleaved(STARTS, ours=_our_start, bare=_bare_start)

@@ -1,6 +1,6 @@
-"""JetStream: publishes of a lab's client against bare nats-py, and a working consumer with its view open.
+"""Benchmark JetStream: publishing with a lab's client against plain nats-py, and consuming with a view open.
 
-Bare and ours speak to the same server, in turn. Streams are emptied between the rounds.
+Both clients use the same server, alternately. The stream is purged between runs.
 """
 
 from __future__ import annotations
@@ -27,14 +27,16 @@ PAYLOAD = b"a payload of 32 bytes, or so ..."
 
 
 class Clock:
-    """What one run took: wall clock, and this process's processor time for a machine that others use too."""
+    """The duration of one run: wall-clock time, and this process's CPU time, which is steadier on a shared
+    host.
+    """
 
     def __init__(self) -> None:
         self.wall = self.spent = 0.0
 
     @contextlib.contextmanager
     def running(self) -> Iterator[None]:
-        """This is what is measured."""
+        """Time the body of the `with` block."""
         wall, spent = time.perf_counter(), time.process_time()
         yield
         self.wall, self.spent = time.perf_counter() - wall, time.process_time() - spent
@@ -58,12 +60,12 @@ async def _async(client: Any, clock: Clock, count: int = ASYNC) -> int:
 
 
 async def _work(client: Any, clock: Clock) -> int:
-    """Messages fetched and acked one by one."""
+    """Fetch messages in batches and ack each one. Return their count."""
     js = client.jetstream()
     await _async(client, clock, WORK)
     await js.add_consumer("BENCH", durable_name="worker", ack_policy="explicit")
     sub = await js.pull_subscribe_bind("worker", stream="BENCH")
-    # What was published is on the tape before the clock starts.
+    # Wait until the publishes are on the tape before starting the clock.
     await asyncio.to_thread(natslab.current().settle)
     with clock.running():
         done = 0
@@ -78,7 +80,7 @@ async def _work(client: Any, clock: Clock) -> int:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     browserless.install()
     ip = shell()
     cell(ip, "%load_ext natslab")
@@ -124,7 +126,7 @@ def run() -> list[Row]:
         finally:
             window.close()
 
-    # Two labs: a view that opens reads all that its tape tells.
+    # Use two labs, because a view replays the whole tape when it opens.
     up()
     try:
         published = interleaved(

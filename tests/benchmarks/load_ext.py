@@ -15,7 +15,7 @@ CELLS = {"natslab": "%load_ext natslab", "nats": "import nats"}
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     from tests.benchmarks.measure import at_most, child, interleaved, middle
 
     def one(which: str) -> float:

@@ -1,4 +1,4 @@
-"""What the benchmarks share: a row of the table, medians of interleaved repeats, fresh processes."""
+"""Shared benchmark helpers: result rows, medians of interleaved repeats, and fresh subprocesses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[2]
 
 
 class Row(msgspec.Struct):
-    """One number against its aim. `value` is what is compared, a ratio where there is a bare thing."""
+    """One result and its target (`aim`). `value` is the measurement, a ratio if there is a baseline."""
 
     what: str
     value: float | None  # None: could not be measured, `note` says why
@@ -33,17 +33,19 @@ class Row(msgspec.Struct):
 
 
 def at_most(what: str, value: float, limit: float, unit: str = "x", **more: Any) -> Row:
-    """A row whose value must not be above `limit`."""
+    """Return a row whose target is a value of at most `limit`."""
     return Row(what, value, f"<= {limit:g} {unit}", value <= limit, **more)
 
 
 def at_least(what: str, value: float, limit: float, unit: str = "x", **more: Any) -> Row:
-    """A row whose value must not be below `limit`."""
+    """Return a row whose target is a value of at least `limit`."""
     return Row(what, value, f">= {limit:g} {unit}", value >= limit, **more)
 
 
 def interleaved(repeats: int, **measured: Callable[[], float]) -> dict[str, list[float]]:
-    """Run each once, `repeats` times over; every other round backwards, so that no one is always first."""
+    """Call each function `repeats` times and return the samples by name. The order is reversed on every other
+    pass, so that no function is always first.
+    """
     samples: dict[str, list[float]] = {name: [] for name in measured}
     for i in range(repeats):
         for name in list(measured)[:: -1 if i % 2 else 1]:
@@ -52,25 +54,27 @@ def interleaved(repeats: int, **measured: Callable[[], float]) -> dict[str, list
 
 
 def middle(samples: list[float]) -> float:
-    """The median."""
+    """Return the median."""
     return statistics.median(samples)
 
 
 def ratio(ours: list[float], bare: list[float]) -> float:
-    """The median of the ratios of each round: what slows a whole round down does not count."""
+    """Return the median of the pairwise ratios, which cancels out a slowdown that affects a whole pass."""
     return statistics.median(a / b for a, b in zip(ours, bare, strict=True))
 
 
 @cache
 def _bytecode() -> str:
-    """A place for compiled modules, as an installed package has them; gone with this process."""
+    """Return a temporary directory for bytecode, which an installed package would have. It is removed at
+    exit.
+    """
     folder = tempfile.TemporaryDirectory(prefix="natslab-bench-")
     atexit.register(folder.cleanup)
     return folder.name
 
 
 def environment() -> dict[str, str]:
-    """For a fresh process of ours."""
+    """Return the environment variables for a benchmark subprocess."""
     paths = [str(ROOT), *filter(None, [os.environ.get("PYTHONPATH")])]
     env = {**os.environ, "PYTHONPATH": os.pathsep.join(paths), "PYTHONPYCACHEPREFIX": _bytecode()}
     env.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -78,7 +82,7 @@ def environment() -> dict[str, str]:
 
 
 def child(module: str, *arguments: str, timeout: float = 120) -> Any:
-    """Run a module of this package in a fresh interpreter; what its last line of JSON says."""
+    """Run a module of this package in a new interpreter; return its last output line, parsed as JSON."""
     ran = subprocess.run(
         [sys.executable, "-m", f"tests.benchmarks.{module}", *arguments],
         cwd=ROOT,

@@ -1,6 +1,6 @@
-"""`%nats bench` against the nats command line's own, in turn, on one server, with the same flags.
+"""Benchmark `%nats bench` against the nats CLI's `bench`, alternately, on one server and with the same flags.
 
-Where there is no `nats` on the PATH, against a loop on a raw socket that checks nothing: the limit.
+If `nats` is not on the PATH, the baseline is a raw socket loop without any checks, which is an upper bound.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from tests.benchmarks.publish import _raw, _until_pong
 REPEATS = 5
 PUBLISH = "bench pub foo --size 16 --msgs 1000000"
 SYNC = "bench js pub sync jsfoo --msgs 5000"
-#: What is measured; `bench sub` with what is published meanwhile.
+#: The commands to measure. PUBLISH runs at the same time as `bench sub`.
 LINES = (
     PUBLISH,
     "bench sub foo --size 16 --msgs 1000000",
@@ -45,7 +45,7 @@ _RATE = re.compile(r"([\d,]+) msgs/sec")
 
 
 def _ours(line: str) -> float:
-    """Messages a second."""
+    """Run the command with natslab, and return its messages per second."""
     run = parse(line).run()
     if " sub " in line:
         parse(PUBLISH).run()
@@ -54,7 +54,9 @@ def _ours(line: str) -> float:
 
 
 def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
-    """The same by the nats command line; the publisher for its subscriber is ours, as it is for ours."""
+    """Run the command with the nats CLI, and return its messages per second. natslab publishes for `bench
+    sub`.
+    """
     running = subprocess.Popen(
         [program, "--server", lab.url, *line.split(), "--no-progress"],
         env={**os.environ, "HOME": home, "XDG_CONFIG_HOME": home}, start_new_session=True,
@@ -71,7 +73,7 @@ def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
 
 
 def _bare(lab: natslab.Lab) -> float:
-    """One message after the other to a stream, its ack read and not looked at."""
+    """Publish to a stream on a raw socket, reading but not parsing each ack. Return messages per second."""
     where, count = urlsplit(lab.url), 5_000
     with socket.create_connection((where.hostname, where.port)) as s:
         s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -88,7 +90,7 @@ def _bare(lab: natslab.Lab) -> float:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     program = shutil.which("nats")
     rows = []
     with tempfile.TemporaryDirectory() as home, natslab.Lab.up() as lab:

@@ -1,9 +1,8 @@
-"""From a message to the pixels: real JupyterLab in Chromium, every view open, one after the other on screen.
+"""Benchmark the latency from message to pixels in JupyterLab in Chromium, with views open and shown in turn.
 
-A message's clock starts when it was published (its Pub on the tape), in the acks view when it was acked
-(its Ack), and ends when the browser has painted
-the first frame that knows it; the stage tells that moment while its trait `measure` is set. Both clocks are
-this machine's.
+Timing starts when a message is published (its Pub on the tape) or, in the acks view, acked (its Ack).
+It ends when the browser has painted the first frame that includes it. The renderer reports that time while
+its `measure` trait is set. Both times come from this machine's clock.
 """
 
 from __future__ import annotations
@@ -96,7 +95,7 @@ await {what}({count}, {name!r})
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     try:
         from playwright.sync_api import sync_playwright
 

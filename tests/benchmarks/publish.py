@@ -1,4 +1,4 @@
-"""`%nats pub --count 200000` against a nats-py loop, and against frames made before on a raw socket."""
+"""Benchmark `%nats pub --count 200000` against a nats-py loop and prebuilt frames on a raw socket."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def _until_pong(s: socket.socket) -> None:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     ip = shell()
     cell(ip, "%load_ext natslab")
     cell(ip, "%natslab up")

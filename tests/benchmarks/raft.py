@@ -1,8 +1,9 @@
-"""The RAFT messages of three servers on a tape: how many, how soon, and what that costs.
+"""Benchmark the recording of three servers' RAFT messages on the tape: completeness, latency and overhead.
 
-An independent listener on `$NRG.>` of each server, on an event loop of its own, notes when each vote request
-and each append reached that server. The n-th of one group from one server to another is on the tape as soon
-as the tape's exact counts reach n.
+An independent subscriber to `$NRG.>` on each server, on a separate event loop, records when each vote request
+and append arrived.
+The n-th message of a group from one server to another counts as recorded once the tape's exact count reaches
+n.
 """
 
 from __future__ import annotations
@@ -41,11 +42,11 @@ BURST = 3_000
 REPEATS = 9
 PAYLOAD = b"a payload of 32 bytes, or so ..."
 
-_Way = tuple[str, str, str, str]  # group, what, from, to
+_Way = tuple[str, str, str, str]  # group, message kind, sender, receiver
 
 
 class Watched:
-    """A cluster with the source, or without it, on natslab's loop."""
+    """A cluster on natslab's event loop, with or without the RAFT source running."""
 
     def __init__(self, *, wires: bool, watch: bool) -> None:
         self.fleet = loop().run(Fleet.start(cluster(SERVERS, wires=wires)))
@@ -53,7 +54,7 @@ class Watched:
         hub = ClientRegistry(trace=False)
         self.raft = RaftWire(self.fleet, hub, self.tape, Monitor(self.fleet, hub, self.tape))
         self.watch = watch
-        #: When the tape's count of messages of a kind grew, and to what.
+        #: The time of each increase in the tape's message count, with the new count.
         self.told: dict[_Way, list[tuple[float, int]]] = defaultdict(list)
         if watch:
             loop().run(self.raft.start())
@@ -68,7 +69,7 @@ class Watched:
             steps.append((now, (steps[-1][1] if steps else 0) + event.count))
 
     def stop(self) -> None:
-        """End it."""
+        """Stop the source and the servers, and close the tape."""
         if self.watch:
             loop().run(self.raft.stop())
         loop().run(self.fleet.stop())
@@ -76,7 +77,7 @@ class Watched:
 
 
 async def _make(client: Client, name: str) -> str:
-    """A stream of three replicas; returns its leader."""
+    """Create a stream with three replicas, and return the name of its leader."""
     js = client.jetstream(timeout=2)
     for _ in range(100):
         with contextlib.suppress(nats.js.errors.Error, nats.errors.Error):
@@ -87,7 +88,7 @@ async def _make(client: Client, name: str) -> str:
 
 
 async def _heard(lab: Watched, at: dict[_Way, list[float]]) -> list[Client]:
-    """Listen on every server to what reaches it."""
+    """Subscribe to RAFT traffic on every server, appending arrival times to `at`. Return the clients."""
     names = {peer_id(name): name for name in lab.fleet.servers}
     clients = []
     for server in lab.fleet.servers:
@@ -118,7 +119,11 @@ async def _quiet(_: Exception) -> None:
 
 
 async def _evidence(lab: Watched) -> tuple[dict[_Way, list[float]], list[bool], list[float]]:
-    """Publishes, a burst, step-downs and killed leaders; who was killed is told in the right order?"""
+    """Run single publishes, a burst, step-downs and leader kills.
+
+    Return the arrival times of RAFT messages before the kills, whether the tape has each election's events in
+    the right order, and each election's duration in seconds.
+    """
     at: dict[_Way, list[float]] = defaultdict(list)
     listening = await _heard(lab, at)
     client = await nats.connect(**lab.fleet.login(), error_cb=_quiet)
@@ -159,7 +164,7 @@ async def _evidence(lab: Watched) -> tuple[dict[_Way, list[float]], list[bool], 
 
 
 def _late(heard: dict[_Way, list[float]], told: dict[_Way, list[tuple[float, int]]]) -> list[float]:
-    """How long after it reached the server each message was on the tape; infinite for never."""
+    """Return each message's delay from reaching the server to reaching the tape; infinity if it never did."""
     late = []
     for way, times in heard.items():
         steps, i = told[way], 0
@@ -171,7 +176,7 @@ def _late(heard: dict[_Way, list[float]], told: dict[_Way, list[tuple[float, int
 
 
 def _with_the_view() -> Row:
-    """Publishes with the picture open, every frame encoded as for a browser, against the same lab without."""
+    """Compare the publish rate with the raft view open (frames encoded as for a browser) and closed."""
     browserless.install()
     with natslab.Lab.up(servers=SERVERS) as lab:
 
@@ -185,7 +190,7 @@ def _with_the_view() -> Row:
             finally:
                 window.close()
 
-        closed()  # the first run warms everything up
+        closed()  # warm-up run
         rates = interleaved(REPEATS, shown=shown, closed=closed)
     return at_least(
         "publishes stored three times, RAFT view open or closed",
@@ -198,7 +203,7 @@ def _with_the_view() -> Row:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     supervisor()
     rows = [_with_the_view()]
     for by in ("wires", "system account"):

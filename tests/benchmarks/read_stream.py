@@ -45,7 +45,7 @@ def _terminal(lab: natslab.Lab) -> float:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     ip = shell()
     cell(ip, "%load_ext natslab")
     cell(ip, "%natslab up")

@@ -1,4 +1,4 @@
-"""Ten people on one host start a cluster of three at once: how long the last waits, and memory a person."""
+"""Benchmark ten users starting three-server clusters at once on one host: longest wait, memory per user."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def run() -> list[Row]:
 
         took = everybody("%load_ext natslab\n%natslab up --servers 3")
         everybody("%js stream add S --subjects s --replicas 3 --defaults\n%natslab picture raft")
-        # Proportional set size: what processes share is counted once.
+        # Proportional set size counts shared memory only once.
         memory = sum(one.memory_full_info().pss for one in psutil.Process().children(recursive=True))
     return [
         at_most("ten clusters at once, the last", took, 7, "s"),

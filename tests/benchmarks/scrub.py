@@ -1,6 +1,6 @@
-"""Going back on a long tape: what a step costs the kernel, from the wish of the stage to the frame it gets.
+"""Benchmark seeking on a long tape: the kernel's time from the renderer's request to the finished frame.
 
-Steps to places anywhere on the tape, and steps to the event before and after, as the arrow keys ask for.
+It measures seeks to random positions, and steps to the previous and next event, as with the arrow keys.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ def _filled(name: str, events: int) -> Tape:
 
 
 def _steps(tape: Tape, name: str) -> dict[str, list[tuple[float, float]]]:
-    """Milliseconds of each step, by the clock and by the processor."""
+    """Return the wall-clock and CPU milliseconds of each seek, by kind of seek."""
     frames = Frames(Player(tape, name), lambda frame: None)
-    frames._frame()  # the whole tape is folded once, as it grew
+    frames._frame()  # fold the whole tape once, as a live view would have
     dice = random.Random(7)
     places = [dice.randrange(1, tape.head) for _ in range(STEPS)]
     near = [n for _ in range(STEPS // 15) for n in _walk(dice.randrange(50, tape.head - 50))]
@@ -55,7 +55,7 @@ def _walk(n: int) -> list[int]:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     rows = []
     for events in (RING, 4 * RING):
         for name in _contract.names():

@@ -1,4 +1,4 @@
-"""An IPython shell as a kernel has it, without its history file."""
+"""An IPython shell like a kernel's, without a history file."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from traitlets.config import Config
 
 
 def shell() -> InteractiveShell:
-    """The shell of this process."""
+    """Return this process's IPython shell."""
     return InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
 
 
 def cell(ip: InteractiveShell, text: str) -> Any:
-    """Run a cell; its value. Raises what the cell raises."""
+    """Run a cell and return its value, or raise its exception."""
     ran = ip.run_cell(text)
     ran.raise_error()
     return ran.result

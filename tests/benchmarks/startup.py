@@ -1,9 +1,12 @@
-"""`%natslab up` to the first delivered message, against a nats-server started by hand.
+"""Benchmark the time from `%natslab up` to the first delivered message, against starting nats-server
+directly.
 
-Cells of a fresh kernel, as a notebook runs them. Before the clock starts ours has run `%load_ext natslab`,
-the bare one `import nats`. Both have the same server with an equal configuration (accounts, JetStream,
-limits) and the same nats-py lines after it. Two more ratios without an aim: with `%nats sub` and `%nats pub`
-in the place of these lines, cell by cell; and from the loading on, when the next cell follows at once.
+The cells run in a new kernel, as in a notebook. Before timing starts, natslab's side has run `%load_ext
+natslab`, and the baseline `import nats`. Both use the same server binary, an equivalent configuration
+(accounts, JetStream, limits) and the same nats-py code.
+
+Two more ratios have no target: one with `%nats sub` and `%nats pub` instead of that code, in separate cells,
+and one that includes loading, with no pause before the next cell.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ from natslab.servers.process import binary
 from tests.benchmarks.measure import ROOT, Row, at_most, environment, interleaved, middle, ratio
 
 REPEATS = 9
-PAUSE = 1.0  # seconds between the first cell and the next, of a person
+PAUSE = 1.0  # seconds that a user takes between the first cell and the next
 
 LOAD = {
     "bare": "import nats\nfrom tests.benchmarks.startup import start, stop",
@@ -52,7 +55,7 @@ _started: list[subprocess.Popen[bytes]] = []
 
 
 def start(program: str, folder: str) -> str:
-    """What a person writes who starts a server by hand; its URL."""
+    """Start nats-server as a user would without natslab, and return its URL."""
     server = subprocess.Popen(
         [program, "-c", f"{folder}/conf", "--ports_file_dir", folder],
         stdout=subprocess.DEVNULL,
@@ -68,14 +71,16 @@ def start(program: str, folder: str) -> str:
 
 
 def stop() -> None:
-    """End what `start` started."""
+    """Kill the servers that `start` started."""
     for server in _started:
         server.kill()
         server.wait()
 
 
 def _time(how: str, pause: float, *, loading: bool = False) -> float:
-    """Milliseconds from sending the first cell, or with `loading` the one before it, to the last answer."""
+    """Return the milliseconds from sending the first cell (with `loading`, the import cell) to the last
+    reply.
+    """
     tool = "natslab" if how in ("natslab", "magics") else "bare"
     with tempfile.TemporaryDirectory() as name:
         folder, logins = Path(name), Logins.fresh()
@@ -105,7 +110,7 @@ def _time(how: str, pause: float, *, loading: bool = False) -> float:
 
 
 def _run(client: Any, text: str) -> str:
-    """Run a cell; the text of its result."""
+    """Run a cell and return the text of its result."""
     shown: list[dict[str, Any]] = []
     answer = client.execute_interactive(text, timeout=60, output_hook=lambda m: shown.append(m["content"]))
     if answer["content"]["status"] != "ok":
@@ -114,7 +119,7 @@ def _run(client: Any, text: str) -> str:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     _time("bare", 0.0), _time("natslab", PAUSE)  # compiles the modules
     found = interleaved(
         REPEATS,

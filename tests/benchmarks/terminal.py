@@ -1,4 +1,4 @@
-"""One `natslab nats pub` as a whole process, against one that only imports nats-py."""
+"""Benchmark a whole `natslab nats pub` process against a process that only imports nats-py."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ REPEATS = 15
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     with Lab.up(watch=False) as lab:
         env = {**environment(), "NATS_URL": lab.url}
 
@@ -26,7 +26,7 @@ def run() -> list[Row]:
             return one("-m", "natslab", "nats", "pub", "orders.new", "hello")
 
         def bare() -> float:
-            # Without aiohttp, which would double the time and flatter ours.
+            # Block aiohttp, which would double the baseline and flatter natslab.
             return one("-c", "import sys; sys.modules['aiohttp'] = None; import nats")
 
         pub(), bare()  # compiles the modules

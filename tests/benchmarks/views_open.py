@@ -1,8 +1,8 @@
-"""A busy subject with every view open against none.
+"""Benchmark the throughput of a busy subject with every view open against no view open.
 
-One publisher and one subscriber, clients of the lab on the caller's own loop as in a learner's cell;
-the views' pumps run on natslab's loop in the same process, and every frame is encoded as the kernel
-would encode it. The rate counts from the first publish to the last delivery.
+The publisher and the subscriber are lab clients on the caller's event loop, as in a learner's cell. The views
+are updated on natslab's loop in the same process, and every frame is encoded as the kernel would encode it.
+The rate is measured from the first publish to the last delivery.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from tests.benchmarks import browserless
 from tests.benchmarks.measure import Row, at_least, interleaved, middle, ratio
 
 MESSAGES = 150_000
-BATCH = 1_000  # published without a pause; then the subscriber has its turn
+BATCH = 1_000  # messages published before yielding to the subscriber
 REPEATS = 9
 PAYLOAD = b"x" * 64
 
 
 async def _busy(lab: natslab.Lab, count: int) -> float:
-    """Messages a second through one publisher and one subscriber."""
+    """Return the messages per second from one publisher to one subscriber."""
     feeder, reader = await lab.connect("feeder"), await lab.connect("reader")
     got = 0
     done = asyncio.Event()
@@ -49,11 +49,11 @@ async def _busy(lab: natslab.Lab, count: int) -> float:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     browserless.install()
     names = _contract.names()
     with natslab.Lab.up() as lab:
-        # Wall clock is what counts; processor time tells the same on a machine that others use too.
+        # Wall-clock time is the result. CPU time is a cross-check for shared machines.
         spent: dict[str, list[float]] = {"none": [], "views": []}
 
         def busy(which: str) -> float:
@@ -73,7 +73,7 @@ def run() -> list[Row]:
                 for window in windows:
                     window.close()
 
-        asyncio.run(_busy(lab, MESSAGES))  # the first run warms the interpreter and the server up
+        asyncio.run(_busy(lab, MESSAGES))  # warm up the interpreter and the server
         rates = interleaved(REPEATS, none=none, views=everything)
     ours, bare = middle(rates["views"]), middle(rates["none"])
     return [

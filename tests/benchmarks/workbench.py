@@ -1,4 +1,4 @@
-"""What the workbench costs a page of JupyterLab: bytes to fetch, and main-thread time while it loads."""
+"""Benchmark the workbench's cost to a JupyterLab page: download size, and main-thread time during loading."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ HOME = ROOT / "labextension"
 
 
 def _released() -> bool:
-    """Whether what is built is what ships; what is built for development is larger and has source maps."""
+    """Return whether the extension is a production build. Development builds are larger, with source maps."""
     return BUILT.is_dir() and not list(BUILT.glob("*.map"))
 
 
 def _build() -> str:
-    """Build what ships; "" when that went well."""
+    """Run the production build. Return an error message, or "" on success."""
     node = shutil.which("node")
     if node is None or not (HOME / "node_modules").is_dir():
         return "needs node and labextension/node_modules"
@@ -31,12 +31,12 @@ def _build() -> str:
 
 
 def _size() -> float:
-    """Kilobytes of all scripts and styles, as a server sends them."""
+    """Return the gzipped size of the built scripts, which include the styles, in kilobytes."""
     return sum(len(gzip.compress(p.read_bytes(), 6)) for p in BUILT.glob("*.js")) / 1000
 
 
 def _ours(profile: dict[str, Any]) -> float:
-    """Milliseconds in which something of ours was on the stack."""
+    """Return the milliseconds of the CPU profile during which natslab's code was on the stack."""
     nodes = {node["id"]: node for node in profile["nodes"]}
     parent = {child: node["id"] for node in nodes.values() for child in node.get("children", ())}
     mine: dict[int, bool] = {}
@@ -86,7 +86,7 @@ def _loads() -> list[float]:
 
 
 def run() -> list[Row]:
-    """Measure."""
+    """Run the benchmark and return its result rows."""
     size = "workbench, gzipped"
     load = "workbench, main thread while JupyterLab loads"
     trouble = "" if _released() else _build()
