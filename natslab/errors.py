@@ -22,7 +22,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from natslab._util.escaping import escape_line
-from natslab._util.redaction import hidden
+from natslab._util.redaction import redact
 
 
 class NatslabError(Exception):
@@ -42,7 +42,7 @@ class NatslabError(Exception):
     """
 
     def __init__(self, what: str, hint: str = "") -> None:
-        what = hidden(what)  # it may quote credentials, and notebooks store their outputs
+        what = redact(what)  # it may quote credentials, and notebooks store their outputs
         super().__init__(what, hint)
         self.what = what
         self.hint = hint

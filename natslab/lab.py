@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
 
 import natslab
 from natslab import frontend
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.client import Client
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import CommandError, LabError
@@ -497,7 +497,7 @@ class Lab:
         """
         if name not in self.fleet.servers:
             raise CommandError(
-                f"There is no server called {name!r} in this lab.", available(self.fleet.servers)
+                f"There is no server called {name!r} in this lab.", available_hint(self.fleet.servers)
             )
         return LabServer(self, self.fleet.servers[name])
 
@@ -675,7 +675,7 @@ class Lab:
         client = self.hub.clients.get(label)
         if client is None:
             servers = list(self.fleet.servers)
-            names = available([*servers, *sorted(self.hub.clients)], len(servers) + 6)
+            names = available_hint([*servers, *sorted(self.hub.clients)], len(servers) + 6)
             raise CommandError(f"There is neither a server nor a client called {label!r} here.", names)
         run(self._sever(client))
 

@@ -139,7 +139,7 @@ def test_append_after_a_torn_line_keeps_the_encoding(tmp_path: Path, encoding: s
     path = tmp_path / "log"
     path.write_bytes("one\ncafé".encode(encoding)[:-1])
     files.append_line(path, "twö", "header")
-    first, _, last = files.decoded(path.read_bytes(), "replace").splitlines()
+    first, _, last = files.decode_text(path.read_bytes(), "replace").splitlines()
     assert (first, last) == ("one", "twö")
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab._util.text import available, duration, lasting
+from natslab._util.text import available_hint, format_elapsed, format_ns
 from tests.kit.wording import mentions
 
 
@@ -18,13 +18,13 @@ from tests.kit.wording import mentions
     ],
 )
 def test_elapsed_time_uses_the_largest_useful_unit(seconds, hours, expected):
-    assert lasting(seconds, hours=hours) == expected
+    assert format_elapsed(seconds, hours=hours) == expected
 
 
 def test_a_negative_duration_stays_a_number():
-    assert duration(-1) == "-1"
+    assert format_ns(-1) == "-1"
 
 
 def test_a_long_list_of_names_is_cut_and_counted():
-    hint = available([f"n{number}" for number in range(1, 21)])
+    hint = available_hint([f"n{number}" for number in range(1, 21)])
     assert mentions(hint, "n8", 12) and not mentions(hint, "n9")

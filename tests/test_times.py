@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab._util.times import GO_UNITS, parse_duration, unix_time
 from natslab.servers.config import callout
 
@@ -23,7 +23,7 @@ def test_parse_duration(text, go, cli):
 
 @given(st.integers(0, 10**17))
 def test_a_written_duration_is_read_back(nanoseconds):
-    assert parse_duration(duration(nanoseconds)) == pytest.approx(nanoseconds / 1e9)
+    assert parse_duration(format_ns(nanoseconds)) == pytest.approx(nanoseconds / 1e9)
 
 
 @given(st.text("0123456789.nuµmshd -+e", max_size=12))

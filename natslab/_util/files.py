@@ -29,7 +29,7 @@ MAX_YAML_VALUES = 100_000
 MAX_GUNZIP_SIZE = 128 * MB
 MAX_DAMAGED_LINES = 10_000  # after which a reader of JSON lines gives up
 
-_TEMPORARY = ".natslab-tmp"
+_TEMP_SUFFIX = ".natslab-tmp"
 _DESCRIPTOR = re.compile(r"/dev/(?:std(?:out|err)$|fd/)")  # may lead to a file that the shell has open
 
 
@@ -173,7 +173,7 @@ def append_line(path: Path, line: str, header: str = "") -> None:
         with contextlib.suppress(OSError):  # some network file systems have no locks
             fcntl.flock(file, fcntl.LOCK_EX)
         size = file.seek(0, os.SEEK_END)
-        encoding = _encoding(os.pread(file.fileno(), 4, 0))
+        encoding = _detect_encoding(os.pread(file.fileno(), 4, 0))
         newline = "\n".encode(encoding)
         lines = [header, line] if header and not size else [line]
         content = "".join(f"{text}\n" for text in lines).encode(encoding, "replace")
@@ -189,13 +189,13 @@ def append_line(path: Path, line: str, header: str = "") -> None:
 
 def is_temporary(path: Path) -> bool:
     """Return whether `path` is named like the temporary file of a running or killed write."""
-    return path.name.startswith(".") and path.name.endswith(_TEMPORARY)
+    return path.name.startswith(".") and path.name.endswith(_TEMP_SUFFIX)
 
 
 def _temporary_name(target: Path) -> Path:
     """Return a random hidden path beside `target`, for its temporary file."""
     # 50 characters of four bytes each still fit into a file name.
-    return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}{_TEMPORARY}")
+    return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}{_TEMP_SUFFIX}")
 
 
 def _replace(temporary: Path | None, target: Path) -> None:
@@ -249,7 +249,7 @@ def gunzip(content: bytes) -> bytes:
 
 def read_json(path: Path, max_size: int = MAX_FILE_SIZE) -> Any:
     """Parse a JSON file in any encoding that `decode_text` accepts. Raises OSError or ValueError."""
-    return load_json(decoded(read_bytes(path, max_size)))
+    return load_json(decode_text(read_bytes(path, max_size)))
 
 
 def load_json(content: str | bytes | bytearray, **options: Any) -> Any:
@@ -374,20 +374,20 @@ def _too_large(max_size: int) -> LimitError:
     return LimitError(f"it is larger than {size}")
 
 
-def decoded(content: bytes, errors: str = "strict") -> str:
+def decode_text(content: bytes, errors: str = "strict") -> str:
     """Decode the content of a text file: UTF-8, or UTF-16 or UTF-32 with a byte order mark, which is removed.
 
     `errors` is as in `bytes.decode`. Raises UnicodeDecodeError, a ValueError.
     """
-    return content.decode(_encoding(content), errors).removeprefix("\ufeff")
+    return content.decode(_detect_encoding(content), errors).removeprefix("\ufeff")
 
 
-def _encoding(content: bytes) -> str:
+def _detect_encoding(content: bytes) -> str:
     """Return the encoding that the byte order mark of `content` indicates; "utf-8" without one."""
-    return next((encoding for bom, encoding in _MARKS if content.startswith(bom)), "utf-8")
+    return next((encoding for bom, encoding in _BOMS if content.startswith(bom)), "utf-8")
 
 
-_MARKS = (
+_BOMS = (
     (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16, whose mark it begins with
     (codecs.BOM_UTF32_BE, "utf-32-be"),
     (codecs.BOM_UTF16_LE, "utf-16-le"),

@@ -10,7 +10,7 @@ _collected: ContextVar[list[str] | None] = ContextVar("natslab.notices", default
 
 
 @contextlib.contextmanager
-def collected_in(warnings: list[str]) -> Iterator[None]:
+def collect_warnings(warnings: list[str]) -> Iterator[None]:
     """Append the warnings of this block, and of the tasks that it creates, to `warnings`."""
     token = _collected.set(warnings)
     try:

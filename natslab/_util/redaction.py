@@ -4,46 +4,46 @@ from __future__ import annotations
 
 import re
 
-from natslab._util.text import without_userinfo
+from natslab._util.text import redact_urls
 
 MASK = "****"
 _LONG_WORD = re.compile(r"[\w-]{16,}")
 
-_BY_SHAPE = re.compile(
+_CREDENTIAL = re.compile(
     r"S[OAUNCX][A-Z2-7]{56}\b"  # an nkey's seed
     # a JWT: it may be a bearer token, or a callout request with a password
     r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"
     r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
 )
-_MOST = 1000  # only the newest are kept: each costs a search in every long word
-_kept: dict[str, None] = {}
+_MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
+_secrets: dict[str, None] = {}
 
 
-def keep(secret: str) -> str:
+def register_secret(secret: str) -> str:
     """Register a random token to be redacted from now on, and return it unchanged.
 
     Only a single word of 16 or more characters is registered; a shorter one could match ordinary text.
     """
     if _LONG_WORD.fullmatch(secret):
-        _kept[secret] = None
-        if len(_kept) > _MOST:
-            del _kept[next(iter(_kept))]
+        _secrets[secret] = None
+        if len(_secrets) > _MAX_SECRETS:
+            del _secrets[next(iter(_secrets))]
     return secret
 
 
-def without_kept(text: str) -> str:
+def redact_registered(text: str) -> str:
     """Return `text` with every secret from `register_secret` replaced by MASK."""
-    return _LONG_WORD.sub(lambda match: _masked(match[0]), text)
+    return _LONG_WORD.sub(lambda match: _mask_word(match[0]), text)
 
 
-def _masked(word: str) -> str:
+def _mask_word(word: str) -> str:
     """Return `word` with the registered secrets in it replaced by MASK."""
-    if not word.replace("_", "").isalpha() or word in _kept:  # most long words are field names
-        for secret in tuple(_kept):
+    if not word.replace("_", "").isalpha() or word in _secrets:  # most long words are field names
+        for secret in tuple(_secrets):
             word = word.replace(secret, MASK)
     return word
 
 
-def hidden(text: str) -> str:
+def redact(text: str) -> str:
     """Return `text` with registered secrets, nkey seeds, JWTs, private keys and URL credentials masked."""
-    return _BY_SHAPE.sub(MASK, without_userinfo(without_kept(text)))
+    return _CREDENTIAL.sub(MASK, redact_urls(redact_registered(text)))

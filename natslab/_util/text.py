@@ -8,32 +8,32 @@ from collections.abc import Iterable
 from natslab._util.escaping import shell_word
 
 #: How a command writes a literal `{=` in a name: a notebook evaluates the expression to a brace.
-BRACE = "{=chr(123)}="
-_SMALL = "no one two three four five six seven eight nine ten eleven twelve".split()
+ESCAPED_BRACE = "{=chr(123)}="
+_NUMBER_WORDS = "no one two three four five six seven eight nine ten eleven twelve".split()
 
 
-def amount(n: int) -> str:
+def format_int(n: int) -> str:
     """Format an integer for prose, with spaces between thousands from 10 000 on: "1000", "10 000"."""
     return f"{n:,}".replace(",", " ") if abs(n) >= 10_000 else str(n)
 
 
-def count_of(n: int, singular: str, plural: str = "") -> str:
+def pluralize(n: int, singular: str, plural: str = "") -> str:
     """Return `n` with its noun: "1 message", "2 messages". `plural` defaults to `singular` plus "s"."""
-    return f"{amount(n)} {singular if n == 1 else plural or singular + 's'}"
+    return f"{format_int(n)} {singular if n == 1 else plural or singular + 's'}"
 
 
-def in_words(n: int) -> str:
+def spell_number(n: int) -> str:
     """Return a number up to twelve as a word ("no" for 0, "one", "two"), and a larger one as digits."""
-    return _SMALL[n] if n < len(_SMALL) else str(n)
+    return _NUMBER_WORDS[n] if n < len(_NUMBER_WORDS) else str(n)
 
 
-def listed(names: Iterable[str]) -> str:
+def join_names(names: Iterable[str]) -> str:
     """Join names for a sentence: "n1", "n1 and n2", "n1, n2 and n3"; "" if there are none."""
     *others, last = list(names) or [""]
     return f"{', '.join(others)} and {last}" if others else last
 
 
-def natural(name: str) -> tuple[tuple[int, int, str], ...]:
+def natural_key(name: str) -> tuple[tuple[int, int, str], ...]:
     """Return a sort key that orders the numbers in names by value, so that n2 comes before n10."""
     return tuple(
         (0, int(part[:18]), part) if part.isdecimal() and part.isascii() else (1, 0, part)
@@ -41,7 +41,7 @@ def natural(name: str) -> tuple[tuple[int, int, str], ...]:
     )
 
 
-def available(names: Iterable[str], most: int = 8) -> str:
+def available_hint(names: Iterable[str], limit: int = 8) -> str:
     """Return a sentence that lists the valid names: "There is n1.", "There are n1 and n2.", "There is none."
 
     Names beyond the first `limit` are only counted.
@@ -49,11 +49,11 @@ def available(names: Iterable[str], most: int = 8) -> str:
     choices = list(names)
     if not choices:
         return "There is none."
-    if len(choices) > most:
-        return f"There are {', '.join(choices[:most])} and {len(choices) - most} more."
+    if len(choices) > limit:
+        return f"There are {', '.join(choices[:limit])} and {len(choices) - limit} more."
     if len(choices) == 1:
         return f"There is {choices[0]}."
-    return f"There are {listed(choices)}."
+    return f"There are {join_names(choices)}."
 
 
 def closest(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
@@ -71,7 +71,7 @@ def did_you_mean(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
 
 def quoted(name: object) -> str:
     """Quote an untrusted name as one word of a suggested command, for a notebook or a shell."""
-    return shell_word(str(name)).replace("{=", BRACE)
+    return shell_word(str(name)).replace("{=", ESCAPED_BRACE)
 
 
 def command(prefix: str, *names: object, flags: str = "") -> str:
@@ -88,12 +88,12 @@ def command(prefix: str, *names: object, flags: str = "") -> str:
     return " ".join([prefix, *args])
 
 
-def figure(number: int | None, plain: bool = False) -> str:
+def format_count(number: int | None, plain: bool = False) -> str:
     """Format a number for a table, with thousands commas unless `plain`; "?" for None."""
     return "?" if number is None else str(number) if plain else f"{number:,}"
 
 
-def size(number: int | None) -> str:
+def format_size(number: int | None) -> str:
     """Format a number of bytes as the nats CLI does, such as "512 B" or "1.5 KiB"; "?" for None."""
     if number is None:
         return "?"
@@ -105,7 +105,7 @@ def size(number: int | None) -> str:
     return f"{value:.0f} {unit}" if unit == "B" or value >= 10 else f"{value:.1f} {unit}"
 
 
-def duration(ns: int) -> str:
+def format_ns(ns: int) -> str:
     """Format nanoseconds exactly, in the syntax of duration flags: "1h", "1m30s", "250ms", "0s".
 
     A negative value is returned as a bare number.
@@ -124,12 +124,12 @@ def duration(ns: int) -> str:
     return "".join(parts) or "0s"
 
 
-def interval(seconds: float) -> str:
+def format_interval(seconds: float) -> str:
     """Format a configured time in seconds: "200 ms" below one second, otherwise like "1.5 s"."""
     return f"{1000 * seconds:.0f} ms" if seconds < 0.9995 else f"{seconds:g} s"
 
 
-def waited(nanoseconds: int) -> str:
+def format_wait(nanoseconds: int) -> str:
     """Format a latency in nanoseconds with three significant digits: "204 µs", "12.5 ms", "1.2 s"."""
     for unit, length in (("µs", 1e3), ("ms", 1e6), ("s", 1e9)):
         if nanoseconds < 999.5 * length or unit == "s":
@@ -137,7 +137,7 @@ def waited(nanoseconds: int) -> str:
     return f"{nanoseconds / length:.3g} {unit}"
 
 
-def lasting(seconds: float, *, hours: bool = False) -> str:
+def format_elapsed(seconds: float, *, hours: bool = False) -> str:
     """Format elapsed seconds roughly: "4.2 s", "38 s", "3 min"; with `hours` also "5 h"."""
     if hours and seconds >= 7200:
         return f"{seconds / 3600:.0f} h"
@@ -146,12 +146,12 @@ def lasting(seconds: float, *, hours: bool = False) -> str:
     return f"{seconds:.0f} s" if seconds >= 9.95 else f"{max(0.0, seconds):.1f} s"
 
 
-def release(version: str) -> tuple[int, ...]:
+def major_minor(version: str) -> tuple[int, ...]:
     """Return the major and minor number of a version, for comparisons: (2, 11) for "2.11.3-RC.1"."""
     return tuple(map(int, re.findall(r"\d+", version)[:2]))
 
 
-def without_userinfo(text: str) -> str:
+def redact_urls(text: str) -> str:
     """Return `text` with the credentials in its URLs masked, even if a URL is truncated or has no scheme."""
     return re.sub(
         r"""(?<=://)[^/\s,'"]*@|(?<![^\s,='"])[\w-]+:[^/\s,'"]+@(?=[\w.-]+:\d)""",

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import TypeVar
 from urllib.parse import parse_qsl, unquote
 
-from natslab._util.files import MB, decoded, read_bytes, read_json
-from natslab._util.text import available
+from natslab._util.files import MB, decode_text, read_bytes, read_json
+from natslab._util.text import available_hint
 from natslab._util.xdg import xdg_home
 from natslab.auth import store
 from natslab.errors import ClientError, CommandError
@@ -40,7 +40,7 @@ def credentials(uri: str) -> str:
         except CommandError:
             with contextlib.suppress(OSError, ValueError):  # nsc keeps a second copy of the seed there
                 copy = keystore / "creds" / operator.name / account.name / f"{user.name}.creds"
-                return decoded(read_bytes(copy, MB))
+                return decode_text(read_bytes(copy, MB))
             raise
 
 
@@ -83,5 +83,6 @@ def _find(entities: Sequence[T], name: str, kind: str) -> T:
         if name.lower() in (entity.name.lower(), entity.subject.lower()):
             return entity
     raise CommandError(
-        f"The nsc store has no readable {kind} {name[:60]!r}.", available(entity.name for entity in entities)
+        f"The nsc store has no readable {kind} {name[:60]!r}.",
+        available_hint(entity.name for entity in entities),
     )

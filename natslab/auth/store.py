@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from natslab._util import notices
-from natslab._util.files import MB, decoded, read_bytes
-from natslab._util.text import available, command
+from natslab._util.files import MB, decode_text, read_bytes
+from natslab._util.text import available_hint, command
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, keys, shape, validation, writing
 from natslab.errors import CommandError
@@ -41,7 +41,7 @@ def read_seed(public: str, keystore: Path) -> str:
     if not os.path.exists(path):
         raise CommandError(f"The seed of {public} is not on this machine.", f"It would lie in {path}.")
     try:
-        content = keys.found_in(decoded(read_bytes(path, MB)), "")
+        content = keys.found_in(decode_text(read_bytes(path, MB)), "")
         if keys.public(content) == public:
             return content
     except (OSError, ValueError, CommandError):
@@ -141,7 +141,7 @@ class Holder:
     def token(self) -> str:
         """The stored JWT, read from its file. Raises CommandError if that fails."""
         try:
-            return decoded(read_bytes(self.path, MAX_JWT_SIZE)).strip()
+            return decode_text(read_bytes(self.path, MAX_JWT_SIZE)).strip()
         except (OSError, ValueError) as error:
             reason = (
                 "it is not text" if isinstance(error, UnicodeError) else getattr(error, "strerror", error)
@@ -422,7 +422,7 @@ class Account(Holder):
             names = [*(role.get("role") or role["key"] for role in self.roles), *self.plain_keys]
             raise CommandError(
                 f"The account {self.name} has {count} for the role {name[:60]}.",
-                available([role["key"] for role in matches] or names),
+                available_hint([role["key"] for role in matches] or names),
             )
         return matches[0]
 
@@ -578,4 +578,4 @@ def _lookup(paths: dict[str, Path], name: str, load: Callable[[Path], T], missin
     for entity in _readable(paths, load):
         if entity.subject == name:
             return entity
-    raise CommandError(f"{missing} {name[:60]}.", available(paths))
+    raise CommandError(f"{missing} {name[:60]}.", available_hint(paths))

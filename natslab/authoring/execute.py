@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab import frontend
-from natslab._util.files import LimitError, decoded, load_json, read_bytes, rewriting
+from natslab._util.files import LimitError, decode_text, load_json, read_bytes, rewriting
 from natslab.authoring import kernels, nbval_marks
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
@@ -46,7 +46,7 @@ def read(path: Path) -> Any:
     import nbformat
 
     try:
-        text = decoded(read_bytes(path))
+        text = decode_text(read_bytes(path))
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Name a notebook.") from None
     except LimitError as e:

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.files import writing_together
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.authoring import rules
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, marks
@@ -67,8 +67,8 @@ def hand_out(
     if any(marks.is_marked(cell) for notebook in custom.values() for cell in notebook.cells):
         lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
     if removed := before - set(folder.glob("*.ipynb")):
-        lines.append(f"Took away {count_of(len(removed), 'untouched lesson')}; --only all brings all back.")
-    return [*lines, f"{folder} has {count_of(len(lessons.listed(folder)), 'lesson')}."]
+        lines.append(f"Took away {pluralize(len(removed), 'untouched lesson')}; --only all brings all back.")
+    return [*lines, f"{folder} has {pluralize(len(lessons.listed(folder)), 'lesson')}."]
 
 
 def _notices(notebook: Any) -> Iterator[str]:

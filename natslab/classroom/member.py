@@ -36,7 +36,7 @@ class Member(ABC):
         self.ticks: Listeners[[]] = Listeners()
         self.client = Client()
         self._broker = StandaloneServer()
-        redaction.keep(own_ticket.code)
+        redaction.register_secret(own_ticket.code)
 
     @abstractmethod
     async def connect(self) -> None:

@@ -7,7 +7,7 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.drawing.scene import Scene
 from natslab.errors import CommandError
 
@@ -50,7 +50,7 @@ class Fault(msgspec.Struct, tag="fault"):
     def line(self) -> str:
         """Return the command that causes the fault. Raises CommandError for others; both ends check."""
         if self.verb not in FAULTS:
-            raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {listed(FAULTS)}.")
+            raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {join_names(FAULTS)}.")
         for word in self.words:
             if not _FAULT_WORD.fullmatch(word):
                 raise CommandError(

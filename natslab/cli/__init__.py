@@ -245,7 +245,7 @@ def progress(folders: tuple[Path, ...]) -> None:
               show_default=True, help="The sheet to write, .html or .md.")  # fmt: skip
 def summary(lessons: tuple[Path, ...], output: Path) -> None:
     """Write the terminal tables of lessons on one sheet: of numbers, notebooks, a folder, or of all."""
-    from natslab._util.text import count_of
+    from natslab._util.text import pluralize
     from natslab.learning.lessons import find, shipped
     from natslab.learning.summary import write
 
@@ -256,7 +256,7 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
         ]
         chosen += sorted(lesson.glob("[0-9][0-9]-*.ipynb")) if lesson.is_dir() else numbered or [find(lesson)]
     problems: list[str] = []
-    click.echo(f"{count_of(write(chosen, output, problems), 'lesson')} → {output}")
+    click.echo(f"{pluralize(write(chosen, output, problems), 'lesson')} → {output}")
     authoring.fail_with(problems)
 
 

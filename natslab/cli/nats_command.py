@@ -18,7 +18,7 @@ import click
 from natslab import frontend
 from natslab._util.escaping import escape_controls, escape_line, json_text
 from natslab._util.files import LimitError, read_stream
-from natslab._util.text import BRACE
+from natslab._util.text import ESCAPED_BRACE
 from natslab.commands import parse
 from natslab.commands.common import stored_context
 from natslab.commands.common.flags import ENVIRONMENT
@@ -222,7 +222,7 @@ def _here(text: str) -> str:
     """Return `text` with notebook wording, such as `%nats`, replaced by that for a terminal."""
     for pattern, replacement in _HERE:
         text = pattern.sub(replacement, text)
-    return text.replace(BRACE, "{=")
+    return text.replace(ESCAPED_BRACE, "{=")
 
 
 def _said_here(error: NatslabError) -> NatslabError:

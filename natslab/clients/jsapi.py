@@ -18,8 +18,8 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
-from natslab._util.text import available as there_are
-from natslab._util.text import closest, command, listed, size
+from natslab._util.text import available_hint as there_are
+from natslab._util.text import closest, command, format_size, join_names
 from natslab.clients.in_flight import untraced
 from natslab.clients.jserrors import explain, named_in
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
@@ -137,7 +137,7 @@ class Api:
         """Raise ClientError if a reply with `count` items of `item_size` bytes could exceed max_payload."""
         if count and count * item_size + _INFO_SIZE > self.client.max_payload:
             raise ClientError(
-                f"A list of {count:,} {items} could exceed max_payload ({size(self.client.max_payload)}) "
+                f"A list of {count:,} {items} could exceed max_payload ({format_size(self.client.max_payload)}) "
                 "and close the leafnode connection to that JetStream domain.",
                 f"{advice} to a server of that domain.",
             )
@@ -427,8 +427,11 @@ async def _reserved(api: Api, error: JetStreamError, subject: str, body: dict[st
     if not sizes:
         return None
     largest, *rest = sorted(sizes, key=lambda name: -sizes[name])[:3]
-    summary = listed(
-        [f"{largest} has reserved {size(sizes[largest])}", *(f"{n} {size(sizes[n])}" for n in rest)]
+    summary = join_names(
+        [
+            f"{largest} has reserved {format_size(sizes[largest])}",
+            *(f"{n} {format_size(sizes[n])}" for n in rest),
+        ]
     )
     edit = command("%js stream edit", largest, flags="--max-bytes SIZE")
     return (

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab import frontend
 from natslab._util import notices
-from natslab._util.redaction import hidden
+from natslab._util.redaction import redact
 from natslab.commands.catalogue import seek
 from natslab.commands.common import client_errors, registry, shell_words, violations
 from natslab.commands.common.context import Context, masked
@@ -99,7 +99,7 @@ class Command:
             guard(parsed.verb, context)
         self._mark(True)
         try:
-            with notices.collected_in(context.warnings):
+            with notices.collect_warnings(context.warnings):
                 result = parsed.verb.run(context, **self.values)
             if inspect.iscoroutine(result):
                 if parsed.root is not NATSLAB:
@@ -116,7 +116,7 @@ class Command:
                     client_errors.without_lab(e)
                 if isinstance(e, ClientError) and context.warnings:  # an unused flag may be the cause
                     e.hint = " ".join(
-                        [e.hint, *(f"Note: {hidden(text)}" for text in context.warnings)]
+                        [e.hint, *(f"Note: {redact(text)}" for text in context.warnings)]
                     ).strip()
                     e.args = (e.what, e.hint)
                 raise
@@ -126,7 +126,7 @@ class Command:
                 ) from None
             raise
         if isinstance(result, Result):
-            result.warn(*parsed.notes, *map(hidden, context.warnings), *dict.fromkeys(context.problems))
+            result.warn(*parsed.notes, *map(redact, context.warnings), *dict.fromkeys(context.problems))
             if context.problems and not result.exit_status:
                 result.exits(1)
             result.notes += context.notes
@@ -165,7 +165,7 @@ async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     Errors are raised as a NatslabError that names the cause, if that is known. A result that may be stale
     gets a note.
     """
-    with notices.collected_in(context.warnings):
+    with notices.collect_warnings(context.warnings):
         task = asyncio.ensure_future(work)
     server_down: asyncio.Future[ServerError] = asyncio.get_running_loop().create_future()
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
 from natslab.drawing.shapes import placed
@@ -28,7 +28,7 @@ def header(scene: Scene) -> list[Mark]:
         marks.append(Group(key=f"head/{name}", marks=[_server(f"head/sign/{name}", state, x)], title=title))
         x += 13
     n = len(scene.servers)
-    text = f"{scene.lab} · {count_of(n, 'server')}" if n else f"{scene.lab} · no server"
+    text = f"{scene.lab} · {pluralize(n, 'server')}" if n else f"{scene.lab} · no server"
     max_width = scene.width - BUTTONS - x
     if scene.foreign and (not n or text_width(text, "t12") > min(max_width, 220)):
         text = shorten(scene.lab, 220, "t12")

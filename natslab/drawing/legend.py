@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import label, path
 from natslab.drawing.scene import Group, Mark, Scene
@@ -23,7 +23,7 @@ def legend_marks(scene: Scene) -> list[Mark]:
         key = f"legend/{item.word}"
         runs = [(item.word, "t12")]
         if item.count is not None:
-            runs.append((f" {amount(item.count)}", "t12 ink3 num"))
+            runs.append((f" {format_int(item.count)}", "t12 ink3 num"))
         width = runs_width(runs)
         if x > 24 and x + 20 + width > scene.width - 24:
             x, y = 24.0, y + LINE

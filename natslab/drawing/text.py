@@ -8,7 +8,7 @@ import unicodedata
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 
 Run = tuple[str, str]  # (text, classes)
 SENTENCE, NOTE = 85, 105  # characters that always fit in a headline, and in the note below it
@@ -78,7 +78,7 @@ def text_of(payload: bytes, size: int) -> str:
     text = raw.decode("utf-8", "ignore" if len(payload) > len(raw) or size > len(payload) else "replace")
     unprintable = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
     if unprintable * 5 > len(text):
-        return count_of(size, "byte")
+        return pluralize(size, "byte")
     text = plain(re.sub(r"\s+", " ", text.strip()))
     return text if len(text) <= VALUE and size <= len(raw) else text[: VALUE - 1] + "…"
 

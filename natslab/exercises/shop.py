@@ -13,7 +13,7 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.auth.read_only import READ_ONLY
 from natslab.clients.subject import check_subject
 from natslab.clients.workload import Workload, ignore
@@ -67,7 +67,7 @@ class Shop:
     def url(self, user: str) -> str:
         """Return the server's URL with the credentials of `user`. Raises CommandError for an unknown user."""
         if user not in self._passwords:
-            raise CommandError(f"The shop has no user {user!r}.", available(list(self._passwords)))
+            raise CommandError(f"The shop has no user {user!r}.", available_hint(list(self._passwords)))
         return f"nats://{user}:{self._passwords[user]}@{self._server.address}"
 
     def configure_checkout(self, subject: str) -> None:

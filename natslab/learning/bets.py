@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import CommandError
 
 Kind = Literal["one", "several", "order", "number"]
@@ -79,14 +79,14 @@ class Answer:
 
     def facts(self) -> str:
         """Return the result as a sentence that is the same in every run; a band replaces a random value."""
-        seen = f"{self.band[0]:g} to {self.band[1]:g}" if self.band else listed(self.seen) or "nothing"
+        seen = f"{self.band[0]:g} to {self.band[1]:g}" if self.band else join_names(self.seen) or "nothing"
         if "{}" in self.sentence:
             return self.sentence.replace("{}", seen)
         return self.sentence or f"It was {seen}."
 
     def verdict(self) -> str:
         """Return the guess, if any, and the result: "You said 1. The server sent 5."."""
-        guess = listed(
+        guess = join_names(
             [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.said]
         )
         return f"You said {guess}. {self.facts()}" if guess else self.facts()

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.errors import CommandError
 from natslab.learning import course, notebook_file
 from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
@@ -92,7 +92,7 @@ def matching(number: str, names: list[str]) -> list[str]:
     if not matches:
         raise CommandError(
             f"There is no lesson {number or 'without a number'}.",
-            available(dict.fromkeys(name[:2] for name in names), 99),
+            available_hint(dict.fromkeys(name[:2] for name in names), 99),
         )
     return matches
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import decoded, load_json, read_bytes
+from natslab._util.files import decode_text, load_json, read_bytes
 
 
 def read(path: Path) -> dict[str, Any]:
@@ -15,7 +15,7 @@ def read(path: Path) -> dict[str, Any]:
 
 def parse(content: bytes) -> dict[str, Any]:
     """Return the notebook in a file's content. Raises ValueError if it is damaged or beyond a limit."""
-    notebook: dict[str, Any] = load_json(decoded(content))
+    notebook: dict[str, Any] = load_json(decode_text(content))
     check_shape(notebook)
     return notebook
 

@@ -18,7 +18,7 @@ from natslab._util.files import (
     MB,
     LimitError,
     append_line,
-    decoded,
+    decode_text,
     describe_lines,
     load_json,
     read_bytes,
@@ -90,7 +90,7 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
     """
     path = folder / FILE
     try:
-        text = decoded(read_bytes(path, MAX_SIZE), "replace")
+        text = decode_text(read_bytes(path, MAX_SIZE), "replace")
     except FileNotFoundError:
         return []
     except OSError as e:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.errors import CommandError
 from natslab.learning import editions, notebook_file, progress
 
@@ -105,7 +105,7 @@ def read(folders: Sequence[Path]) -> Roster:
         all_homes |= {home.resolve() for home in homes}
     if not all_homes:
         raise CommandError(roster.unread[0], "Name the learners' folders: natslab progress class/*")
-    for home in sorted(all_homes, key=lambda home: natural(str(home))):
+    for home in sorted(all_homes, key=lambda home: natural_key(str(home))):
         roster.learners[_name(home, all_homes)] = _works(home, roster.unread, roster.partly_read)
     return roster
 

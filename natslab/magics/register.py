@@ -323,9 +323,9 @@ def _without_secrets(text: str, printer: Any, cycle: bool) -> None:
 
     A notebook stores each cell's value, and `lab.url` or `lab.login` would put a password there.
     """
-    from natslab._util.redaction import without_kept
+    from natslab._util.redaction import redact_registered
 
-    printer.text(without_kept(repr(text)))
+    printer.text(redact_registered(repr(text)))
 
 
 _loaded: Loaded | None = None
@@ -352,7 +352,7 @@ def unload(ip: Any) -> None:
 
 def act(command: str) -> Any:
     """Run the command behind a button, without evaluating `{=expr}`, and return its result."""
-    from natslab._util.text import BRACE
+    from natslab._util.text import ESCAPED_BRACE
     from natslab.commands import parse
 
-    return parse(command.replace(BRACE, "{="), python=False).run()
+    return parse(command.replace(ESCAPED_BRACE, "{="), python=False).run()

@@ -7,7 +7,7 @@ from collections import deque
 from itertools import pairwise
 from typing import NamedTuple
 
-from natslab._util.text import amount, lasting, size
+from natslab._util.text import format_elapsed, format_int, format_size
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Scene
 from natslab.sources.metrics.rules import Rule
@@ -82,7 +82,7 @@ class Dashboard:
         scene.lab, scene.servers, scene.foreign = board.lab, board.servers, board.foreign
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
         span = max(1, times[-1] - times[0])
-        scene.sentence = [(f"The last {lasting(span)}, summed over all servers.", "")]
+        scene.sentence = [(f"The last {format_elapsed(span)}, summed over all servers.", "")]
         for i, (title, curves) in enumerate(PANELS.items()):
             pen = Pen(f"panel/{i}")
             pen.label("title", 0, 0, title, "t13 w6")
@@ -94,7 +94,7 @@ class Dashboard:
         """Draw one chart with its legend, for the `span` seconds from the tape time `start`."""
         lines = {curve: self._points(curve) for curve in curves}
         top, floor = max(1, *(v for points in lines.values() for _, v in points)), HIGH + 10
-        formatter = size if curves[0].metric.endswith("bytes") else amount
+        formatter = format_size if curves[0].metric.endswith("bytes") else format_int
         pen.label("top", WIDE, 0, formatter(round(top)), "t11 ink3 num end")
         pen.path("frame", f"M0 10H{WIDE}M0 {floor}H{WIDE}", "edge line")
         for i, (curve, points) in enumerate(lines.items()):

@@ -31,7 +31,7 @@ class Endpoint(ThreadingTCPServer):
         except (OSError, OverflowError):
             raise CommandError(f"Port {port} cannot be used.", "Name another, or leave out --port.") from None
         self.pages, self.port = pages, self.server_address[1]
-        self.token = redaction.keep(secrets.token_hex(16))
+        self.token = redaction.register_secret(secrets.token_hex(16))
         threading.Thread(target=self.serve_forever, args=(0.1,), name="natslab metrics", daemon=True).start()
 
     def close(self) -> None:

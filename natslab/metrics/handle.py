@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from natslab._util.text import available, did_you_mean, listed
+from natslab._util.text import available_hint, did_you_mean, join_names
 from natslab.drawing.svg import to_svg
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.loop import run
@@ -194,7 +194,7 @@ class Metrics:
             if name in firing or not (name or firing):
                 return firing
             if self._tape.over or self._tape.now() > deadline:
-                problem = f"{name} did not fire" if name else f"{listed(firing)} did not clear"
+                problem = f"{name} did not fire" if name else f"{join_names(firing)} did not clear"
                 raise Timeout(f"{problem} within {timeout:g} s.", "See why: %natslab view alerts")
             await asyncio.sleep(0.02)
 
@@ -231,5 +231,5 @@ class Metrics:
 def _known(kind: str, name: str, names: Collection[str]) -> None:
     """Raise CommandError with a suggestion if `name` is not among the `names` of this `kind`."""
     if name not in names:
-        hint = did_you_mean(name, names) or available(names, 12)
+        hint = did_you_mean(name, names) or available_hint(names, 12)
         raise CommandError(f"There is no {kind} called {name!r}.", hint)

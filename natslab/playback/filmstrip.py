@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import Circle, Flight, Group, Mark, Scene, Text
 from natslab.drawing.text import wrapped
@@ -46,7 +46,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
             raise CommandError("The reports of an attached NATS make no filmstrip.", "Take a still instead.")
         supported = [name for name in views.names() if hasattr(views.load(name), "moments")]
         raise CommandError(
-            f"The {player.name} view has no filmstrip.", f"There is one of {listed(supported)}."
+            f"The {player.name} view has no filmstrip.", f"There is one of {join_names(supported)}."
         )
     tape, last = player.tape, player.at(n)
     film: Film = view.moments(last)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.escaping import escape_controls
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg
 from natslab.playback import html_page
@@ -151,7 +151,7 @@ class View:
                 raise CommandError(
                     f"Of an attached NATS the {self.name} view is no graph.", "Use view.table()."
                 )
-            hint = f"view.dot() works for {listed(graphs)}."
+            hint = f"view.dot() works for {join_names(graphs)}."
             raise CommandError(f"The {self.name} view is not a graph.", hint)
         return Graph(source)
 

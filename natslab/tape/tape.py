@@ -22,7 +22,7 @@ from natslab._util.files import (
     MB,
     LimitError,
     check_depth,
-    decoded,
+    decode_text,
     read_bytes,
     rewriting,
 )
@@ -227,7 +227,7 @@ class Tape:
         except LimitError as e:
             raise LabError(f"The tape {source} cannot be read: {e}.", "Check the path.") from None
         if not content.startswith(b"{"):  # another program saved it with a byte order mark
-            content = decoded(content, "replace").encode()
+            content = decode_text(content, "replace").encode()
         body = content.rstrip()  # an editor may have added a line end
         trailer = _decode(body[body.rfind(b"\n") + 1 :], _Last)
         head, damaged = _decode(body.partition(b"\n")[0], _Head), []

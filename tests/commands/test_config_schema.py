@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common import config_schema as schema
 from natslab.commands.common.config_schema import (
@@ -141,7 +141,7 @@ def test_any_text_is_read_or_refused(text: str) -> None:
 
 @given(st.integers(min_value=0, max_value=10**17))
 def test_durations_go_there_and_back(ns: int) -> None:
-    back = seconds(duration(ns))
+    back = seconds(format_ns(ns))
     assert back is not None
     assert round(back * 1e9) == pytest.approx(ns, rel=1e-12)
 

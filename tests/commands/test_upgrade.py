@@ -14,7 +14,7 @@ import pytest
 
 import natslab
 from natslab import Lab, NatslabError
-from natslab._util.text import release
+from natslab._util.text import major_minor
 from natslab.errors import LabError
 from natslab.servers.cluster.configuring import configure
 from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
@@ -81,7 +81,7 @@ def test_an_old_leafnode_finds_its_hub(snapshot):
 @pytest.mark.parametrize("series", releases.PINNED)
 def test_api_levels_are_those_that_servers_report(series):
     with Lab.up(version=series, watch=False) as lab:
-        assert lab.server("n1").report("jsz")["api"]["level"] == API_LEVELS[release(series)]
+        assert lab.server("n1").report("jsz")["api"]["level"] == API_LEVELS[major_minor(series)]
 
 
 @pytest.mark.parametrize("asked", ["", "2.13", "2.10", "2.10.26", "../2.14", "2.14.6 --pre", 2.14])

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from cryptography import x509
 
-from natslab._util.text import did_you_mean, listed
+from natslab._util.text import did_you_mean, join_names
 from natslab.auth.logins.attempt import Attempt, Reason, Verdict
 from natslab.auth.logins.configured import Settings, identity, types, users
 
@@ -23,7 +23,7 @@ def judge(attempt: Attempt, settings: Settings) -> Verdict:
         if name in entries:
             account, entry = entries[name]
             return Verdict(name, account, attempt.wrong_type(types(entry)))
-    fault = f"none of its names is a user: {listed(names[:5])}" if names else "it has to name a user"
+    fault = f"none of its names is a user: {join_names(names[:5])}" if names else "it has to name a user"
     guess = next(filter(None, (did_you_mean(name, entries, 0.8) for name in names)), "")
     fix = f"{guess} {_FIX}" if guess else _FIX
     return Verdict(reason=Reason("unknown user", f"{_RULE}, and {fault}", fix))

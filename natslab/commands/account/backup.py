@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from natslab._util.text import command, count_of, listed, size
+from natslab._util.text import command, format_size, join_names, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, FORCE, flag, many, need_force, switch
 from natslab.commands.common.info import Listing
@@ -41,7 +41,7 @@ async def backup(
         streams = await list_streams(api, None, unavailable)
         if unavailable and not force:
             raise ClientError(
-                f"{listed(unavailable)} cannot be asked now: nobody leads.",
+                f"{join_names(unavailable)} cannot be asked now: nobody leads.",
                 f"Without them: {command('%nats account backup', target, flags='-f')}",
             )
         if not streams:
@@ -49,7 +49,7 @@ async def backup(
         total = sum(s["state"]["bytes"] for s in streams)
         need_force(
             force,
-            f"This writes {count_of(len(streams), 'stream')} with {size(total)} to {target}.",
+            f"This writes {pluralize(len(streams), 'stream')} with {format_size(total)} to {target}.",
             command("%nats account backup", target, flags="-f"),
         )
         in_memory = [s["config"]["name"] for s in streams if s["config"]["storage"] == "memory"]
@@ -63,13 +63,15 @@ async def backup(
                 backups.append((await written(api, name, target / name, body)).facts)
             except NatslabError as e:
                 errors.append(e.what)
-    rows = [[saved["stream"], f"{saved['messages']:,}", size(saved["state"]["bytes"])] for saved in backups]
+    rows = [
+        [saved["stream"], f"{saved['messages']:,}", format_size(saved["state"]["bytes"])] for saved in backups
+    ]
     result = Listing(
         f"Written to {target}", _COLUMNS, rows, [{"name": saved["stream"], **saved} for saved in backups]
     )
     if in_memory:
         result.warn(
-            f"{listed(in_memory)} {'is' if len(in_memory) == 1 else 'are'} in memory, and not in the backup."
+            f"{join_names(in_memory)} {'is' if len(in_memory) == 1 else 'are'} in memory, and not in the backup."
         )
     result.warn(*errors)
     result.exits(int(bool(errors or (in_memory and critical_warnings))))
@@ -96,7 +98,7 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
         taken = [name for name in await api.pages("STREAM.NAMES", "streams") if name in folders]
         if taken:
             raise CommandError(
-                f"{listed(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing was restored.",
+                f"{join_names(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing was restored.",
                 f"Restore one alone: {command('%js stream restore', directory / 'NAME')}",
             )
         streams = []
@@ -107,7 +109,9 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
                 failures.append(e)
     if not streams:
         raise failures[0]
-    rows = [[stream.name, f"{stream.state.messages:,}", size(stream.state.bytes)] for stream in streams]
+    rows = [
+        [stream.name, f"{stream.state.messages:,}", format_size(stream.state.bytes)] for stream in streams
+    ]
     result = Listing(f"Restored from {directory}", _COLUMNS, rows, [stream.facts for stream in streams])
     for stream in streams:
         result.warn(*(f"{stream.name}: {note}" for note in stream.notes))

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.protocol_lines import requested
@@ -109,4 +109,4 @@ def _cell(stats: Mapping[str, Any], path: str) -> str:
     value: Any = stats
     for key in path.split("."):
         value = (value or {}).get(key)
-    return size(int(value or 0)) if path.endswith("bytes") else f"{int(value or 0):,}"
+    return format_size(int(value or 0)) if path.endswith("bytes") else f"{int(value or 0):,}"

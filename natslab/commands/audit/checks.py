@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.clients.direct_get import moment
 from natslab.commands.common import capture
 from natslab.commands.common.capture import Capture
@@ -160,8 +160,11 @@ def _memory(archive: Capture, limits: Mapping[str, float]) -> Found:
         mean = sum(used.values()) / len(used)
         for server, mem in used.items():
             if mem > mean * limits["memory"]:
-                average = size(round(mean))
-                yield WARN, f"{server} uses {size(mem)}, the servers of {cluster.name} {average} on average"
+                average = format_size(round(mean))
+                yield (
+                    WARN,
+                    f"{server} uses {format_size(mem)}, the servers of {cluster.name} {average} on average",
+                )
 
 
 @_check("CLUSTER_002")
@@ -351,7 +354,10 @@ def _resources(archive: Capture, limits: Mapping[str, float]) -> Found:
             ("store", "storage", "max_storage"),
         ):
             if _near(jsz.get(used_key) or 0, config.get(max_key), limits[resource]):
-                yield WARN, f"{server}: {size(jsz[used_key])} of {size(config[max_key])} {resource}"
+                yield (
+                    WARN,
+                    f"{server}: {format_size(jsz[used_key])} of {format_size(config[max_key])} {resource}",
+                )
 
 
 @_check("SERVER_006")

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from natslab._util.text import count_of, quoted
+from natslab._util.text import pluralize, quoted
 from natslab.commands.audit import AUDIT
 from natslab.commands.common import capture
 from natslab.commands.common.context import Context
@@ -99,7 +99,7 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     counts = {"servers": len(varz), "accounts": len(accounts), "streams": len(streams)}
     pairs = [(name.capitalize(), f"{n:,}") for name, n in counts.items()]
     result = Facts(
-        {f"{count_of(len(varz), 'server')} told what they know": pairs}, {"file": str(output), **counts}
+        {f"{pluralize(len(varz), 'server')} told what they know": pairs}, {"file": str(output), **counts}
     )
     result.notes += [*servers.silent(varz), f"look through it: %nats audit analyze {quoted(output)}"]
     return result

@@ -9,8 +9,8 @@ from typing import Any
 import click
 
 from natslab._util import notices
-from natslab._util.files import decoded
-from natslab._util.text import available, count_of, quoted
+from natslab._util.files import decode_text
+from natslab._util.text import available_hint, pluralize, quoted
 from natslab.auth import store
 from natslab.auth.store import Account
 from natslab.auth.validation import JETSTREAM_LIMITS
@@ -161,7 +161,7 @@ def _tiers(account: Account) -> dict[str, dict[str, Any]]:
 def _require_tier(account: Account, tier: str) -> None:
     """Raise CommandError if the account has no JetStream tier of that name."""
     if tier not in (tiers := _tiers(account)):
-        hint = available(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
+        hint = available_hint(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
         raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
 
@@ -176,7 +176,7 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     if not tier and len(tiers) > 1:
         raise CommandError(
             f"The JetStream limits of {account.name} are tiered.",
-            f"Name the tier by its replicas, as in --js-tier 3. {available(tiers)}",
+            f"Name the tier by its replicas, as in --js-tier 3. {available_hint(tiers)}",
         )
     if not tier:
         return next(iter(tiers.values()), limits)
@@ -320,7 +320,7 @@ async def push(context: Context, account: str | None, operator: str | None, show
     if all(reply.facts.get("message") == "jwt update skipped" for reply in replies):
         raise _no_resolver(None)
     rows = [[reply.name, reply.error or "updated"] for reply in sorted(replies, key=lambda reply: reply.name)]
-    title = f"The account {target.name} was pushed to {count_of(len(rows), 'server')}"
+    title = f"The account {target.name} was pushed to {pluralize(len(rows), 'server')}"
     result = Rows(title, ["Server", "State"], rows, [reply.json() for reply in replies])
     if any(reply.error for reply in replies):
         result.exits(1)
@@ -354,7 +354,7 @@ async def query(context: Context, account: str, output: Path | None, operator: s
         async with context.system() as system:
             subject = f"$SYS.REQ.ACCOUNT.{local.subject}.CLAIMS.LOOKUP"
             async for message, _ in answers(context, system, subject, b"", {}, 1, 0.3, False):
-                token = decoded(message.data)
+                token = decode_text(message.data)
     except NatslabError as e:
         raise _no_resolver(e) from None
     if not token:

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from natslab._util.files import MB, read_json
-from natslab._util.text import available, figure, quoted, size
+from natslab._util.text import available_hint, format_count, format_size, quoted
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, store
 from natslab.auth.store import Account, Holder, Operator
@@ -73,10 +73,10 @@ def operator_of(name: str | None) -> Operator:
         name = selected if selected in paths else next(iter(paths)) if len(paths) == 1 else None
         if name is None:
             raise CommandError(
-                "Which operator?", f"{available(paths)} Choose: %nats auth operator select NAME"
+                "Which operator?", f"{available_hint(paths)} Choose: %nats auth operator select NAME"
             )
     if name not in paths:
-        raise CommandError(f"There is no operator {one_line(name, 60)}.", available(paths))
+        raise CommandError(f"There is no operator {one_line(name, 60)}.", available_hint(paths))
     return Operator(paths[name])
 
 
@@ -93,7 +93,7 @@ def account_of(operator: str | None, name: str | None) -> Account:
         account.name for account in owner.accounts() if account.subject == owner.nats.get("system_account")
     }
     if len(candidates := names.keys() - system) != 1:
-        raise CommandError("Which account?", available(names))
+        raise CommandError("Which account?", available_hint(names))
     return owner.account(candidates.pop())
 
 
@@ -153,7 +153,13 @@ def tags(holder: Holder) -> Pairs:
 
 def limit(number: int | None, *, as_size: bool = False) -> str:
     """Format a limit as a count or a byte size; a negative one is "unlimited" and None is 0."""
-    return "unlimited" if (number or 0) < 0 else size(number or 0) if as_size else figure(number or 0)
+    return (
+        "unlimited"
+        if (number or 0) < 0
+        else format_size(number or 0)
+        if as_size
+        else format_count(number or 0)
+    )
 
 
 def template(role: dict[str, Any]) -> dict[str, Any]:

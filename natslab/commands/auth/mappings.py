@@ -9,8 +9,8 @@ from typing import Any
 import click
 import yaml
 
-from natslab._util.files import MB, LimitError, decoded, load_yaml, read_bytes
-from natslab._util.text import available, quoted
+from natslab._util.files import MB, LimitError, decode_text, load_yaml, read_bytes
+from natslab._util.text import available_hint, quoted
 from natslab.auth.store import Account
 from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, account_of
@@ -31,7 +31,7 @@ def _rows(account: Account, only: str | None = None) -> Rows:
     """
     by_source = account.nats.get("mappings") or {}
     if only is not None and only not in by_source:
-        raise CommandError(f"{one_line(only, 60)} is not mapped.", available(by_source))
+        raise CommandError(f"{one_line(only, 60)} is not mapped.", available_hint(by_source))
     selected = {source: by_source[source] for source in sorted(by_source) if only in (None, source)}
     rows = [
         [source, str(target["subject"]), f"{target.get('weight') or 100} %", str(target.get("cluster", ""))]
@@ -103,7 +103,7 @@ def check_targets(source: str, targets: list[str]) -> None:
 def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
     """Return the targets of each source subject from a YAML or JSON file. Raises CommandError."""
     try:
-        document = load_yaml(decoded(read_bytes(path, MB)))
+        document = load_yaml(decode_text(read_bytes(path, MB)))
         return {
             str(source): [
                 {k: target[k] for k in ("subject", "weight", "cluster") if target.get(k)}
@@ -154,7 +154,7 @@ def rm(context: Context, account: str | None, source: str | None, operator: str 
     if source is None or source not in by_source:
         raise CommandError(
             "Which subject?" if source is None else f"{one_line(source, 60)} is not mapped.",
-            available(by_source),
+            available_hint(by_source),
         )
     del by_source[source]
     owner.save()

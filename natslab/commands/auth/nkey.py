@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from natslab._util.files import decoded
+from natslab._util.files import decode_text
 from natslab.auth import keys, store
 from natslab.commands.auth import AUTH
 from natslab.commands.common.context import Context
@@ -144,7 +144,7 @@ def _data(path: Path) -> bytes:
 def _text(path: Path) -> str:
     """Return the contents of a file as text. Raises CommandError if it cannot be read."""
     try:
-        return decoded(_data(path))
+        return decode_text(_data(path))
     except ValueError:
         raise CommandError(f"{one_line(str(path), 200)} is no text.", "Name another file.") from None
 

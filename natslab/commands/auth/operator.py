@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from natslab._util import notices
-from natslab._util.files import MB, LimitError, decoded, load_json, read_bytes
+from natslab._util.files import MB, LimitError, decode_text, load_json, read_bytes
 from natslab._util.text import command
 from natslab.auth import keys, store
 from natslab.auth.store import Holder, Operator
@@ -180,7 +180,7 @@ def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
 def _read(path: Path, max_size: int = MB) -> str:
     """Return the text of a file. Raises CommandError if it is unreadable or over `max_size` bytes."""
     try:
-        return decoded(read_bytes(path, max_size))
+        return decode_text(read_bytes(path, max_size))
     except LimitError as error:
         raise CommandError(
             f"{one_line(str(path), 200)} cannot be read: {error}.", "Check the name."
@@ -199,7 +199,7 @@ def _read(path: Path, max_size: int = MB) -> str:
 def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     """Write an operator with all its accounts, users and secret keys to one file."""
     operator = operator_of(name)
-    with notices.collected_in(context.problems):  # skipping a damaged JWT makes the backup incomplete
+    with notices.collect_warnings(context.problems):  # skipping a damaged JWT makes the backup incomplete
         tree = [(account, account.users()) for account in operator.accounts()]
     accounts = [{**_entry(account), "users": list(map(_entry, users))} for account, users in tree]
     document = {**_entry(operator), "accounts": accounts}

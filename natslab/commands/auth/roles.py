@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, command, quoted
+from natslab._util.text import available_hint, command, quoted
 from natslab.auth import claims
 from natslab.auth.store import Account
 from natslab.commands.auth import common
@@ -115,7 +115,7 @@ def info(context: Context, account: str | None, key: str | None, operator: str |
     """Show a role."""
     owner = account_of(operator, account)
     if key is None:
-        raise CommandError("Which role?", available(_names(owner)))
+        raise CommandError("Which role?", available_hint(_names(owner)))
     if key in owner.plain_keys:
         sections: dict[str, Pairs] = {
             "Configuration": [("Role", "none: its users have their own permissions")]
@@ -155,7 +155,7 @@ def rm(context: Context, account: str | None, key: str | None, operator: str | N
     """Remove a role or a plain signing key; its users are no longer accepted once the account is pushed."""
     owner = account_of(operator, account)
     if key is None:
-        raise CommandError("Which role?", available(_names(owner)))
+        raise CommandError("Which role?", available_hint(_names(owner)))
     role = None if key in owner.plain_keys else owner.role(key)
     label = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
     flags = f"--key {role['key'] if role else key} {common.forced_flags(operator)}"

@@ -7,7 +7,7 @@ from typing import Any
 import click
 
 from natslab._util import notices
-from natslab._util.text import available, command
+from natslab._util.text import available_hint, command
 from natslab.auth import keys
 from natslab.auth.store import Account
 from natslab.clients.subject import check_subject
@@ -59,14 +59,14 @@ def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
         raise CommandError(
             f"The account {account.name} has {len(matches)} {part} for {one_line(subject or '', 60)}.",
             "Give a unique name in place of the subject. "
-            + available(str(entry.get("name")) for entry in matches),
+            + available_hint(str(entry.get("name")) for entry in matches),
         )
     problem = (
         "Which subject?"
         if subject is None
         else f"The account {account.name} has none for {one_line(subject, 60)}."
     )
-    raise CommandError(problem, available(map(subject_of, entries)))
+    raise CommandError(problem, available_hint(map(subject_of, entries)))
 
 
 @EXPORTS.verb(
@@ -171,7 +171,7 @@ def take(
         ]
         if len(exporters) != 1:
             raise CommandError(
-                "Which account offers it?", f"--source NAME. {available(peer.name for peer in peers)}"
+                "Which account offers it?", f"--source NAME. {available_hint(peer.name for peer in peers)}"
             )
         source = exporters[0].name
     if not keys.is_public(source, "account"):

@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from natslab._util import notices
-from natslab._util.text import available, command, quoted
+from natslab._util.text import available_hint, command, quoted
 from natslab.auth import store
 from natslab.auth.store import Account, User
 from natslab.commands.auth import AUTH, common
@@ -52,7 +52,7 @@ _MAY = together(
 def _named(account: Account, name: str | None) -> User:
     """Return the account's user called `name`. Raises CommandError if it is unknown or `name` is None."""
     if name is None:
-        raise CommandError("Which user?", available(user.name for user in account.users()))
+        raise CommandError("Which user?", available_hint(user.name for user in account.users()))
     return account.user(name)
 
 

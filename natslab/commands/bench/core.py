@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.bench.flags import BENCH, BESIDE, MEASURED, MESSAGES, MULTI, PACE, SLEEP
 from natslab.commands.bench.receiving import Receiving
 from natslab.commands.bench.results import Measured
@@ -45,7 +45,7 @@ async def pub(context: Context, **flags: Any) -> Measured:
                 f"{counted(count, 'message')} were sent, and {job.place.name} counts {server_count:,}.",
                 "Was it restarted? %natslab status shows.",
             )
-        summary = f"{counted(count, 'message')} of {size(len(job.payload))} published to "
+        summary = f"{counted(count, 'message')} of {format_size(len(job.payload))} published to "
         summary += f"{one_line(flags['subject'])}{job.by}"
         return summary if server_count is None else f"{summary}; {job.place.name} counts the same"
 

@@ -6,7 +6,7 @@ from collections import Counter
 
 import msgspec
 
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab.bench.meter import DECADE, Meter
 from natslab.commands.common.context import Context
 from natslab.tape.event import Snap
@@ -49,6 +49,6 @@ def _flags(context: Context) -> list[str]:
     for name in _SHAPING:
         if name in context.given and (value := context.values.get(name)):
             flag = f"--{name.replace('_', '-')}"
-            text = duration(round(value * 1e9)) if name == "sleep" else value
+            text = format_ns(round(value * 1e9)) if name == "sleep" else value
             flags.append(flag if value is True else f"{flag} {text}")
     return flags

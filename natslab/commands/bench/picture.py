@@ -6,7 +6,7 @@ import math
 import re
 from typing import TYPE_CHECKING, Literal
 
-from natslab._util.text import amount, waited
+from natslab._util.text import format_int, format_wait
 from natslab.bench.meter import DECADE, WINDOW, Meter
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Legend, Scene
@@ -40,7 +40,7 @@ def scene(run: Measured) -> Scene:
     if run.seconds >= _SHORT and run.rate:
         y = _course(pen, run, y)
     elif run.rate:
-        took = waited(round(run.seconds * 1e9))
+        took = format_wait(round(run.seconds * 1e9))
         _title(pen, "course", y, "Messages a second", f"{took} are too short for a chart: give more --msgs")
         y += 38
     if run.meter.waits:
@@ -70,12 +70,12 @@ def scene(run: Measured) -> Scene:
 def figure(number: float) -> str:
     """Return a number rounded to three significant digits, with spaces between thousands."""
     digits = max(0, len(str(round(number))) - 3)
-    return amount(round(number / 10**digits) * 10**digits)
+    return format_int(round(number / 10**digits) * 10**digits)
 
 
 def _spaced(text: str) -> str:
     """Return the text with its numbers written as views write them: "20,000" becomes "20 000"."""
-    return _COMMAS.sub(lambda number: amount(int(number[0].replace(",", ""))), text)
+    return _COMMAS.sub(lambda number: format_int(int(number[0].replace(",", ""))), text)
 
 
 def _title(pen: Pen, key: str, y: float, title: str, subtitle: str) -> None:
@@ -170,7 +170,7 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
             x = _LEFT + (math.log10(digit * 10**power) * 20 - first) * width
             if _LEFT <= x <= _RIGHT and x - last_x >= 60:
                 anchor = "" if x < _LEFT + 20 else " end" if x > _RIGHT - 20 else " middle"
-                label = waited(digit * 10**power)
+                label = format_wait(digit * 10**power)
                 pen.label(f"answers/at/{power}/{digit}", x, base + 17, label, f"t11 ink3{anchor}")
                 pen.path(f"answers/tick/{power}/{digit}", f"M{x:.1f} {base:g}v4", "edge hair")
                 last_x = x
@@ -178,14 +178,14 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
     crowded = []  # labels that do not fit above the bars
     for name, ns in [*((n, meter.percentile(p)) for n, p in PARTS.items()), ("longest", meter.longest)]:
         x = min(_RIGHT, _LEFT + (math.log10(max(ns, 1)) * 20 - first) * width)
-        label_width = max(text_width(name, "t11"), text_width(waited(ns), "t12 w6")) + 10
+        label_width = max(text_width(name, "t11"), text_width(format_wait(ns), "t12 w6")) + 10
         if x - label_width < used_x:
-            crowded.append([(f"{name}  ", "t11 ink3"), (waited(ns), "t12 w6")])
+            crowded.append([(f"{name}  ", "t11 ink3"), (format_wait(ns), "t12 w6")])
             continue
         pen.path(f"answers/{name}/under", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ground", 3.5)
         pen.path(f"answers/{name}", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ink", 1.25)
         pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t11 ink3 end")
-        pen.label(f"answers/{name}/time", x - 5, y + 41, waited(ns), "t12 w6 end")
+        pen.label(f"answers/{name}/time", x - 5, y + 41, format_wait(ns), "t12 w6 end")
         used_x = x
     for i, line in enumerate([*crowded, *wrapped([(_spaced(run.loop), "t12 ink2")], 160, 6)]):
         pen.label(f"answers/loop/{i}", _RIGHT + 16, y + 28 + 17 * i, line)

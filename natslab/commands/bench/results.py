@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-from natslab._util.text import size, waited
+from natslab._util.text import format_size, format_wait
 from natslab.bench.meter import Meter, step
 from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import Job
@@ -54,7 +54,7 @@ class Measured(Result):
         self.counts = counts or {}
         self.lab, self.servers = job.place.seen(job.context)
         self.loop = job.loop
-        self.where = f"{size(len(job.payload))} each, {os.cpu_count()} processors"
+        self.where = f"{format_size(len(job.payload))} each, {os.cpu_count()} processors"
         #: The rates of other clients on the same benchmark, by name, in messages a second.
         self.beside = beside or {}
         loop = "open loop" if job.open_loop else "closed loop"
@@ -85,14 +85,14 @@ class Measured(Result):
         """Return the message and byte rates, and any comparison and latency percentiles, as one line."""
         if not self.rate:
             return "too few messages to tell how fast they were"
-        text = f"{self.rate:,.0f} messages a second, {size(round(self.byte_rate))} a second"
+        text = f"{self.rate:,.0f} messages a second, {format_size(round(self.byte_rate))} a second"
         text += "".join(f"; {name} does {rate:,.0f}" for name, rate in self.beside.items())
         if self.meter.waits:
             percentiles = ", ".join(
-                f"{name} within {waited(self.meter.percentile(fraction))}"
+                f"{name} within {format_wait(self.meter.percentile(fraction))}"
                 for name, fraction in picture.PARTS.items()
             )
-            text += f"; answers: {percentiles}, the last after {waited(self.meter.longest)}"
+            text += f"; answers: {percentiles}, the last after {format_wait(self.meter.longest)}"
         return text
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.files import LimitError, read_bytes
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab.auth.logins.attempt import REFUSED
 from natslab.bench.meter import Meter
 from natslab.bench.processes import Refused, Run
@@ -246,7 +246,7 @@ def _planned(flags: dict[str, Any]) -> int:
     estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
     if estimate > _LONGEST:
         raise CommandError(
-            f"That would take {duration(int(estimate) * 10**9)}; a run is an hour at most.",
+            f"That would take {format_ns(int(estimate) * 10**9)}; a run is an hour at most.",
             "Give fewer --msgs.",
         )
     return msgs

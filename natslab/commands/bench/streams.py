@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.text import listed, size
+from natslab._util.text import format_size, join_names
 from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.bench.running import Job
@@ -67,7 +67,7 @@ class Counted:
         """Raise ClientError if the stream does not capture `subject`."""
         subjects = self.config.get("subjects") or []
         if not any(matches(pattern, subject) for pattern in subjects):
-            captured = listed(map(one_line, subjects))
+            captured = join_names(map(one_line, subjects))
             raise ClientError(
                 f"{self.stream} does not take {one_line(subject)}: it takes {captured}.",
                 "Use such a subject, or another --stream with --create.",
@@ -93,7 +93,7 @@ class Counted:
         """
         acked, duplicates = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
         sent = job.total if server_count is None else server_count
-        summary = f"{counted(sent, 'message')} of {size(len(job.payload))} sent{job.by}"
+        summary = f"{counted(sent, 'message')} of {format_size(len(job.payload))} sent{job.by}"
         held = self.state["messages"]
         # at most this many remain
         older = min(self._held, max(0, self._last + 1 - self.state["first_seq"]))

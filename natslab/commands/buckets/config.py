@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab._util.text import duration, size
+from natslab._util.text import format_ns, format_size
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.subject import check_subject
@@ -355,12 +355,12 @@ class BucketInfo(Info):
             ("Replicas", str(status["num_replicas"])),
             ("Sealed", "" if kv else str(status["sealed"]).lower()),
             ("Compressed", str(status["compression"]).lower()),
-            ("Maximum Age", duration(status["ttl"]) if status["ttl"] else "unlimited"),
+            ("Maximum Age", format_ns(status["ttl"]) if status["ttl"] else "unlimited"),
             (
                 "Delete Markers TTL",
-                duration(status["limit_marker_ttl"]) if status.get("limit_marker_ttl") else "",
+                format_ns(status["limit_marker_ttl"]) if status.get("limit_marker_ttl") else "",
             ),
-            ("Bucket Size", size(status["bytes"])),
+            ("Bucket Size", format_size(status["bytes"])),
             ("Maximum Bucket Size", limit(status["max_bytes"], bytes=True)),
             ("Maximum Value Size", limit(status["max_value_size"], bytes=True) if kv else ""),
             ("Storage", title_case(config.storage)),

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from natslab._util.files import load_json
-from natslab._util.text import available as there_are
+from natslab._util.text import available_hint as there_are
 from natslab._util.text import command, quoted
 from natslab.clients.direct_get import Kept, Reader
 from natslab.clients.js_publish import store

@@ -11,7 +11,7 @@ from typing import Any
 import click
 
 from natslab import frontend
-from natslab._util.text import available, command, count_of, duration, figure, size
+from natslab._util.text import available_hint, command, format_count, format_ns, format_size, pluralize
 from natslab.clients.keyvalue import DEL, PURGE, STREAM, KeyValue, check_bucket, check_key
 from natslab.commands.buckets.config import (
     WATCHING,
@@ -230,7 +230,7 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
     # In a bucket without history, the server leaves the TTL unchanged.
     if ttl and ttl * 1e9 < min_ttl and kv.config.get("max_msgs_per_subject") != 1:
         result.notes.append(
-            f"the key lives {duration(min_ttl)}: the server raises a lifetime to the bucket's --marker-ttl."
+            f"the key lives {format_ns(min_ttl)}: the server raises a lifetime to the bucket's --marker-ttl."
         )
     return result
 
@@ -359,7 +359,7 @@ async def _of_each(
     `verb` and its past participle `done` word the messages. Raises CommandError if there are keys and `force`
     is false.
     """
-    amount = count_of(len(keys), "key")
+    amount = pluralize(len(keys), "key")
     need_force(
         force or not keys,
         f"{verb} would take {amount} out of bucket {bucket}.",
@@ -435,7 +435,7 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
         if bucket is None:
             names = [s["config"]["name"].removeprefix(STREAM) for s in await streams_of(api, STREAM)]
             if len(names) != 1:
-                hint = available(names) if names else "Make one: %js kv add CONFIG"
+                hint = available_hint(names) if names else "Make one: %js kv add CONFIG"
                 raise CommandError("Which bucket?" if names else "There is no bucket yet.", hint)
             bucket = str(names[0])
         info = (await KeyValue.open(api, bucket)).info
@@ -528,7 +528,12 @@ def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
     if only_names:
         return Names(buckets, empty)
     rows = [
-        [name, s["config"].get("description", ""), size(s["state"]["bytes"]), figure(s["state"]["messages"])]
+        [
+            name,
+            s["config"].get("description", ""),
+            format_size(s["state"]["bytes"]),
+            format_count(s["state"]["messages"]),
+        ]
         for name, s in zip(buckets, streams, strict=True)
     ]
     return Listing(

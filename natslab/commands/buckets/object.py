@@ -14,7 +14,7 @@ import click
 
 from natslab import frontend
 from natslab._util.files import rewriting
-from natslab._util.text import available, command, quoted, size
+from natslab._util.text import available_hint, command, format_size, quoted
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
 from natslab.commands.buckets.config import (
@@ -392,7 +392,7 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
         if bucket is None:
             names = [str(s["config"]["name"]).removeprefix(STREAM) for s in await streams_of(api, STREAM)]
             if len(names) != 1:
-                hint = available(names) if names else "Make one: %js object add FILES"
+                hint = available_hint(names) if names else "Make one: %js object add FILES"
                 raise CommandError("Which object store?" if names else "There is no object store yet.", hint)
             bucket = names[0]
         objects = await ObjectStore.open(api, bucket)
@@ -423,7 +423,7 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
     if names:
         return Names(stores, empty)
     rows = [
-        [name, s["config"].get("description", ""), size(s["state"]["bytes"])]
+        [name, s["config"].get("description", ""), format_size(s["state"]["bytes"])]
         for name, s in zip(stores, streams, strict=True)
     ]
     return Listing(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.clients.objectstore import ObjectInfo
 from natslab.commands.common.info import Info, Pairs
 from natslab.commands.common.results import Rows, Text, one_line
@@ -13,7 +13,7 @@ from natslab.commands.common.results import Rows, Text, one_line
 
 def bytes_of(info: ObjectInfo) -> str:
     """Return an object's size and chunk count as text, in the form "<size> in 3 chunks"."""
-    return f"{size(info.size)} in {info.chunks:,} chunk{'s' * (info.chunks != 1)}"
+    return f"{format_size(info.size)} in {info.chunks:,} chunk{'s' * (info.chunks != 1)}"
 
 
 class ObjectFacts(Info):
@@ -35,7 +35,7 @@ class ObjectFacts(Info):
         exact = f" ({info.size:,} bytes)" if info.size >= 1024 else ""
         rows = [
             ("Description", info.description),
-            ("Size", size(info.size) + exact),
+            ("Size", format_size(info.size) + exact),
             ("Chunks", f"{info.chunks:,}"),
             ("Digest", f"SHA-256 {info.sha256}" if info.sha256 else ""),
         ]
@@ -69,7 +69,7 @@ class Objects(Rows):
 
     def __init__(self, bucket: str, objects: list[ObjectInfo], only_names: bool) -> None:
         columns = ["Name"] if only_names else ["Name", "Size"]
-        rows = [[o.name] if only_names else [o.name, size(o.size)] for o in objects]
+        rows = [[o.name] if only_names else [o.name, format_size(o.size)] for o in objects]
         super().__init__(
             "" if only_names else f"Contents of {bucket}", columns, rows, [o.facts for o in objects]
         )

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import decoded
-from natslab._util.text import available, closest, duration
+from natslab._util.files import decode_text
+from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import (
     parse_timestamp,
 )
@@ -273,7 +273,7 @@ def read_file(path: Path, schema: Known, noun: str) -> dict[str, Any]:
     """Read a `--config` file and return its validated configuration. Raises CommandError."""
     try:
         with path.open("rb") as file:
-            text = decoded(file.read(_LARGEST * 4))
+            text = decode_text(file.read(_LARGEST * 4))
     except OSError as e:
         raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
     except UnicodeDecodeError:
@@ -286,7 +286,7 @@ def shown(value: Any, kind: Any) -> str:
     if value is None or (value == [] and isinstance(kind, Each)):
         return "none"
     if kind is DURATION and isinstance(value, int):
-        return duration(value) if value else "none"
+        return format_ns(value) if value else "none"
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, list):
@@ -326,7 +326,7 @@ def _unknown(key: str, fields: dict[Any, Any], schema: Known, noun: str, path: s
         else closest(normalized, unused) or closest(normalized, schema)
     )
     location = f" in {path.rstrip('.')}" if path else ""
-    hint = f"Did you mean {suggestion}?" if suggestion else available(sorted(schema), most=99)
+    hint = f"Did you mean {suggestion}?" if suggestion else available_hint(sorted(schema), limit=99)
     key = key if len(key) <= 60 else key[:59] + "…"
     return CommandError(f"The configuration of a {noun} has no field {key!r}{location}.", hint)
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import nats.errors
 
-from natslab._util.text import available, command, did_you_mean, quoted
+from natslab._util.text import available_hint, command, did_you_mean, quoted
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.names import check_name, pick_stream
 from natslab.commands.common.replication import SOON, calm
@@ -32,7 +32,7 @@ async def pick(api: Api, stream: str | None, consumer: str | None, all: bool = F
             f"{stream} has no consumers.",
             f"Make one: {command('%js consumer add', stream, 'billing', flags='--pull --defaults')}",
         )
-    raise CommandError("Which consumer?", available(candidates))
+    raise CommandError("Which consumer?", available_hint(candidates))
 
 
 async def info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
@@ -106,5 +106,5 @@ async def missing(api: Api, stream: str, consumer: str, error: JetStreamError) -
             return error
     except (NatslabError, nats.errors.Error):
         return error
-    hint = guess or (available(sorted(existing), 10) if existing else empty_hint)
+    hint = guess or (available_hint(sorted(existing), 10) if existing else empty_hint)
     return JetStreamError(message, hint, error.code, error.status, error.description)

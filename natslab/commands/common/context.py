@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 from nats.aio.client import Client
 
 from natslab._util.listeners import Listeners
-from natslab._util.redaction import MASK, hidden
-from natslab._util.text import listed, without_userinfo
+from natslab._util.redaction import MASK, redact
+from natslab._util.text import join_names, redact_urls
 from natslab.clients import external
 from natslab.clients.address import Address, parse_addresses, without_credentials
 from natslab.clients.connection import Plain
@@ -65,7 +65,7 @@ _URL_FLAG = re.compile(
 def masked(line: str) -> str:
     """Return a command line with passwords, tokens, seeds, JWTs and credentials in URLs masked."""
     line = _LOCATION_FLAG.sub(_masked_location, _URL_FLAG.sub(_masked_urls, line))
-    return _SECRET_FLAG.sub(r"\1****", without_userinfo(line))
+    return _SECRET_FLAG.sub(r"\1****", redact_urls(line))
 
 
 def _masked_urls(match: re.Match[str]) -> str:
@@ -80,7 +80,7 @@ def _masked_urls(match: re.Match[str]) -> str:
 def _masked_location(match: re.Match[str]) -> str:
     """Return a matched --creds or --nkey flag with embedded content masked; file names are kept."""
     flag, value = match.groups()
-    return flag + (MASK if locations.scheme_of(value.strip("'\"")) == "data" else hidden(value))
+    return flag + (MASK if locations.scheme_of(value.strip("'\"")) == "data" else redact(value))
 
 
 @contextlib.asynccontextmanager
@@ -427,7 +427,7 @@ class Context:
         on = self.common.get("on")
         used = [servers[on]] if on in servers else list(servers.values())
         if used and all(s.state == "down" for s in used):
-            names, pronoun = listed(s.name for s in used), "it" if len(used) == 1 else "them"
+            names, pronoun = join_names(s.name for s in used), "it" if len(used) == 1 else "them"
             restarts = "; ".join(f"%natslab restart {s.name}" for s in used[: len(used) // 2 + 1])
             raise ServerError(
                 f"{names} {'is' if len(used) == 1 else 'are'} down.", f"Start {pronoun} again: {restarts}"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.text import duration, size
+from natslab._util.text import format_ns, format_size
 from natslab.commands.common.json_view import Node
 
 Pairs = list[tuple[str, str]]
@@ -17,7 +17,7 @@ def limit(number: int, *, bytes: bool = False) -> str:
     """Return a limit as a count such as "1,000", or with `bytes` as a size; "unlimited" if it is <= 0."""
     if number <= 0:
         return "unlimited"
-    return size(number) if bytes else f"{number:,}"
+    return format_size(number) if bytes else f"{number:,}"
 
 
 def title_case(word: str) -> str:
@@ -79,7 +79,7 @@ def stream_options(config: Node) -> Pairs:
         ),
     ]
     if config.duplicate_window:
-        pairs.append(("Duplicate Window", duration(config.duplicate_window)))
+        pairs.append(("Duplicate Window", format_ns(config.duplicate_window)))
     pairs += [
         ("Direct Get", _yes(config.allow_direct)),
         *([("Mirror Direct Get", "true")] if config.mirror_direct else []),
@@ -93,7 +93,7 @@ def stream_options(config: Node) -> Pairs:
         ("Allows Rollups", _yes(config.allow_rollup_hdrs)),
     ]
     if config.subject_delete_marker_ttl:
-        pairs.append(("Subject Delete Markers TTL", duration(config.subject_delete_marker_ttl)))
+        pairs.append(("Subject Delete Markers TTL", format_ns(config.subject_delete_marker_ttl)))
     if config.persist_mode not in ("", "default"):
         pairs.append(("Persist Mode", title_case(config.persist_mode)))
     return pairs
@@ -105,13 +105,13 @@ def stream_limits(config: Node) -> Pairs:
         ("Maximum Messages", limit(config.max_msgs)),
         ("Maximum Per Subject", limit(config.max_msgs_per_subject)),
         ("Maximum Bytes", limit(config.max_bytes, bytes=True)),
-        ("Maximum Age", duration(config.max_age) if config.max_age else "unlimited"),
+        ("Maximum Age", format_ns(config.max_age) if config.max_age else "unlimited"),
         ("Maximum Message Size", limit(config.max_msg_size, bytes=True)),
         ("Maximum Consumers", limit(config.max_consumers)),
     ]
     consumers = config.consumer_limits
     if consumers.inactive_threshold:
-        pairs.append(("Consumer Inactive Threshold", duration(consumers.inactive_threshold)))
+        pairs.append(("Consumer Inactive Threshold", format_ns(consumers.inactive_threshold)))
     if consumers.max_ack_pending:
         pairs.append(("Consumer Max Ack Pending", f"{consumers.max_ack_pending:,}"))
     return pairs
@@ -168,7 +168,7 @@ def stream_state(state: Node) -> Pairs:
     """Return (label, value) pairs for a stream's messages, bytes, sequences, consumers and subjects."""
     return [
         ("Messages", f"{state.messages:,}"),
-        ("Bytes", size(state.bytes)),
+        ("Bytes", format_size(state.bytes)),
         ("First Sequence", f"{state.first_seq:,}"),
         ("Last Sequence", f"{state.last_seq:,}"),
         *([("Deleted Messages", f"{state.num_deleted:,}")] if state.num_deleted else []),
@@ -199,27 +199,27 @@ def consumer_config(config: Node) -> Pairs:
         policy_text = "From a Time"
     pairs += [("Deliver Policy", policy_text), ("Ack Policy", title_case(config.ack_policy))]
     if config.ack_policy != "none" and config.ack_wait:
-        pairs.append(("Ack Wait", duration(config.ack_wait)))
+        pairs.append(("Ack Wait", format_ns(config.ack_wait)))
     pairs.append(("Replay Policy", title_case(config.replay_policy)))
     if config.max_deliver > 0:
         pairs.append(("Maximum Deliveries", f"{config.max_deliver:,}"))
     if config.backoff:
-        pairs.append(("Backoff", ", ".join(map(duration, config.backoff))))
+        pairs.append(("Backoff", ", ".join(map(format_ns, config.backoff))))
     for name, value in (
         ("Sampling Rate", config.sample_freq),
         ("Rate Limit", f"{config.rate_limit_bps:,} bit/s" if config.rate_limit_bps else ""),
         ("Max Ack Pending", f"{config.max_ack_pending:,}" if config.max_ack_pending > 0 else ""),
         ("Max Waiting Pulls", f"{config.max_waiting:,}" if config.max_waiting else ""),
         ("Max Pull Batch", f"{config.max_batch:,}" if config.max_batch else ""),
-        ("Max Pull Expire", duration(config.max_expires) if config.max_expires else ""),
-        ("Max Pull MaxBytes", size(config.max_bytes) if config.max_bytes else ""),
-        ("Idle Heartbeat", duration(config.idle_heartbeat) if config.idle_heartbeat else ""),
+        ("Max Pull Expire", format_ns(config.max_expires) if config.max_expires else ""),
+        ("Max Pull MaxBytes", format_size(config.max_bytes) if config.max_bytes else ""),
+        ("Idle Heartbeat", format_ns(config.idle_heartbeat) if config.idle_heartbeat else ""),
         ("Flow Control", "true" if config.flow_control else ""),
         ("Headers Only", "true" if config.headers_only else ""),
-        ("Inactive Threshold", duration(config.inactive_threshold) if config.inactive_threshold else ""),
+        ("Inactive Threshold", format_ns(config.inactive_threshold) if config.inactive_threshold else ""),
         ("Priority Policy", title_case(config.priority_policy) if config.priority_groups else ""),
         ("Priority Groups", ", ".join(config.priority_groups)),
-        ("Pinned TTL", duration(config.priority_timeout) if config.priority_timeout else ""),
+        ("Pinned TTL", format_ns(config.priority_timeout) if config.priority_timeout else ""),
         ("Replicas", str(config.num_replicas) if config.num_replicas else ""),
         ("Memory Storage", "true" if config.mem_storage else ""),
     ):

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.results import Result, one_line
 from natslab.errors import CommandError, NoResponders, Timeout
@@ -185,5 +185,5 @@ def _refuse(raft: Lead, name: str, preferred: str | None, replicas_hint: str) ->
     if preferred is not None and preferred not in raft.peers:
         raise CommandError(
             f"{one_line(preferred, 40)} has no replica of {name}, so it cannot lead it.",
-            available(raft.peers),
+            available_hint(raft.peers),
         )

@@ -7,7 +7,7 @@ import os
 import re
 from pathlib import Path
 
-from natslab._util.files import MB, LimitError, decoded, read_bytes
+from natslab._util.files import MB, LimitError, decode_text, read_bytes
 from natslab.errors import ClientError
 
 _URI = re.compile(r"(file|env|nsc|op)://(.*)|(data):([^,]*;\s*base64\b[^,]*,.*)", re.IGNORECASE | re.DOTALL)
@@ -60,7 +60,7 @@ def _expanded(path: str, flag: str) -> str:
 def read_file(path: Path) -> str:
     """Return the text of a file of at most 1 MB. Raises ClientError."""
     try:
-        return decoded(read_bytes(path, MB))
+        return decode_text(read_bytes(path, MB))
     except (OSError, LimitError) as error:
         reason = getattr(error, "strerror", None) or error
         raise ClientError(f"{str(path)!r} cannot be read: {reason}.", "Check the file.") from None
@@ -81,7 +81,7 @@ def read(location: Path | str, flag: str) -> str:
         return os.environ[name]
     if scheme == "data":
         try:
-            return decoded(base64.b64decode("".join(text.partition(",")[2].split()), validate=True))
+            return decode_text(base64.b64decode("".join(text.partition(",")[2].split()), validate=True))
         except ValueError:
             raise ClientError(
                 f"The data: URI of --{flag} is damaged.", "Embed the file again: nats context add --embed"

@@ -6,7 +6,7 @@ import re
 
 import click
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.jsapi import Api
 from natslab.errors import CommandError
 
@@ -64,4 +64,4 @@ async def pick_stream(api: Api, name: str | None, all: bool = False) -> str:
         return str(candidates[0])
     if not candidates:
         raise CommandError("There is no stream yet.", "Make one: %js stream add ORDERS --subjects 'orders.>'")
-    raise CommandError("Which stream?", available(candidates))
+    raise CommandError("Which stream?", available_hint(candidates))

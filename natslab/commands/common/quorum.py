@@ -6,7 +6,7 @@ import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import NobodyLeads, ServerError
 from natslab.loop import run
 from natslab.servers.cluster.reachability import ASLEEP, middle, reached, states, wires
@@ -99,11 +99,11 @@ def reasons(missing: Iterable[str], unreachable: Mapping[str, str]) -> str:
     for name in missing:
         by_reason.setdefault(unreachable[name], []).append(name)
     parts = [
-        f"{listed(names)} {'is' if len(names) == 1 else 'are'} {reason}"
+        f"{join_names(names)} {'is' if len(names) == 1 else 'are'} {reason}"
         for reason, names in by_reason.items()
     ]
     needs_comma = len(parts) > 1 and any(len(names) > 1 for names in by_reason.values())
-    return ", and ".join(parts) if needs_comma else listed(parts)
+    return ", and ".join(parts) if needs_comma else join_names(parts)
 
 
 def remedies(missing: Iterable[str], unreachable: Mapping[str, str]) -> list[str]:

@@ -10,7 +10,7 @@ import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from natslab._util.text import available, command, listed
+from natslab._util.text import available_hint, command, join_names
 from natslab.commands.common.quorum import without
 from natslab.errors import CommandError, NobodyLeads
 from natslab.session import current_lab
@@ -71,7 +71,7 @@ def side(spec: str, lab: Lab) -> Side:
         names = [*clusters, *lab.fleet.servers]
         raise CommandError(
             f"There is neither a server nor a cluster called {spec!r} in this lab.",
-            available(names, len(names)),
+            available_hint(names, len(names)),
         )
     server = place(spec, lab)
     return Side(server.name, server.said, (server.name,))
@@ -137,11 +137,11 @@ def only(spec: str | None, states: tuple[str, ...] = ()) -> Place:
         return Place(lab.server(candidates[0]), f"which was {state}")
     if len(candidates) > 1:
         raise CommandError(
-            f"Which server? {listed(candidates)} are {servers_state(lab, candidates)}.", "Name one."
+            f"Which server? {join_names(candidates)} are {servers_state(lab, candidates)}.", "Name one."
         )
-    raise CommandError("Which server?", available(lab.fleet.servers))
+    raise CommandError("Which server?", available_hint(lab.fleet.servers))
 
 
 def servers_state(lab: Lab, names: list[str]) -> str:
     """Return the distinct states of these servers as a phrase, such as "down and frozen"."""
-    return listed(sorted({lab.fleet.servers[name].state for name in names}))
+    return join_names(sorted({lab.fleet.servers[name].state for name in names}))

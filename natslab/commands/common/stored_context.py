@@ -14,8 +14,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import MB, LimitError, decoded, read_bytes, read_json, rewriting
-from natslab._util.text import available
+from natslab._util.files import MB, LimitError, decode_text, read_bytes, read_json, rewriting
+from natslab._util.text import available_hint
 from natslab._util.xdg import xdg_home
 from natslab.clients.address import parse_addresses, without_credentials
 from natslab.commands.common.flags import ENVIRONMENT
@@ -82,7 +82,7 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     except FileNotFoundError:
         existing = names()
         hint = (
-            available(existing)
+            available_hint(existing)
             if existing
             else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
         )
@@ -149,7 +149,7 @@ def select(name: str) -> None:
 def _said(file: str) -> str:
     """Return the context name stored in this file of the configuration folder; "" if it is unreadable."""
     try:
-        return decoded(read_bytes(_folder() / file, MB)).strip()
+        return decode_text(read_bytes(_folder() / file, MB)).strip()
     except (OSError, ValueError):
         return ""
 

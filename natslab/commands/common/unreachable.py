@@ -15,7 +15,7 @@ from typing import Any
 
 import nats.errors
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab._util.times import (
     unix_time,
 )
@@ -131,7 +131,7 @@ def _domain(context: Context, error: NatslabError) -> NatslabError | None:
     if not domain or isinstance(error, JetStreamError):
         return None
     if domain not in domains:
-        hint = available(domains) if domains else "Leave out --js-domain: this lab has none."
+        hint = available_hint(domains) if domains else "Leave out --js-domain: this lab has none."
         return type(error)(f"There is no JetStream domain {domain!r}.", hint)
     name = domains[domain]
     state = states_of(context)[name]
@@ -356,7 +356,7 @@ async def _unplaceable(context: Context, error: JetStreamError) -> JetStreamErro
     if wanted_cluster and not names:
         existing = sorted({c for c in clusters.values() if c})
         message = f"{name} is to be in the cluster {wanted_cluster}, and there is no such cluster"
-        return _again(error, message, available(existing))
+        return _again(error, message, available_hint(existing))
     if placement.get("tags"):
         match = _TAGS.search(error.description)
         tags = match[1].strip("[]").replace("'", "") if match else ", ".join(placement["tags"])

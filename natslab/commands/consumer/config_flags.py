@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab._util.times import (
     format_timestamp,
     timestamp_in,
@@ -354,7 +354,7 @@ def oddities(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[st
         notes.append(f"{note}.")
     if not stored.get("durable_name") and stored.get("inactive_threshold"):
         notes.append(
-            f"it goes away when nobody uses it for {duration(stored['inactive_threshold'])} (ephemeral)."
+            f"it goes away when nobody uses it for {format_ns(stored['inactive_threshold'])} (ephemeral)."
         )
     return notes
 

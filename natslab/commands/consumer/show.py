@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import duration, figure
+from natslab._util.text import format_count, format_ns
 from natslab._util.times import (
     unix_time,
 )
@@ -70,8 +70,8 @@ def _listed(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
             c["name"],
             c["config"].get("description", ""),
             "Push" if c["config"].get("deliver_subject") else "Pull",
-            figure(c["num_ack_pending"], plain=True),
-            figure(c["num_pending"], plain=True),
+            format_count(c["num_ack_pending"], plain=True),
+            format_count(c["num_pending"], plain=True),
         ]
         for c in infos
     ]
@@ -163,11 +163,11 @@ def _report_row(details: dict[str, Any], raw: bool) -> list[str]:
         details["name"],
         "Push" if config.get("deliver_subject") else "Pull",
         config.get("ack_policy", "").capitalize(),
-        duration(wait) if wait else "",
-        figure(details["num_ack_pending"], raw),
-        figure(details["num_redelivered"], raw),
-        figure(details["num_pending"], raw),
-        figure(details["ack_floor"]["stream_seq"], raw),
+        format_ns(wait) if wait else "",
+        format_count(details["num_ack_pending"], raw),
+        format_count(details["num_redelivered"], raw),
+        format_count(details["num_pending"], raw),
+        format_count(details["ack_floor"]["stream_seq"], raw),
         config.get("metadata", {}).get("_nats.req.level", "0"),
         _cluster(details.get("cluster") or {}),
     ]

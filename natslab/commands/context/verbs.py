@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.redaction import hidden
+from natslab._util.redaction import redact
 from natslab._util.text import command
 from natslab.clients.address import without_credentials
 from natslab.commands.common import locations
@@ -297,7 +297,7 @@ def _without_secrets(settings: dict[str, Any]) -> dict[str, Any]:
         k: "****" if v and k in _SECRET
         else "embedded" if locations.scheme_of(v) == "data"
         else without_credentials(v, "****@") if v and k in ("url", "socks_proxy")
-        else hidden(v) if v and k in ("creds", "nkey")  # may be a seed instead of a path
+        else redact(v) if v and k in ("creds", "nkey")  # may be a seed instead of a path
         else v
         for k, v in settings.items()
     }  # fmt: skip

@@ -7,7 +7,7 @@ from typing import Any
 import nats.errors
 
 from natslab._util.files import load_json
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.info import Facts
 from natslab.commands.common.protocol_lines import requested
@@ -52,7 +52,7 @@ async def info(context: Context) -> Facts:
             ("Account", str(fields["account"])),
             ("Expires", "never" if not user.get("expires") else f"in {user['expires'] / 1e9:.0f} s"),
             ("Headers supported", "yes" if server_info.get("headers") else "no"),
-            ("Maximum payload", size(fields["max_payload"])),
+            ("Maximum payload", format_size(fields["max_payload"])),
             ("Connected server", str(fields["server"])),
         ]
     }
@@ -67,8 +67,8 @@ async def info(context: Context) -> Facts:
     if js and "error" not in js:
         limits = js.get("limits") or {}
         sections["JetStream"] = [
-            ("Memory", f"{size(js.get('memory', 0))} of {_limit(limits.get('max_memory', -1))}"),
-            ("Storage", f"{size(js.get('storage', 0))} of {_limit(limits.get('max_storage', -1))}"),
+            ("Memory", f"{format_size(js.get('memory', 0))} of {_limit(limits.get('max_memory', -1))}"),
+            ("Storage", f"{format_size(js.get('storage', 0))} of {_limit(limits.get('max_storage', -1))}"),
             ("Streams", f"{js.get('streams', 0)} of {_many(limits.get('max_streams', -1))}"),
             ("Consumers", f"{js.get('consumers', 0)} of {_many(limits.get('max_consumers', -1))}"),
         ]
@@ -103,7 +103,7 @@ async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:
 
 def _limit(number: int) -> str:
     """Return a limit in bytes as a size with its unit, or "unlimited" if it is negative."""
-    return "unlimited" if number < 0 else size(number)
+    return "unlimited" if number < 0 else format_size(number)
 
 
 def _many(number: int) -> str:

@@ -7,7 +7,7 @@ from pathlib import Path
 import click
 
 from natslab._util.files import rewriting
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.commands import catalogue
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag, switch
@@ -35,7 +35,7 @@ def cheat(context: Context, label: str | None, list: bool, save: Path | None) ->
         return Help("\n\n".join(_lines(group, name, "%nats") for name, group in topics.items()))
     topic = NATS.find(label)
     if not isinstance(topic, Group):
-        raise CommandError(f"There is no cheat for {one_line(label, 60)}.", available(topics, most=30))
+        raise CommandError(f"There is no cheat for {one_line(label, 60)}.", available_hint(topics, limit=30))
     return Help(_lines(topic, topic.name or "", "%nats"))
 
 

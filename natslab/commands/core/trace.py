@@ -10,7 +10,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
-from natslab._util.text import natural, release
+from natslab._util.text import major_minor, natural_key
 from natslab._util.times import (
     unix_time,
 )
@@ -35,7 +35,7 @@ async def follow(
     """
     headers = dict(headers)
     version = str(client._server_info.get("version", ""))
-    if release(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
+    if major_minor(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
         raise ClientError(
             f"{context.where} runs {one_line(version, 20)}, and tracing needs 2.11; nothing was sent.",
             "Who subscribes to it: %nats account report connections",
@@ -121,7 +121,7 @@ def hops(events: list[dict[str, Any]]) -> list[Hop]:
     start = min(
         (t for e in events for s in e.get("events", []) if (t := unix_time(s.get("ts"))) > 0), default=0.0
     )
-    names = {tuple(_path(event)): natural(event.get("server", {}).get("name", "")) for event in events}
+    names = {tuple(_path(event)): natural_key(event.get("server", {}).get("name", "")) for event in events}
 
     def sort_key(event: dict[str, Any]) -> list[Any]:
         """Return the natural sort keys of the servers from the first one to this report's."""
@@ -150,7 +150,7 @@ def _order(hop: Hop) -> tuple[Any, ...]:
     """Return a key that sorts a server's hops by step (in, map, import, egress, store), then by recipient."""
     rank = _RANK[hop.step]
     return (
-        (rank, hop.to, hop.kind, natural(hop.name), hop.subject, hop.queue, hop.stream)
+        (rank, hop.to, hop.kind, natural_key(hop.name), hop.subject, hop.queue, hop.stream)
         if rank > 1
         else (rank,)
     )

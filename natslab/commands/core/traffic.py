@@ -7,7 +7,7 @@ from collections import Counter
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATS
@@ -63,7 +63,7 @@ class Traffic(Rate):
             [
                 kind,
                 f"{kinds[kind]:,}",
-                size(self.heard.sizes[kind]),
+                format_size(self.heard.sizes[kind]),
                 f"{rate:,.0f}",
                 bar(rate, max(rates.values())),
             ]

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import listed, size
+from natslab._util.text import format_size, join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import MESSAGE_SIZE, SIZE, Number, flag, many, switch
 from natslab.commands.common.registry import NATSLAB
@@ -122,7 +122,7 @@ def import_(
 
 def _export(entry: Export) -> str:
     """Return an export as text, such as "stream orders.> to BILLING"; a public one is "to all"."""
-    return f"{entry.kind} {entry.subject} to {listed(entry.to) or 'all'}"
+    return f"{entry.kind} {entry.subject} to {join_names(entry.to) or 'all'}"
 
 
 def _import(entry: Import) -> str:
@@ -133,7 +133,7 @@ def _import(entry: Import) -> str:
 def _limits(account: Account) -> str:
     """Return the account's limits as comma-separated text, and "no JetStream" if it is off; "" for none."""
     parts = [
-        f"{name.replace('_', '-')} {size(limit) if name in _BYTES else limit}"
+        f"{name.replace('_', '-')} {format_size(limit) if name in _BYTES else limit}"
         for name, limit in asdict(account.limits).items()
         if limit >= 0
     ]

@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, listed
+from natslab._util.text import available_hint, join_names
 from natslab.attached import Attached
 from natslab.auth.read_only import INBOX, READ_ONLY
 from natslab.clients.external import Guest
@@ -73,7 +73,7 @@ def attach_(context: Context, /, target: str | None, **flags: Any) -> Text:
     """
     attached = attach(target, **flags)
     logins = [account for account, _ in attached.survey.overview.logins if account]
-    suffix = f" as {one_line(listed(logins))}" if logins else ""
+    suffix = f" as {one_line(join_names(logins))}" if logins else ""
     return Text(
         f"Attached to {attached.name}{suffix}. What needs attention: %natslab view overview",
         name=attached.name,
@@ -138,7 +138,7 @@ def connect(target: str | None, name: str | None, every: float, flags: Mapping[s
     """
     valid = {*(p.name or "" for p in _OF_LINES), "system", *(f"system_{suffix}" for suffix in _SYSTEM)}
     if unknown := sorted(flags.keys() - valid):
-        raise CommandError(f"attach has no option {unknown[0]}.", available(sorted(valid), 99))
+        raise CommandError(f"attach has no option {unknown[0]}.", available_hint(sorted(valid), 99))
     if not every >= 1:
         raise CommandError("Reports are asked for at most once a second.", "For example: --every 10s")
     if name is not None and (not name.isprintable() or len(name) > 60 or name == "lab"):
@@ -286,5 +286,5 @@ def use(context: Context, name: str) -> Text:
         *(["lab"] if context.session.lab else []),
         *([context.session.attached.name] if context.session.attached else []),
     ]
-    hint = available(names) if names else "Begin with %natslab up, or %natslab attach."
+    hint = available_hint(names) if names else "Begin with %natslab up, or %natslab attach."
     raise LabError(f"Nothing here is called {one_line(name, 60)}.", hint)

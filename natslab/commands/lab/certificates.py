@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, flag, many, several
 from natslab.commands.common.registry import NATSLAB
@@ -35,7 +35,7 @@ def issue(
     """
     issued = context.lab.certificates.issue(name, several(san), valid=valid, starts=starts_in - age, ca=ca)
     return Text(
-        f"The CA {ca} issued {name} for {listed(issued.sans)}. It is {issued.validity}.", **_facts(issued)
+        f"The CA {ca} issued {name} for {join_names(issued.sans)}. It is {issued.validity}.", **_facts(issued)
     )
 
 

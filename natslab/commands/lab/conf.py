@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.registry import NATSLAB
@@ -28,12 +28,14 @@ def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text
     lab = context.lab
     outcome = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
     lab.mark("run", context.text)
-    sentences = [f"{listed(outcome.reloaded)} reloaded the configuration."] if outcome.reloaded else []
+    sentences = [f"{join_names(outcome.reloaded)} reloaded the configuration."] if outcome.reloaded else []
     sentences += (
-        [f"{listed(outcome.restarted)} restarted: a reload cannot change this."] if outcome.restarted else []
+        [f"{join_names(outcome.restarted)} restarted: a reload cannot change this."]
+        if outcome.restarted
+        else []
     )
     result = Text(" ".join(sentences), **vars(outcome))
     if outcome.kept:
-        result.notes.append(f"The lab keeps its own {listed(outcome.kept)}.")
+        result.notes.append(f"The lab keeps its own {join_names(outcome.kept)}.")
     result.notes += outcome.warnings
     return result

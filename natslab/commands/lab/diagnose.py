@@ -11,7 +11,7 @@ import click
 import msgspec
 
 from natslab import frontend
-from natslab._util.text import BRACE, command, lasting, listed
+from natslab._util.text import ESCAPED_BRACE, command, format_elapsed, join_names
 from natslab.attached import Attached
 from natslab.clients.subject import check_subject
 from natslab.commands import doctor as machine
@@ -102,7 +102,7 @@ class Diagnosis(Report):
         if self.overview is None:
             return repr(self)
         lines = [
-            f"Watched for {lasting(self._watched)}.",
+            f"Watched for {format_elapsed(self._watched)}.",
             *coverage(self.overview.checked, self.overview.unchecked),
         ]
         summary = "\n".join(one_line(line, 1000) for line in lines)
@@ -111,7 +111,7 @@ class Diagnosis(Report):
 
 def _paragraph(finding: Finding) -> str:
     """Return a finding as a terminal paragraph: level, name, description, evidence, advice and command."""
-    line = finding.line.replace("%natslab", "natslab", 1).replace(BRACE, "{=")
+    line = finding.line.replace("%natslab", "natslab", 1).replace(ESCAPED_BRACE, "{=")
     line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
     lines = (
         f"{finding.level.upper()}  {finding.name}, {finding.kind}",
@@ -223,7 +223,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
         for f in context.session.target().survey.overview.findings
         if f.kind == "subject" or f.rule == "never answered"
     ]
-    patterns = one_line(listed(taken.patterns))
+    patterns = one_line(join_names(taken.patterns))
     empty = (
         f"All that was published on {patterns} is heard."
         if taken.counts

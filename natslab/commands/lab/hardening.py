@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag
 from natslab.commands.common.registry import NATSLAB
@@ -76,7 +76,7 @@ def _own_names(fleet: Fleet) -> set[str]:
 
 def _verdict(failing: list[str]) -> str:
     """Return "pass", or "FAIL: " and the names that fail a check, in at most 80 characters."""
-    return one_line(f"FAIL: {listed(failing)}", 80) if failing else "pass"
+    return one_line(f"FAIL: {join_names(failing)}", 80) if failing else "pass"
 
 
 def _findings(configurations: list[syntax.Settings], exempt: Collection[str]) -> list[hardening.Finding]:

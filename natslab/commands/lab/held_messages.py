@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import command, duration
+from natslab._util.text import command, format_ns
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.consumer_lookup import NO_CONSUMER, NO_STREAM
 from natslab.commands.common.context import Context
@@ -114,7 +114,8 @@ async def _answer(
             "The consumer was reset, or the server was killed before it wrote that down; fetch it again.",
         )
     result = Text(
-        f"{name}: {_SAID[kind]}" + (f", not before {duration(round(delay * 1e9))} from now" if delay else ""),
+        f"{name}: {_SAID[kind]}"
+        + (f", not before {format_ns(round(delay * 1e9))} from now" if delay else ""),
         stream=stream,
         consumer=consumer,
         seq=seq,
@@ -143,7 +144,7 @@ async def _answer(
         result.notes.append((_VAIN if has_limits else _TAKEN).format(seq=seq, stream=one_line(stream)))
     elif wait and age > wait:
         result.notes.append(
-            f"its ack wait ({duration(round(wait * 1e9))}) was over: it was handed out again or about to be, "
+            f"its ack wait ({format_ns(round(wait * 1e9))}) was over: it was handed out again or about to be, "
             "and this answer counts for that too."
         )
     return result

@@ -7,7 +7,7 @@ import time
 import click
 
 from natslab import frontend
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
 from natslab.commands.common.registry import NATSLAB
@@ -60,7 +60,7 @@ def _clock(at: float) -> str:
     return time.strftime("%H:%M:%S", time.localtime(at)) + f"{at % 1:.6f}"[1:]
 
 
-@NATSLAB.verb("view", example="%natslab view routing", records="", help=available(views.names(), 99))
+@NATSLAB.verb("view", example="%natslab view routing", records="", help=available_hint(views.names(), 99))
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
 @flag("--dock", type=click.Choice(SIDES), help="beside the notebook, in JupyterLab")
@@ -92,7 +92,7 @@ def _view(name: str | None, filters: tuple[str, ...]) -> View:
     """Return the view `name` of the session's lab, NATS or recording. Raises CommandError without a name."""
     if name is None:
         raise CommandError(
-            "Which view?", f"{available(views.names(), 99)} For example: %natslab view routing"
+            "Which view?", f"{available_hint(views.names(), 99)} For example: %natslab view routing"
         )
     views.load(name)
     return current_session().view_source().view(name, *filters)

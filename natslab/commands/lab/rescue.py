@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, need_force
 from natslab.commands.common.registry import NATSLAB
@@ -22,10 +22,12 @@ def rescue(context: Context, force: bool) -> Text:
     dead, survivors = meta_group.casualties(lab.fleet)
     need_force(
         force,
-        f"rescue would remove {listed(dead)} for good, with all that is stored only there.",
+        f"rescue would remove {join_names(dead)} for good, with all that is stored only there.",
         "%natslab rescue -f",
     )
     lab.do(meta_group.rescue(lab.fleet))
-    result = Text(f"The meta group goes on with {listed(survivors)}, without {listed(dead)}.", removed=dead)
+    result = Text(
+        f"The meta group goes on with {join_names(survivors)}, without {join_names(dead)}.", removed=dead
+    )
     result.notes.append("Streams that lost their majority wait for new servers: %natslab add")
     return result

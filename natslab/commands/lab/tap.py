@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from natslab._util.text import command, listed
+from natslab._util.text import command, join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text, one_line
@@ -20,7 +20,7 @@ def tap(context: Context, clients: tuple[str, ...]) -> Text:
     lab = context.lab
     connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.detours]
     lab.tap(*clients)
-    result = Text(f"New connections of {one_line(listed(clients))} pass a tap.", clients=list(clients))
+    result = Text(f"New connections of {one_line(join_names(clients))} pass a tap.", clients=list(clients))
     result.notes += [
         command(f"{name} is connected already. End that: %natslab kill", name) for name in connected
     ]

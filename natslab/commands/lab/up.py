@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 import msgspec
 
-from natslab._util.text import count_of, listed, size
+from natslab._util.text import format_size, join_names, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, FILE, NUMBER, flag, switch, together
 from natslab.commands.common.registry import NATSLAB
@@ -136,7 +136,7 @@ def add(context: Context, name: str | None, cluster: str | None) -> Text:
     """Add a server to the lab while it runs: to its cluster, or another leafnode."""
     lab = context.lab
     server = lab.add(name, cluster)
-    result = Text(f"{server.name} has joined: {listed(lab.servers)}.", server=server.name, **_facts(lab))
+    result = Text(f"{server.name} has joined: {join_names(lab.servers)}.", server=server.name, **_facts(lab))
     result.notes += _cost(lab)
     return result
 
@@ -151,7 +151,7 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
         raise CommandError("Which server?", f"For example: %natslab remove {list(lab.servers)[-1]}")
     target = place(server, lab)
     degraded = lab.remove(target.name, force=force)
-    left = f"{listed(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
+    left = f"{join_names(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
     result = Text(
         f"{target.begins} is no longer in the lab. {left}",
         server=target.name,
@@ -160,7 +160,7 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     )
     if degraded:
         have = "has" if len(degraded) == 1 else "have"
-        result.notes.append(f"{listed(degraded)} {have} fewer replicas now than asked for.")
+        result.notes.append(f"{join_names(degraded)} {have} fewer replicas now than asked for.")
     result.notes += _cost(lab)
     return result
 
@@ -193,7 +193,7 @@ def _is_up(context: Context, lab: Lab, previous: Lab | None) -> Text:
         lab.mark("run", context.text)
         lab.do(own_context.write(lab))
     already = "already " if lab is previous else ""
-    result = Text(f"The lab is {already}up: {listed(lab.servers)}.", **_facts(lab))
+    result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_facts(lab))
     if lab is not previous:
         result.notes += _cost(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
@@ -278,8 +278,8 @@ def _attached(attached: Attached, lab: Lab | None) -> Rows:
     rows += [[f"job {number}", one_line(job.line, 80)] for number, job in attached.jobs.items()]
     rows += [[lab.name, "lab, not in use"]] if lab else []
     title = (
-        f"{attached.name} is attached. Watching it takes {count_of(cost.connections, 'connection')}, "
-        f"and took {count_of(cost.requests, 'request')} and {size(cost.bytes)} in the last minute."
+        f"{attached.name} is attached. Watching it takes {pluralize(cost.connections, 'connection')}, "
+        f"and took {pluralize(cost.requests, 'request')} and {format_size(cost.bytes)} in the last minute."
     )
     servers = [msgspec.structs.asdict(node) for node in overview.servers]
     fields = {"name": attached.name, "servers": servers, "cost": msgspec.structs.asdict(cost)}

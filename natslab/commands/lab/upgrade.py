@@ -6,7 +6,7 @@ import dataclasses
 
 import click
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.registry import NATSLAB
@@ -33,5 +33,5 @@ def upgrade(context: Context, server: str | None, to: str | None, force: bool) -
         ("Offline there until it is upgraded again", outcome.unsupported),
     ):
         if names:
-            result.notes.append(f"{label}: {listed(names)}.")
+            result.notes.append(f"{label}: {join_names(names)}.")
     return result

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.flags import seconds as duration
@@ -124,7 +124,7 @@ class Wires:
         if len(near.names) > 1:
             cluster_of = current_lab().fleet.topology.cluster_of
             ends = list(dict.fromkeys(cluster_of(end) or end for end in ends))
-        return f"wire{'s' if plural else ''}{owner} to {listed(ends)} {'are' if plural else 'is'}"
+        return f"wire{'s' if plural else ''}{owner} to {join_names(ends)} {'are' if plural else 'is'}"
 
     @property
     def led(self) -> str:
@@ -159,7 +159,7 @@ class Wires:
         ]
         if not minority:
             return ""
-        location = "" if len(minority) == len(clusters) else f" in {listed(minority)}"
+        location = "" if len(minority) == len(clusters) else f" in {join_names(minority)}"
         return (
             " Clients use the streams of their own cluster; none can be made or changed"
             f"{location}: that takes {quorum} of all {len(clustered)} servers."
@@ -194,7 +194,7 @@ def _change(
     lab = current_lab()
     if isolate is not None and servers:
         raise CommandError(
-            f"--isolate {isolate} means all wires of {isolate}, and {listed(servers)} stands beside it.",
+            f"--isolate {isolate} means all wires of {isolate}, and {join_names(servers)} stands beside it.",
             "Leave out one of them.",
         )
     if isolate is None and len(servers) != 2:

@@ -6,7 +6,7 @@ import re
 from html import escape
 from typing import TYPE_CHECKING, Any
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.classroom.learner import Learner
 from natslab.classroom.roster import Tally
 from natslab.classroom.teacher import Teacher
@@ -60,7 +60,7 @@ class ClassCard(Card):
         people = teacher.roster.people()
         present = [name for name, person in people.items() if person.here]
         absent = [name for name in people if name not in present]
-        state = count_of(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
+        state = pluralize(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
         return (
             f'{headed("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'

@@ -13,7 +13,7 @@ import click
 import msgspec
 
 from natslab._util.files import rewriting
-from natslab._util.text import count_of, listed
+from natslab._util.text import join_names, pluralize
 from natslab.classroom import ticket
 from natslab.classroom.protocol import FAULTS, LONGEST_NAME, Fault
 from natslab.classroom.teacher import Teacher
@@ -128,7 +128,7 @@ def _scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None
     return scene
 
 
-@CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {listed(FAULTS)}.")
+@CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {join_names(FAULTS)}.")
 @click.argument("fault")
 @click.argument("words", nargs=-1)
 @flag("--isolate", metavar="SERVER", help="of a fault of wires: all wires of this server")
@@ -145,7 +145,7 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
         if not any(outcome.done for outcome in reports)
     }
     done = len(outcomes) - len(missed)
-    title = f"Done for {done} of {count_of(len(outcomes), 'learner')}."
+    title = f"Done for {done} of {pluralize(len(outcomes), 'learner')}."
     # no names: outputs are saved
     rows = [[str(n), reason] for reason, n in Counter(missed.values()).most_common()]
     return Rows(title, ["Learners", "Why not"], rows, {"done": done, "missed": missed}, empty=title)
@@ -167,7 +167,7 @@ def save(context: Context, file: str, force: bool) -> Text:
             out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
     except OSError as e:
         raise LabError(f"{file} cannot be written: {e.strerror}.", "Choose another place.") from None
-    return Text(f"The votes of {count_of(len(votes), 'learner')} are in {file}.")
+    return Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
 
 
 @CLASS.verb("leave", example="%natslab class leave", records="")

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.registry import NATSLAB
@@ -58,7 +58,7 @@ def show(context: Context) -> Rows:
                 rows.append([key[0], item.about, f"shaky {item.kind}"])
     summary = ", ".join(f"{n} {standing}" for standing, n in counts.items())
     return Rows(
-        f"{count_of(len(names), 'lesson')}: {summary}",
+        f"{pluralize(len(names), 'lesson')}: {summary}",
         ["Lesson", "Question or task", "Standing"],
         rows,
         entries,
@@ -77,7 +77,7 @@ def lesson(context: Context, number: str | None, start_over: bool) -> Text:
     if not start_over:
         notebook = lessons.authors(course.name_of(path), path.parent)
         kinds = [item.kind for item in editions.asked(notebook or {"cells": []})]
-        summary = f"{count_of(kinds.count('bet'), 'bet')} and {count_of(kinds.count('task'), 'task')}"
+        summary = f"{pluralize(kinds.count('bet'), 'bet')} and {pluralize(kinds.count('task'), 'task')}"
         return Text(f"{path.name} asks for {summary}.")
     backup = lessons.start_over(path)
     lines = [f"Lesson {course.name_of(path)[:2]} is as it was on the first day."]

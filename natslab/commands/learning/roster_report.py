@@ -5,7 +5,7 @@ from __future__ import annotations
 import statistics
 from collections import Counter
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.commands.common.results import one_line, rows_text
 from natslab.learning.progress import Note
 from natslab.learning.roster import Roster
@@ -18,9 +18,9 @@ _BAR = 20  # characters for all votes
 def report(roster: Roster) -> str:
     """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets."""
     if not roster.begun and roster.unread:
-        return f"The readable files of {count_of(len(roster.learners), 'learner')} show no progress."
+        return f"The readable files of {pluralize(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:
-        return f"Of {count_of(len(roster.learners), 'learner')} nobody has begun."
+        return f"Of {pluralize(len(roster.learners), 'learner')} nobody has begun."
     parts = [*(_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
     if split := roster.split()[:_SPLITS]:
         parts += ["The bets that split the room most:", *map(_votes, split)]

@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
@@ -208,7 +208,7 @@ def solution(context: Context, name: str) -> Text:
     card = _card(name)
     task, done = card.task, card.verdict.state == "done"
     if not done and task.tries < tasks.TRIES:
-        remaining = count_of(tasks.TRIES - task.tries, "more try", "more tries")
+        remaining = pluralize(tasks.TRIES - task.tries, "more try", "more tries")
         raise CommandError(
             f"The solution of {name} comes after {remaining}.", f"A hint helps: %natslab hint {name}"
         )

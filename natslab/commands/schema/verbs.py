@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from natslab._util.files import LimitError, decoded, load_json, read_bytes, read_stream
+from natslab._util.files import LimitError, decode_text, load_json, read_bytes, read_stream
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.info import Names
@@ -75,7 +75,7 @@ def validate(context: Context, schema: str, file: str) -> Facts:
     document = _known(schema)
     try:
         content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
-        instance = load_json(decoded(content))
+        instance = load_json(decode_text(content))
     except OSError as e:
         raise CommandError(
             f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check its name."

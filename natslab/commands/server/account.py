@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, command, listed
+from natslab._util.text import available_hint, command, join_names
 from natslab.clients.jsapi import Api
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, JSON, flag, need_force
@@ -91,7 +91,9 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     names = await _streams(servers, account)
     if not names:
         return Text(f"{one_line(account)} has no streams.", account=account, streams=[])
-    summary = listed(names) if len(names) <= 5 else f"{listed(names[:4])} and {len(names) - 4} more streams"
+    summary = (
+        join_names(names) if len(names) <= 5 else f"{join_names(names[:4])} and {len(names) - 4} more streams"
+    )
     need_force(
         force,
         f"purge would remove {summary} of {one_line(account)} for good.",
@@ -104,7 +106,7 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     while left := await _streams(servers, account):
         if time.monotonic() >= deadline:
             raise Timeout(
-                f"{listed(left)} of {one_line(account)} {'is' if len(left) == 1 else 'are'} still there.",
+                f"{join_names(left)} of {one_line(account)} {'is' if len(left) == 1 else 'are'} still there.",
                 "%nats server report jetstream shows the servers.",
                 subject,
             )
@@ -119,7 +121,7 @@ async def _about(servers: Servers, account: str) -> list[Answer]:
     matches = [a for a in replies if a.facts.get("account_detail")]
     if not matches:
         names = {str(name) for a in await servers.ask("ACCOUNTZ") for name in a.facts.get("accounts") or []}
-        raise CommandError(f"There is no account {one_line(account, 40)}.", available(sorted(names)))
+        raise CommandError(f"There is no account {one_line(account, 40)}.", available_hint(sorted(names)))
     return matches
 
 
@@ -141,7 +143,7 @@ def _to(export: dict[str, Any]) -> str:
     """Return an export's type and who may import it, such as "stream, to everybody"."""
     approved = [str(name) for name in export.get("approved_accounts") or []]
     audience = "accounts with an activation token" if export.get("token_req") else "everybody"
-    return f"{export.get('type', '')}, to {listed(sorted(approved)) if approved else audience}"
+    return f"{export.get('type', '')}, to {join_names(sorted(approved)) if approved else audience}"
 
 
 def _from(entry: dict[str, Any]) -> str:

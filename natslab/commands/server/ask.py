@@ -12,7 +12,7 @@ import click
 import nats.errors
 from nats.aio.client import Client
 
-from natslab._util.text import available, listed
+from natslab._util.text import available_hint, join_names
 from natslab.commands.common.capture import Capture
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, together
@@ -311,14 +311,14 @@ class Servers:
             f"{', '.join(v) if isinstance(v, list) else v}"
             for k, v in self.filter.items()
         )
-        return CommandError(f"No server with the {criteria} answers.", available(states_of(self.line)))
+        return CommandError(f"No server with the {criteria} answers.", available_hint(states_of(self.line)))
 
     @staticmethod
     def accepted(replies: list[Answer]) -> list[Answer]:
         """Return the replies that are not errors. Raises ClientError if there are only errors."""
         successful = [a for a in replies if not a.error]
         if replies and not successful:
-            names = listed(sorted({a.name for a in replies}))
+            names = join_names(sorted({a.name for a in replies}))
             raise ClientError(f"{names} refused: {replies[0].error}.", "Look at the flags.")
         return successful
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, quoted
+from natslab._util.text import available_hint, quoted
 from natslab.clients.jsapi import Api
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FORCE, JSON, flag, many, need_force, seconds
@@ -113,7 +113,7 @@ async def step_down(
             "META.LEADER.STEPDOWN",
         )
     if host is not None and host not in before.peers:
-        raise CommandError(f"{one_line(host, 40)} is not in the meta group.", available(before.peers))
+        raise CommandError(f"{one_line(host, 40)} is not in the meta group.", available_hint(before.peers))
     if host == before.leader:
         return Led("the meta group", host, host, 0.0)
     started = time.monotonic()
@@ -173,7 +173,7 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
             "Let another lead first: %nats server raft step-down",
         )
     if peer is None:
-        raise CommandError(f"{one_line(name, 40)} is not in the meta group.", available(lead.peers))
+        raise CommandError(f"{one_line(name, 40)} is not in the meta group.", available_hint(lead.peers))
     need_force(
         force,
         f"peer-remove would take {peer} out of JetStream; what has its only replica there is lost.",

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, quoted, size
+from natslab._util.text import available_hint, format_size, quoted
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, need_force, switch
 from natslab.commands.common.info import Facts
@@ -36,7 +36,7 @@ async def one_of(context: Context, servers: Servers, name: str, endpoint: str) -
         if name in (reply.name, reply.id):
             return reply
     raise CommandError(
-        f"There is no server called {one_line(name, 60)!r}.", available([a.name for a in replies])
+        f"There is no server called {one_line(name, 60)!r}.", available_hint([a.name for a in replies])
     )
 
 
@@ -84,7 +84,7 @@ async def graph(context: Context, server: str, jetstream: bool) -> Facts:
             ("Memory", stats.get("memory", 0), config.get("max_memory", 0)),
             ("Storage", stats.get("storage", 0), config.get("max_storage", 0)),
         ):
-            pairs.append((label, f"{bar(used, maximum)} {size(used)} of {size(maximum)}"))
+            pairs.append((label, f"{bar(used, maximum)} {format_size(used)} of {format_size(maximum)}"))
         api = stats.get("api") or {}
         pairs.append(("API requests", f"{api.get('total', 0):,}"))
         pairs.append(("RAFT groups", f"{stats.get('ha_assets', 0):,}"))
@@ -94,7 +94,7 @@ async def graph(context: Context, server: str, jetstream: bool) -> Facts:
         count = int(varz.get("connections") or 0)
         pairs += [
             ("CPU", f"{bar(varz.get('cpu', 0), 100 * cores)} {varz.get('cpu', 0):g} %"),
-            ("Memory", size(int(varz.get("mem") or 0))),
+            ("Memory", format_size(int(varz.get("mem") or 0))),
             ("Connections", f"{bar(count, maximum)} {count:,} of {maximum:,}"),
             ("Subscriptions", f"{varz.get('subscriptions', 0):,}"),
             ("Messages in", f"{varz.get('in_msgs', 0):,}"),

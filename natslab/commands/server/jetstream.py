@@ -9,7 +9,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
@@ -105,7 +105,7 @@ def _number(head: str, key: str, *sorts: str, steady: bool = True, bytes: bool =
 
     `sorts` are the --sort values that select it; a column that is not `steady` varies between runs.
     """
-    show = size if bytes else "{:,}".format
+    show = format_size if bytes else "{:,}".format
     return Column(head, lambda s: show(getattr(s, key)), steady, sorts, rank=lambda s: getattr(s, key))
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
@@ -56,7 +56,7 @@ def _traffic(head: str, key: str, *sorts: str, bytes: bool = False) -> Column:
 
     `sorts` are the --sort values that select it.
     """
-    show = size if bytes else "{:,}".format
+    show = format_size if bytes else "{:,}".format
     return Column(head, lambda r: show(r.number(key)), steady=False, keys=sorts, rank=lambda r: r.number(key))
 
 
@@ -126,7 +126,9 @@ _GATEWAY = [
     Column("Uptime", lambda g: g.text("uptime"), steady=False),
     Column("RTT", lambda g: g.text("rtt"), steady=False),
     Column(
-        "Bytes", lambda g: size(g.number("in_bytes" if g.kind == "Inbound" else "out_bytes")), steady=False
+        "Bytes",
+        lambda g: format_size(g.number("in_bytes" if g.kind == "Inbound" else "out_bytes")),
+        steady=False,
     ),
     Column("Accounts", lambda g: f"{g.accounts:,}", steady=False),
 ]

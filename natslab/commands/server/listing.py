@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, size
+from natslab._util.text import available_hint, format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.info import Facts
@@ -128,7 +128,7 @@ _LONG: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
     ("Subs", lambda r: str(r.get("subscriptions", "-"))),
     ("Routes", lambda r: str(r.get("routes", "-"))),
     ("GWs", lambda r: str(r.get("gateways", "-"))),
-    ("Mem", lambda r: size(r["mem"]) if "mem" in r else "-"),
+    ("Mem", lambda r: format_size(r["mem"]) if "mem" in r else "-"),
     ("CPU %", lambda r: str(r.get("cpu", "-"))),
     ("Cores", lambda r: str(r.get("cores", "-"))),
     ("Slow", lambda r: str(r.get("slow_consumers", "-"))),
@@ -205,7 +205,7 @@ async def info(context: Context, server: str | None, archive: Path | None) -> Fa
     record = next((r for r in records if not wanted or wanted in (r["name"], r["id"])), None)
     if record is None:
         names = [str(r["name"]) for r in records]
-        raise CommandError(f"There is no server called {wanted!r}.", available(names))
+        raise CommandError(f"There is no server called {wanted!r}.", available_hint(names))
     return _info(record)
 
 
@@ -223,16 +223,16 @@ def _info(record: dict[str, Any]) -> Facts:
         ],
         "Limits": [
             ("Max connections", f"{varz.get('max_connections', 0):,}"),
-            ("Max payload", size(varz.get("max_payload", 0))),
-            ("Max control line", size(varz.get("max_control_line", 0))),
-            ("Max pending", size(varz.get("max_pending", 0))),
+            ("Max payload", format_size(varz.get("max_payload", 0))),
+            ("Max control line", format_size(varz.get("max_control_line", 0))),
+            ("Max pending", format_size(varz.get("max_pending", 0))),
         ],
     }
     if js:
         sections["JetStream"] = [
             *([("Domain", str(js["domain"]))] if js.get("domain") else []),
-            ("Max memory", size(js.get("max_memory", 0))),
-            ("Max storage", size(js.get("max_storage", 0))),
+            ("Max memory", format_size(js.get("max_memory", 0))),
+            ("Max storage", format_size(js.get("max_storage", 0))),
         ]
     return Facts(sections, {**{k: v for k, v in record.items() if k != "varz"}, "varz": varz})
 

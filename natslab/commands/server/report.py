@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.expression import condition
 from natslab.commands.common.flags import JSON, NUMBER, flag, switch
@@ -155,7 +155,7 @@ def _count(head: str, key: str, sort: str, bytes: bool = False) -> Column:
 
     `sort` is the --sort value that selects it.
     """
-    show = size if bytes else "{:,}".format
+    show = format_size if bytes else "{:,}".format
     return Column(
         head, lambda c: show(c.number(key)), steady=False, keys=(sort,), rank=lambda c: c.number(key)
     )
@@ -425,7 +425,7 @@ async def _usage(context: Context, limit: int | None, flags: dict[str, Any], key
     usage = {a.name: float(a.facts.get(key) or 0) for a in replies}
     usage = dict(sorted(usage.items(), reverse=reverse))
     report = (
-        Usage("Memory Usage", usage, lambda n: size(int(n)))
+        Usage("Memory Usage", usage, lambda n: format_size(int(n)))
         if key == "mem"
         else Usage("CPU Usage", usage, lambda n: f"{n:g} %")
     )

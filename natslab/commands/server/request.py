@@ -14,7 +14,7 @@ import nats.errors
 
 from natslab._util.escaping import json_text
 from natslab._util.files import load_json
-from natslab._util.text import available, listed
+from natslab._util.text import available_hint, join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, switch, together
 from natslab.commands.common.protocol_lines import requested
@@ -66,7 +66,7 @@ class Answers(Result):
 
     def text(self) -> str:
         """Return a sentence that names the servers that replied, followed by any extra lines."""
-        names = listed([one_line(n, 40) for n in self.names])
+        names = join_names([one_line(n, 40) for n in self.names])
         n = len(self.answers)
         summary = f"{n:,} server{'s' if n != 1 else ''} answered {self.what}: {names}"
         return "\n".join([summary, *self._facts])
@@ -319,7 +319,9 @@ async def kick(context: Context, client: int, server: str, **flags: Any) -> Text
     replies = await servers.ask("CONNZ", {"cid": client, "auth": True})
     reply = next((a for a in replies if server in (a.name, a.id)), None)
     if reply is None:
-        raise CommandError(f"No server {one_line(server, 40)} answers.", available([a.name for a in replies]))
+        raise CommandError(
+            f"No server {one_line(server, 40)} answers.", available_hint([a.name for a in replies])
+        )
     conn = next(iter(reply.facts.get("connections") or []), None)
     name = str((conn or {}).get("name") or "")
     await tell(context, reply.id, "KICK", {"cid": client}, reply.name)
@@ -389,7 +391,7 @@ async def profile(context: Context, profile: str, dir: Path, level: int | None, 
     There are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
     """
     if profile not in _PROFILES:
-        raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available(_PROFILES))
+        raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available_hint(_PROFILES))
     replies = await _asked(context, "PROFILEZ", {"name": profile, "debug": level}, flags, None)
     stamp = time.strftime("%Y%m%d-%H%M%S")
     files = {}
@@ -402,7 +404,9 @@ async def profile(context: Context, profile: str, dir: Path, level: int | None, 
         write(path, base64.b64decode(reply.facts.get("profile") or ""))
         files[reply.name] = str(path)
     result = Text(
-        f"The profile {profile} of {listed(replies.names)} was written to {dir}", profile=profile, files=files
+        f"The profile {profile} of {join_names(replies.names)} was written to {dir}",
+        profile=profile,
+        files=files,
     )
     result.notes += replies.notes
     return result

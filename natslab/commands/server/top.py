@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import csv_cell, escape_controls
-from natslab._util.text import listed, size
+from natslab._util.text import format_size, join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, Number, flag, switch
 from natslab.commands.common.registry import NATS
@@ -86,7 +86,7 @@ class _Server:
 
     def _bytes(self, number: float) -> str:
         """Format a byte count with a unit, or as a plain number with --raw."""
-        return f"{number:.0f}" if self._flags["raw"] else size(round(number))
+        return f"{number:.0f}" if self._flags["raw"] else format_size(round(number))
 
     def _cell(self, heading: str, conn: Mapping[str, Any]) -> str:
         """Return the text of a connection's cell in the column `heading`."""
@@ -108,7 +108,9 @@ class _Server:
 @click.argument("name")
 @flag("--conns", "-n", type=Number(1), default="1024", show_default=True, help="only so many connections")
 @flag("--interval", "-d", type=Number(1, 3600), default="1", show_default=True, help="seconds between looks")
-@flag("--sort", type=click.Choice(_SORTS), default="cid", metavar="FIELD", help=f"sort by {listed(_SORTS)}")
+@flag(
+    "--sort", type=click.Choice(_SORTS), default="cid", metavar="FIELD", help=f"sort by {join_names(_SORTS)}"
+)
 @switch("--lookup", help="accepted: addresses are not looked up")
 @flag("--output", "-o", type=FILE, help="write the first look to this file, and end")
 @flag("--delimiter", help="with --output: between two cells, as in CSV")

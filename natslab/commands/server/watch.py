@@ -11,7 +11,7 @@ from typing import Any
 import click
 from nats.aio.msg import Msg
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, NUMBER, flag, switch
 from natslab.commands.common.protocol_lines import requested
@@ -189,7 +189,9 @@ def _at(data: Any, path: str) -> float:
 
 def _cell(title: str, value: float) -> str:
     """Format a value as a byte size or a number, depending on the column's title."""
-    return size(int(value)) if title in _IN_BYTES else f"{value:,g}" if value % 1 else f"{int(value):,}"
+    return (
+        format_size(int(value)) if title in _IN_BYTES else f"{value:,g}" if value % 1 else f"{int(value):,}"
+    )
 
 
 API = WATCH.group("api", help="Requests to the JetStream API.")

@@ -6,7 +6,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, flag, switch
 from natslab.commands.common.results import Reply, one_line
@@ -44,7 +44,7 @@ async def call(context: Context, service: str, endpoint: str, payload: str | Non
     if endpoint not in subjects:
         raise CommandError(
             f"The service {one_line(service, 60)} has no endpoint {one_line(endpoint, 60)}.",
-            available(subjects),
+            available_hint(subjects),
         )
     return await request(
         context,

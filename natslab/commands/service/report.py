@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import command, count_of
+from natslab._util.text import command, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import JSON, flag
 from natslab.commands.common.info import Facts
@@ -197,7 +197,7 @@ async def ping(context: Context, service: str | None) -> Report:
         for instance in sorted(instances, key=lambda instance: float(instance["rtt"]))
     ]
     return Report(
-        f"{count_of(len(instances), 'instance')} answered",
+        f"{pluralize(len(instances), 'instance')} answered",
         (["Name", "Instances"], [[name, str(n)] for name, n in counts.items()]),
         (["Name", "ID", "Round Trip"], full),
         instances,

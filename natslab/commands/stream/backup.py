@@ -27,7 +27,7 @@ from natslab._util.files import (
     read_json,
     writing_together,
 )
-from natslab._util.text import quoted, size
+from natslab._util.text import format_size, quoted
 from natslab.clients.client import untraced
 from natslab.clients.jsapi import Api, JetStreamError, refusal
 from natslab.clients.jserrors import explain
@@ -65,7 +65,7 @@ class Backup(Info):
         """
         pairs = [
             ("Messages", f"{self.facts['messages']:,}"),
-            ("Message Bytes", size(self.facts["state"]["bytes"])),
+            ("Message Bytes", format_size(self.facts["state"]["bytes"])),
         ]
         if self.facts["consumers"] is not None:
             pairs.append(("Consumers", f"{self.facts['consumers']:,}"))

@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import available, command, listed
+from natslab._util.text import available_hint, command, join_names
 from natslab.clients.jsapi import JetStreamError
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, flag, switch
@@ -163,7 +163,7 @@ def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStre
     fewer = command("%js stream edit", name, flags=f"--replicas {max(1, n - 2)}")
     return JetStreamError(
         f"No server can take over the replica of stream {name} from {peer}: its {n} are on "
-        f"{listed(lead.peers)}, and no other server is there (error {error.code}).",
+        f"{join_names(lead.peers)}, and no other server is there (error {error.code}).",
         f"Add a server: %natslab add; or keep fewer: {fewer}",
         error.code,
         error.status,
@@ -174,9 +174,11 @@ def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStre
 def _check(name: str, lead: Lead, peer: str | None, messages: int, force: bool) -> None:
     """Raise CommandError if `peer` has no replica, or has the only copy of messages and `force` is unset."""
     if peer is None:
-        raise CommandError("From which server?", available(lead.peers))
+        raise CommandError("From which server?", available_hint(lead.peers))
     if peer not in lead.peers:
-        raise CommandError(f"{one_line(peer, 40)} has no replica of stream {name}.", available(lead.peers))
+        raise CommandError(
+            f"{one_line(peer, 40)} has no replica of stream {name}.", available_hint(lead.peers)
+        )
     if len(lead.peers) == 1 and messages and not force:
         contents = f"its {messages:,} message{'s' if messages != 1 else ''}"
         scale_up = command("%js stream edit", name, flags="--replicas 3")

@@ -10,7 +10,7 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
-from natslab._util.text import duration, size
+from natslab._util.text import format_ns, format_size
 from natslab._util.times import (
     unix_time,
 )
@@ -47,7 +47,7 @@ async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -
             losses.append(f"{stored - max_msgs:,} of {counted(stored, 'message')} (max_msgs {max_msgs})")
         if 0 < max_bytes < state["bytes"]:
             losses.append(
-                f"the oldest messages until at most {size(max_bytes)} of {size(state['bytes'])} are left"
+                f"the oldest messages until at most {format_size(max_bytes)} of {format_size(state['bytes'])} are left"
             )
     per_subject, old = (int(c.get("max_msgs_per_subject") or -1) for c in (wanted, config))
     if per_subject > 0 and (old <= 0 or per_subject < old):
@@ -56,7 +56,7 @@ async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -
             losses.append(f"{excess:,} of {counted(stored, 'message')} (max_msgs_per_subject {per_subject})")
     age, old_age = int(wanted.get("max_age") or 0), int(config.get("max_age") or 0)
     if age > 0 and (not old_age or age < old_age) and _age(state["first_ts"]) > age:
-        losses.append(f"every message older than {duration(age)} (max_age)")
+        losses.append(f"every message older than {format_ns(age)} (max_age)")
     return " and ".join(losses)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import json_text
-from natslab._util.text import command, figure, listed, quoted, size
+from natslab._util.text import command, format_count, format_size, join_names, quoted
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.config_schema import STREAM as FIELDS
@@ -280,8 +280,8 @@ def table(streams: list[dict[str, Any]], empty: str) -> Listing:
             [
                 s["config"]["name"],
                 s["config"].get("description", ""),
-                figure(s["state"]["messages"]),
-                size(s["state"]["bytes"]),
+                format_count(s["state"]["messages"]),
+                format_size(s["state"]["bytes"]),
             ]
             for s in streams
         ],
@@ -309,7 +309,7 @@ def not_there(names: list[str]) -> list[str]:
     if not names:
         return []
     predicate = "has no leader: what it holds" if len(names) == 1 else "have no leader: what they hold"
-    return [f"{listed(sorted(names))} {predicate} is not known; %natslab status shows the servers."]
+    return [f"{join_names(sorted(names))} {predicate} is not known; %natslab status shows the servers."]
 
 
 @STREAM.verb(

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from natslab._util.text import figure, size
+from natslab._util.text import format_count, format_size
 from natslab._util.times import (
     unix_time,
 )
@@ -81,11 +81,11 @@ def _row(info: dict[str, Any], raw: bool) -> list[str]:
         config["name"],
         config.get("storage", "").capitalize(),
         _placement(config.get("placement") or {}),
-        figure(state["consumer_count"], raw),
-        figure(state["messages"], raw),
-        figure(state["bytes"], raw) if raw else size(state["bytes"]),
-        figure(len(lost), raw),
-        figure(state.get("num_deleted", 0), raw),
+        format_count(state["consumer_count"], raw),
+        format_count(state["messages"], raw),
+        format_count(state["bytes"], raw) if raw else format_size(state["bytes"]),
+        format_count(len(lost), raw),
+        format_count(state.get("num_deleted", 0), raw),
         (config.get("metadata") or {}).get("_nats.req.level", ""),
         _replicas(info.get("cluster") or {}),
     ]
@@ -406,7 +406,7 @@ class Bars(Info):
         limits: Pairs = []
         for name, used, maximum, show in (
             ("Messages", state.messages, config.max_msgs, "{:,}".format),
-            ("Bytes", state.bytes, config.max_bytes, size),
+            ("Bytes", state.bytes, config.max_bytes, format_size),
             ("Consumers", state.consumer_count, config.max_consumers, "{:,}".format),
         ):
             text = (

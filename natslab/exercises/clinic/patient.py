@@ -6,7 +6,7 @@ import asyncio
 import time
 from random import Random
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.subject import check_subject
 from natslab.errors import CommandError, LabError, NatslabError
 from natslab.exercises.clinic.diseases import Plan, disease_of
@@ -91,7 +91,7 @@ class Patient:
             raise CommandError(f"The patient has no program {name[:60]!r}.", "See: %natslab clinic programs")
         for key, value in settings.items():
             if key not in program.settings:
-                raise CommandError(f"{name} has no setting {key}.", available(program.settings))
+                raise CommandError(f"{name} has no setting {key}.", available_hint(program.settings))
             if value or key == "subject":
                 check_subject(value, wildcards=key == "subject" and "queue" in program.settings)
         run(program.stop())

@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.listeners import Listeners
-from natslab._util.redaction import keep
+from natslab._util.redaction import register_secret
 from natslab._util.subjects import overlaps
-from natslab._util.text import available, listed, quoted
+from natslab._util.text import available_hint, join_names, quoted
 from natslab.clients.subject import check_subject
 from natslab.errors import LabError
 from natslab.servers.cluster import rollout
@@ -69,7 +69,7 @@ class Accounts:
     def user(self, name: str) -> tuple[str, User]:
         """Return (account name, user) for a user name. Raises LabError if there is no such user."""
         if name not in self.users:
-            raise LabError(f"There is no user {name[:60]!r}.", available(self.users))
+            raise LabError(f"There is no user {name[:60]!r}.", available_hint(self.users))
         return self.users[name]
 
     async def add(self, name: str, *, jetstream: bool = True, **limits: int) -> None:
@@ -77,7 +77,7 @@ class Accounts:
         tenancy.check_name(name, "account")
         for limit, value in limits.items():
             if limit not in vars(Limits()):
-                raise LabError(f"An account has no limit {limit!r}.", available(vars(Limits())))
+                raise LabError(f"An account has no limit {limit!r}.", available_hint(vars(Limits())))
             # 0 means "no limit" in a server's file, and "nothing" in a JWT.
             if not isinstance(value, int) or (value < 1 and value != -1):
                 raise LabError(f"{value!r} is no limit for {limit}.", "Give 1 or more, or -1 for no limit.")
@@ -94,7 +94,7 @@ class Accounts:
             del accounts[self._tenant(name).name]
             if streams := await self._streams(name):
                 raise LabError(
-                    f"The account {name} still has {listed(streams)}.",
+                    f"The account {name} still has {join_names(streams)}.",
                     "Remove its streams first, as its user: "
                     f"%js stream rm {quoted(streams[0])} -f --user NAME",
                 )
@@ -126,7 +126,9 @@ class Accounts:
                     f"There is a user {name} in the account {current}, and a user has one account.",
                     f"Take another name, or first: %natslab user rm {name}",
                 )
-            user = self.credentials.issue(User(name, keep(secrets.token_hex(16)), *rules, allow_responses))
+            user = self.credentials.issue(
+                User(name, register_secret(secrets.token_hex(16)), *rules, allow_responses)
+            )
             users = {member.name: member for member in (*owner.users, user)}
             accounts[owner.name] = replace(owner, users=tuple(users.values()))
 
@@ -160,7 +162,7 @@ class Accounts:
         async with self._changing() as accounts:
             exporter = self._tenant(account)
             if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
-                raise LabError(f"{account} has no export {subject[:60]!r}.", available(offered))
+                raise LabError(f"{account} has no export {subject[:60]!r}.", available_hint(offered))
             kept = (export for export in exporter.exports if export.subject != subject or export.to == (LAB,))
             accounts[account] = replace(exporter, exports=tuple(kept))
 
@@ -196,7 +198,7 @@ class Accounts:
             if kept == importer.imports:
                 raise LabError(
                     f"{account} does not import {subject[:60]!r} from {source[:60]!r}.",
-                    available(f"{imp.subject} from {imp.account}" for imp in kept),
+                    available_hint(f"{imp.subject} from {imp.account}" for imp in kept),
                 )
             accounts[account] = replace(importer, imports=kept)
 
@@ -230,11 +232,11 @@ class Accounts:
     def _tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
         if name in (SYS, LAB):
-            raise LabError(f"The account {name} is reserved by the lab.", available(self.tenants))
+            raise LabError(f"The account {name} is reserved by the lab.", available_hint(self.tenants))
         if name not in self._all:
             raise LabError(
                 f"There is no account {name[:60]!r}.",
-                f"{available(self.tenants)} Add one: %natslab account add NAME",
+                f"{available_hint(self.tenants)} Add one: %natslab account add NAME",
             )
         return self._all[name]
 

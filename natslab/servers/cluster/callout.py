@@ -65,7 +65,7 @@ class Callout:
         self._fleet = fleet
         self._accounts = accounts
         self._seed = keys.fresh("account")
-        self.login = {"user": config.USER, "password": redaction.keep(secrets.token_hex(16))}
+        self.login = {"user": config.USER, "password": redaction.register_secret(secrets.token_hex(16))}
         self._decide: Decide = self._by_token
         self._tokens: dict[str, dict[str, Any]] = {}
         self._connections: set[Client] = set()
@@ -80,7 +80,7 @@ class Callout:
 
         Keyword arguments become further claims of the token, such as role="cook".
         """
-        token = redaction.keep(secrets.token_hex(16))
+        token = redaction.register_secret(secrets.token_hex(16))
         self._tokens[token] = {**extra_claims, "sub": user}
         return token
 
@@ -305,4 +305,4 @@ def _reason(error: Exception, request: AuthRequest) -> str:
     text = error.what if isinstance(error, NatslabError) else text
     for secret in filter(None, (request.token, request.password)):
         text = re.sub(rf"(?<![a-zA-Z]){re.escape(secret)}(?![a-zA-Z])", redaction.MASK, text)
-    return " ".join(redaction.hidden(text).split())[:200].rstrip(":.") or kind
+    return " ".join(redaction.redact(text).split())[:200].rstrip(":.") or kind

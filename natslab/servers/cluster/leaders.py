@@ -6,7 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from natslab._util.text import available, command, listed
+from natslab._util.text import available_hint, command, join_names
 from natslab._util.times import (
     unix_time,
 )
@@ -85,10 +85,10 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
         if absent:
             raise LabError(
                 f"No server that runs has a stream called {stream!r}.",
-                f"{listed(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen: %natslab status",
+                f"{join_names(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen: %natslab status",
             )
         hint = (
-            available(sorted(stream_names))
+            available_hint(sorted(stream_names))
             if stream_names
             else "There is none; make one: %js stream add ORDERS --subjects 'orders.>'"
         )
@@ -98,7 +98,7 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
             f"{stream} has no consumer called {consumer!r}.", f"See: {command('%js consumer ls', stream)}"
         )
     if len({domain for *_, domain in claims}) > 1:
-        domains = listed(sorted({domain for *_, domain in claims}))
+        domains = join_names(sorted({domain for *_, domain in claims}))
         raise LabError(f"There is a {label} in each of {domains}.", "Name the server instead.")
     since, leader, followers, _ = max(claims)
     if since < 0:

@@ -10,7 +10,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING, Any
 
-from natslab._util.text import available, listed
+from natslab._util.text import available_hint, join_names
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.servers.cluster.readiness import meta, running
@@ -38,7 +38,7 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
     if len(old.names) >= MOST:
         raise LabError(f"This lab has {len(old.names)} servers, and holds no more.", "Remove one first.")
     if cluster is not None and cluster not in old.clusters:
-        raise LabError(f"There is no cluster {cluster!r}.", available(old.clusters))
+        raise LabError(f"There is no cluster {cluster!r}.", available_hint(old.clusters))
     # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
     target = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
     name = name or fleet.fresh_name(target)
@@ -88,7 +88,7 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     lost, degraded = await _streams_of(fleet, name)
     if lost and not force:
         raise LabError(
-            f"Only {name} has {listed(lost)}, which would be lost.",
+            f"Only {name} has {join_names(lost)}, which would be lost.",
             "Give it more replicas first, or say --force.",
         )
     if cluster:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import nats.errors
 from nats.aio.msg import Msg
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 
@@ -91,7 +91,9 @@ async def _missing_of_meta(fleet: ServerGroup) -> str:
         name for name, ok in zip(names, healthy, strict=True) if not ok or name not in current | {leader}
     ]
     if pending:
-        return f"{listed(pending)} {'is' if len(pending) == 1 else 'are'} not in JetStream's meta group yet"
+        return (
+            f"{join_names(pending)} {'is' if len(pending) == 1 else 'are'} not in JetStream's meta group yet"
+        )
     if report.get("cluster_size", 0) < len(names):
         return "JetStream's meta group is not complete yet"
     return ""
@@ -177,7 +179,9 @@ async def _missing_of_leafs(fleet: ServerGroup) -> str:
         hubs = running(fleet, list(fleet.topology.hubs[name]))
         if hubs and not await _exchanged_interest(fleet, name, hubs):
             late.append(name)
-    return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
+    return (
+        f"{join_names(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
+    )
 
 
 async def _exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:

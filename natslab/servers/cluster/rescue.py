@@ -7,7 +7,7 @@ import json
 import time
 from typing import TYPE_CHECKING
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import LabError
 from natslab.servers.cluster import membership
 from natslab.servers.cluster.reachability import reached, states, wires
@@ -34,7 +34,7 @@ def casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
         name for name in survivors if name not in reachable or fleet.servers[name].state != "up"
     ]:
         raise LabError(
-            f"Out of reach is not dead: a rescue without {listed(unreachable)} could leave two leaders.",
+            f"Out of reach is not dead: a rescue without {join_names(unreachable)} could leave two leaders.",
             "Heal, thaw or kill first; see: %natslab status",
         )
     if len(survivors) > len(dead):

@@ -9,7 +9,7 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.errors import ServerError
 from natslab.servers.config.server import Account
 
@@ -61,7 +61,7 @@ async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
             )
             if total > capacity:
                 raise ServerError(
-                    f"The quotas add up to {size(total)} of {kind}, and {server.name} has {size(capacity)}.",
+                    f"The quotas add up to {format_size(total)} of {kind}, and {server.name} has {format_size(capacity)}.",
                     f"Give a smaller --js-{kind}.",
                 )
 

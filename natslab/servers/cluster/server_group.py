@@ -15,7 +15,7 @@ from typing import Any
 from nats.aio.client import Client
 
 from natslab._util.listeners import Listeners
-from natslab._util.text import release
+from natslab._util.text import major_minor
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.system_connections import SystemConnections
@@ -129,7 +129,7 @@ class ServerGroup(abc.ABC):
         """
         self._used.add(name)
         request = functools.partial(self._request, name)
-        oldest = min(self.servers.values(), key=lambda peer: release(peer.version), default=None)
+        oldest = min(self.servers.values(), key=lambda peer: major_minor(peer.version), default=None)
         program = oldest.program if oldest else self._program
         server = Server(self.configs()[name], program, self._supervisor, self.store, request, self._changed)
         self.servers[name] = server

@@ -45,7 +45,7 @@ class TokenServer:
     """
 
     def __init__(self, program: Path, supervisor: Supervisor, folder: Path) -> None:
-        self.token = redaction.keep(secrets.token_hex(16))
+        self.token = redaction.register_secret(secrets.token_hex(16))
         config = _TokenConfig(NAME, (), folder / "store", folder / "log", token=self.token)
         self.server = Server(config, program, supervisor, None, _no_system_account, lambda change: None)
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
-from natslab._util.text import listed, release
+from natslab._util.text import join_names, major_minor
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.cluster.readiness import ready
@@ -49,7 +49,7 @@ async def upgrade(
     """
     server = fleet.server(name)
     resolved = await asyncio.to_thread(releases.resolve, version)
-    if fleet.topology.hubs and not fleet.topology.version and release(resolved) < (2, 15):
+    if fleet.topology.hubs and not fleet.topology.version and major_minor(resolved) < (2, 15):
         raise LabError(
             f"The hub of this lab advertises no address, and nats-server {resolved} needs one.",
             "Start the lab with --version, which sets that up.",
@@ -86,7 +86,7 @@ def required_level(asset: dict[str, Any]) -> int:
 
 async def _assess(fleet: Fleet, result: Upgraded) -> None:
     """Add to `result` the streams and consumers that would be lost, interrupted or unsupported."""
-    level = API_LEVELS.get(release(result.version))
+    level = API_LEVELS.get(major_minor(result.version))
     streams = await fleet.streams(result.server, config=True, consumer=True)
     for stream in sorted(streams, key=lambda info: str(info["name"])):
         name, config = stream["name"], stream["config"]
@@ -121,18 +121,18 @@ def _absent(fleet: Fleet, server: Server) -> list[str]:
 def _refuse_harm(plan: Upgraded, absent: list[str]) -> None:
     """Raise LabError if the upgrade would lose or disable assets, or any peers are `absent`."""
     if plan.unsupported:
-        level = API_LEVELS[release(plan.version)]
+        level = API_LEVELS[major_minor(plan.version)]
         raise LabError(
-            f"nats-server {plan.version} has API level {level}, too low for {listed(plan.unsupported)}.",
+            f"nats-server {plan.version} has API level {level}, too low for {join_names(plan.unsupported)}.",
             f"`%nats server report downgrade {level}` lists what would go offline; --force goes ahead.",
         )
     if plan.lost:
         raise LabError(
-            f"{plan.server} has the only replica of {listed(plan.lost)}, in memory.",
+            f"{plan.server} has the only replica of {join_names(plan.lost)}, in memory.",
             "Add replicas first, or --force to lose the messages.",
         )
     if absent:
         raise LabError(
-            f"{plan.server} cannot count on {listed(absent)}: a rolling upgrade takes one server at a time.",
+            f"{plan.server} cannot count on {join_names(absent)}: a rolling upgrade takes one server at a time.",
             "Make the cluster whole first (%natslab status), or add --force.",
         )

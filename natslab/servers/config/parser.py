@@ -16,7 +16,7 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NoReturn
 
-from natslab._util.files import decoded
+from natslab._util.files import decode_text
 from natslab.errors import LabError
 
 MAX_DEPTH = 30  # maps, lists, includes and environment variables inside each other
@@ -113,7 +113,7 @@ class Reader:
                 f"nats-server cannot read {path.name!r} as it is saved: "
                 "save it as UTF-8 without a byte order mark."
             )
-            return decoded(content)
+            return decode_text(content)
         except (OSError, ValueError):
             return None
 

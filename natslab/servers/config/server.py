@@ -46,7 +46,7 @@ class Logins:
     @classmethod
     def fresh(cls) -> Logins:
         """Return new random passwords, registered for redaction."""
-        return cls(*(redaction.keep(secrets.token_hex(16)) for _ in range(4)))
+        return cls(*(redaction.register_secret(secrets.token_hex(16)) for _ in range(4)))
 
 
 @dataclass(frozen=True)

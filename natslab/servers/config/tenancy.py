@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from natslab._util.subjects import covers, overlaps
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
 from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
@@ -48,10 +48,10 @@ def export_for(exporter: Account, subject: str, importer: str, kind: str = "") -
             f" --to {to}" for to in (*export.to, importer)
         )
         raise LabError(
-            f"{exporter.name} exports {export.subject} only to {listed(export.to)}, not to {importer}.",
+            f"{exporter.name} exports {export.subject} only to {join_names(export.to)}, not to {importer}.",
             f"The exporter decides: %natslab account export {exporter.name} '{export.subject}'{flags}",
         )
-    only = f", only {listed(export.subject for export in offered)}" if offered else ""
+    only = f", only {join_names(export.subject for export in offered)}" if offered else ""
     raise LabError(
         f"{exporter.name} does not export {subject}{only}.",
         f"Export it first: %natslab account export {exporter.name} '{subject}'",

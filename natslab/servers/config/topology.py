@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, TypeAlias, TypedDict, get_args
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.errors import LabError
 from natslab.servers.config import endpoints, tenancy
 from natslab.servers.config import server as server_config
@@ -93,7 +93,7 @@ class Topology:
                 "Leave out --auth, or take users or callout.",
             )
         if self.auth is not None and self.auth not in AUTH:
-            raise LabError(f"A lab has no authentication called {self.auth!r}.", available(AUTH))
+            raise LabError(f"A lab has no authentication called {self.auth!r}.", available_hint(AUTH))
         if self.auth in ("jwt", "callout") and self.hubs:
             mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(

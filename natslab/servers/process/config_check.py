@@ -41,7 +41,7 @@ def check_file(program: Path, path: Path) -> Verdict:
     if process.returncode:
         output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", process.stderr)
         for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
-            (result.warnings if is_warning(line) else result.errors).append(redaction.hidden(line))
+            (result.warnings if is_warning(line) else result.errors).append(redaction.redact(line))
     return result
 
 

@@ -282,7 +282,7 @@ class Server:
         needle = grep.casefold() if grep else ""
         return [
             line
-            for line in parse_log(redaction.hidden(self._read_log()))
+            for line in parse_log(redaction.redact(self._read_log()))
             if (since is None or line.time >= since)
             and levels.index(line.level) >= min_level
             and needle in line.text.casefold()
@@ -294,7 +294,7 @@ class Server:
 
     def logged_problems(self, offset: int) -> list[str]:
         """Return the warnings and errors in its log after `offset` bytes."""
-        lines = parse_log(redaction.hidden(self._read_log(offset)))
+        lines = parse_log(redaction.redact(self._read_log(offset)))
         return [self._plain(line.text) for line in lines if line.level in ("warn", "error")]
 
     async def config_warnings(self) -> list[str]:

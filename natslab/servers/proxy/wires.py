@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 
 from natslab._util.listeners import Listeners
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.errors import LabError
 from natslab.servers.config.topology import Wire
 from natslab.servers.proxy.link import Link
@@ -80,7 +80,9 @@ class Wiring:
         if a == b:
             raise LabError(f"{a} has no wire to itself.", "Name two servers.")
         peers = [link.b if link.a == a else link.a for link in self.of(End.server(a))]
-        raise LabError(f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {listed(peers)}.")
+        raise LabError(
+            f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {join_names(peers)}."
+        )
 
     def between(self, a: End, b: End) -> list[Link]:
         """Return all links between two ends. Raises LabError if there is none."""

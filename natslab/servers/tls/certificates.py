@@ -12,7 +12,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.tls import ClientContext, client_context
 from natslab.errors import LabError, ServerError
 from natslab.servers.config.overlay import ALIAS_PREFIX
@@ -90,7 +90,7 @@ class Certificates:
     def __getitem__(self, name: str) -> Certificate:
         """Return the issued certificate of that name. Raises LabError if there is none."""
         if name not in self._issued:
-            raise LabError(f"There is no certificate called {name[:60]!r}.", available(self._issued))
+            raise LabError(f"There is no certificate called {name[:60]!r}.", available_hint(self._issued))
         return self._issued[name]
 
     def issue(

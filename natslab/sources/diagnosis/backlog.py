@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from rapidfuzz.distance import OSA
 
 from natslab._util.subjects import covers, matches, overlaps
-from natslab._util.text import amount, count_of, lasting, listed
+from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab.sources.diagnosis.consumers import ack_wait, given_up
 from natslab.sources.diagnosis.replication import SKEW
 from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round, is_inbox
@@ -86,7 +86,7 @@ def _dead_filter(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
         return None
     example = next(iter(near or stored), "")
     evidence = Evidence(
-        f"0 of {amount(stream.get('state.messages'))}", "messages match", example and f"stored: {example}"
+        f"0 of {format_int(stream.get('state.messages'))}", "messages match", example and f"stored: {example}"
     )
     sentence = f"Its filter {entry.filters[0]} has matched none of the stream's messages."
     finding = about(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
@@ -115,7 +115,9 @@ def _past_the_end(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspici
     if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < SKEW):
         return None
     bars = [Bar([(position, "done")], key.consumer), Bar([(end, "stored")], key.stream)]
-    evidence = Evidence(f"sequence {amount(position)}", f"while the stream ends at {amount(end)}", bars=bars)
+    evidence = Evidence(
+        f"sequence {format_int(position)}", f"while the stream ends at {format_int(end)}", bars=bars
+    )
     sentence = "Is positioned beyond the end of its stream, and skips new messages until it gets there."
     advice = "Recreate the consumer at a sequence that the stream has."
     finding = about(poll, key, entry, "past the end", sentence, evidence, advice)
@@ -163,12 +165,14 @@ def _overtaken(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion 
             )
         if lost <= 0:
             return None
-        evidence = Evidence(f"at least {amount(lost)}", "messages removed unread", limit)
+        evidence = Evidence(f"at least {format_int(lost)}", "messages removed unread", limit)
         evidence.bars = [Bar([(lost, "dead"), (entry.get("num_pending"), "stored")])]
     elif measured and entry.before and min(entry.get("num_pending"), entry.before.get("num_pending")) >= 5:
         if anywhere or position > first + 0.02 * stream.get("state.messages"):
             return None
-        evidence = Evidence(amount(entry.get("num_pending")), "messages wait at the stream's old end", limit)
+        evidence = Evidence(
+            format_int(entry.get("num_pending")), "messages wait at the stream's old end", limit
+        )
     else:
         return None
     sentence = f"Loses messages: {limit} removes them from {key.stream} before they are delivered."
@@ -189,7 +193,7 @@ def _wrong_group(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
         for sub in connection.subscriptions if connection.get("account") == key.account else ():
             queue = sub.get("qgroup", "")
             if sub["subject"] == subject and queue != group:
-                evidence = Evidence(amount(entry.get("num_pending")), "messages wait", f"on {subject}")
+                evidence = Evidence(format_int(entry.get("num_pending")), "messages wait", f"on {subject}")
                 sentence = (
                     f"Delivers to {_group(group)}, but {connection.get('name') or 'its client'} "
                     f"subscribes in {_group(queue)}."
@@ -211,7 +215,7 @@ def _not_delivering(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspi
     if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
         return None
     evidence = Evidence(
-        amount(entry.get("num_pending")), "messages wait", f"no delivery for {lasting(entry.span)}"
+        format_int(entry.get("num_pending")), "messages wait", f"no delivery for {format_elapsed(entry.span)}"
     )
     paced = (
         entry.get("paused")
@@ -242,7 +246,7 @@ def _blocked(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | 
         return None
     bars = [Bar([(unacked, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
     evidence = Evidence(
-        amount(entry.get("num_pending")), f"wait behind {count_of(unacked, 'pending ack')}", bars=bars
+        format_int(entry.get("num_pending")), f"wait behind {pluralize(unacked, 'pending ack')}", bars=bars
     )
     sentence = "Is at max_ack_pending and gets no ack, while its backlog grows."
     advice = "Raise max_ack_pending. Messages that wait for a delayed retry count towards it."
@@ -264,7 +268,7 @@ def _falling_behind(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspi
         rates = (
             f"{(growth + delivered) / entry.span:.0f}/s arrive, {delivered / entry.span:.0f}/s are delivered"
         )
-        evidence = Evidence(amount(pending), "messages wait", rates)
+        evidence = Evidence(format_int(pending), "messages wait", rates)
         evidence.bars = [Bar([(pending - growth, "stored"), (growth, "used")])]
         limited = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
         advice = (
@@ -293,7 +297,7 @@ def unread(poll: Round) -> Iterator[Suspicion]:
             ):
                 paused.append((waiting, key))
         elif _is_unread(entry) and (limits := _request_limits(entry)):
-            evidence = Evidence(amount(waiting), "messages wait", limits)
+            evidence = Evidence(format_int(waiting), "messages wait", limits)
             sentence = (
                 f"Delivers nothing: nobody pulls, or the pull requests exceed {limits} and are refused."
             )
@@ -338,9 +342,9 @@ def _one_note(
     """Return one note for all (pending count, consumer) pairs, about the largest. Sorts `backlogs`."""
     backlogs.sort(reverse=True)
     bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
-    others = listed(key.consumer for _, key in backlogs[1:6])
+    others = join_names(key.consumer for _, key in backlogs[1:6])
     total = sum(pending for pending, _ in backlogs)
-    evidence = Evidence(amount(total), "messages wait", others and f"also {others}", bars)
+    evidence = Evidence(format_int(total), "messages wait", others and f"also {others}", bars)
     key = backlogs[0][1]
     return as_summary(about(poll, key, poll.consumers[key], rule, sentence, evidence, advice), len(backlogs))
 
@@ -413,7 +417,7 @@ def _stranded(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Find
     # Without any consumer, only a limit can have removed messages.
     evicting = not readers and entry.span >= LATELY and entry.delta("state.first_seq") > 0
     bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
-    evidence = Evidence(count_of(count, "message"), "without a consumer", bars=bars)
+    evidence = Evidence(pluralize(count, "message"), "without a consumer", bars=bars)
     sentence = "Holds jobs that no consumer will get."
     finding = about(poll, key, entry, "no consumer", sentence, evidence)
     # A queue without any consumer may be waiting for a batch job that creates its own.
@@ -429,7 +433,9 @@ def _dropped(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findi
     if arrived - wanted < max(3, 0.2 * arrived) or not all(reader.before for reader in readers):
         return None
     bars = [Bar([(arrived - wanted, "dead"), (wanted, "done")])]
-    evidence = Evidence(f"{amount(arrived - wanted)} of {amount(arrived)}", "new messages dropped", bars=bars)
+    evidence = Evidence(
+        f"{format_int(arrived - wanted)} of {format_int(arrived)}", "new messages dropped", bars=bars
+    )
     sentence = "Has interest retention, and drops messages for which there is no consumer."
     finding = about(poll, key, entry, "no consumer", sentence, evidence)
     if readers or not _is_asked_in_vain(poll, key):  # dropping unwanted messages is its purpose

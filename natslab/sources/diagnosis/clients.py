@@ -6,7 +6,7 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
-from natslab._util.text import amount, command, lasting
+from natslab._util.text import command, format_elapsed, format_int
 from natslab._util.times import (
     unix_time,
 )
@@ -53,7 +53,9 @@ def flapping(poll: Round) -> Iterator[Suspicion]:
                 ends.append(stop)
         if len(ends) >= 5:
             moments = [poll.at - end for end in ends[:: len(ends) // 40 + 1]]
-            evidence = Evidence(amount(len(sessions)), "connections in a minute", moments=moments, span=60)
+            evidence = Evidence(
+                format_int(len(sessions)), "connections in a minute", moments=moments, span=60
+            )
             reason = statistics.mode(str(entry.get("reason")) for entry in sessions)
             sentence = f"Connects again and again, and ends with: {reason}."
             finding = about_client(poll, sessions[-1], "reconnects", sentence, evidence)
@@ -97,7 +99,7 @@ def unanswered(poll: Round) -> Iterator[Suspicion]:
     ):
         sent = sum(entry.get("in_msgs") for entry in group)
         bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
-        evidence = Evidence(amount(sent), "messages sent, no answer ever", bars=bars)
+        evidence = Evidence(format_int(sent), "messages sent, no answer ever", bars=bars)
         finding = about_client(
             poll, group[0], "never answered", "Asks, and has never got an answer.", evidence
         )
@@ -128,7 +130,7 @@ def slow_member(poll: Round) -> Iterator[Suspicion]:
         if backlog >= 0.5 and usual <= backlog / 10:
             bars = [Bar([(backlog, "flight")], "it"), Bar([(usual, "flight")], "others")]
             evidence = Evidence(
-                f"about {lasting(latency)}", "for an answer", "requests that wait, on average", bars
+                f"about {format_elapsed(latency)}", "for an answer", "requests that wait, on average", bars
             )
             sentence = f"Answers {subject} far slower than the rest of its queue group."
             finding = about_client(poll, entry, "slow member", sentence, evidence)
@@ -166,7 +168,9 @@ def failing(poll: Round) -> Iterator[Suspicion]:
         if total >= 20 and failed > 0.05 * total:
             last_error = next((str(e.get("last_error"))[:200] for e in instances if e.get("last_error")), "")
             bars = [Bar([(failed, "dead"), (max(0, total - failed), "done")])]
-            evidence = Evidence(f"{amount(failed)} of {amount(total)}", "requests failed", last_error, bars)
+            evidence = Evidence(
+                f"{format_int(failed)} of {format_int(total)}", "requests failed", last_error, bars
+            )
             line = command("%nats service stats", name)
             finding = Finding(
                 "service errors", name, "service", "Answers with errors.", line, evidence, "", poll.account

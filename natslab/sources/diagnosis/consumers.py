@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.subjects import matches
-from natslab._util.text import amount, count_of, interval, lasting
+from natslab._util.text import format_elapsed, format_int, format_interval, pluralize
 from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
@@ -82,9 +82,9 @@ def _nak_loop(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
         return None
     bars = [Bar([(unacked, "flight"), (repeats, "retry")])]
     evidence = Evidence(
-        amount(repeats),
-        f"redeliveries in {lasting(span, hours=True)}",
-        f"of {count_of(unacked, 'message')}",
+        format_int(repeats),
+        f"redeliveries in {format_elapsed(span, hours=True)}",
+        f"of {pluralize(unacked, 'message')}",
         bars,
     )
     sentence = "Naks the same messages for ever, and they come back at once."
@@ -107,9 +107,9 @@ def _no_acks(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     overdue = entry.get("num_redelivered") or entry.age("delivered.last_active") > 2 * wait
     if unacked >= limit > 0 and pending and overdue:
         evidence = Evidence(
-            f"{amount(unacked)} of {amount(limit)}",
-            f"out, no ack for {lasting(silence, hours=True)}",
-            f"{amount(pending)} more behind them",
+            f"{format_int(unacked)} of {format_int(limit)}",
+            f"out, no ack for {format_elapsed(silence, hours=True)}",
+            f"{format_int(pending)} more behind them",
             [Bar([(unacked, "flight"), (pending, "stored")])],
         )
         sentence = "Acks nothing. It gets no new message until it does."
@@ -120,9 +120,9 @@ def _no_acks(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     if entry.age("delivered.last_active") > 2 * wait:
         return None  # it has no reader: see `backlog.check_unread`
     evidence = Evidence(
-        amount(deliveries),
-        f"deliveries of {count_of(unacked, 'message')}",
-        f"no ack for {lasting(silence, hours=True)}",
+        format_int(deliveries),
+        f"deliveries of {pluralize(unacked, 'message')}",
+        f"no ack for {format_elapsed(silence, hours=True)}",
         [Bar([(unacked, "flight"), (deliveries - unacked, "retry")])],
     )
     sentence = "Acks nothing, and gets the same messages again and again."
@@ -165,7 +165,9 @@ def _expires_unacked(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     )
     if entry.span < LATELY or removed < 3 or not at_old_end or stream.get("config.max_msgs_per_subject") > 0:
         return None
-    evidence = Evidence(count_of(removed, "message"), "removed without an ack", f"in {lasting(entry.span)}")
+    evidence = Evidence(
+        pluralize(removed, "message"), "removed without an ack", f"in {format_elapsed(entry.span)}"
+    )
     sentence = f"Acks nothing before {key.stream} removes the messages, so none is delivered again."
     advice = "Make the worker ack, and let the stream keep messages for longer than ack_wait."
     return Suspicion(about(poll, key, entry, "never acks", sentence, evidence, advice))
@@ -187,9 +189,9 @@ def _gives_up(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     never_acked = total >= 3 and total * attempts >= entry.get("delivered.consumer_seq")
     serious = (dropped >= 3 and dropped >= 0.1 * succeeded) or never_acked
     evidence = Evidence(
-        count_of(max(total, dropped), "message"),
+        pluralize(max(total, dropped), "message"),
         f"reached max_deliver {attempts}",
-        f"{amount(dropped)} in the last {lasting(entry.span)}" if recent and dropped > 0 else "",
+        f"{format_int(dropped)} in the last {format_elapsed(entry.span)}" if recent and dropped > 0 else "",
         [Bar([(max(0, dropped), "dead"), (succeeded, "done")])],
     )
     sentence = "Fails on messages until max_deliver, and they are not delivered again."
@@ -217,14 +219,14 @@ def _repeats(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     if not working or messages <= 0 or repeats < max(5, 0.2 * messages):
         return None
     bars = [Bar([(messages, "done"), (repeats, "retry")])]
-    evidence = Evidence(amount(deliveries), f"deliveries for {count_of(messages, 'message')}", bars=bars)
-    sentence = f"Does its work twice: it naks, or {interval(wait)} of ack_wait is too short."
+    evidence = Evidence(format_int(deliveries), f"deliveries for {pluralize(messages, 'message')}", bars=bars)
+    sentence = f"Does its work twice: it naks, or {format_interval(wait)} of ack_wait is too short."
     advice = "Raise ack_wait above the longest job, fetch fewer messages at once, or fix what it naks."
     # By Little's law, how long a message is pending before it comes back. Neither at once nor at the end of
     # ack_wait: that is a nak with a delay, with which programs schedule work on purpose.
     delay = entry.get("num_ack_pending") * (entry.span if recent else entry.age("created")) / repeats
     if PAUSE <= delay < 0.6 * wait:
-        sentence = f"Puts messages off by about {lasting(delay)}, probably with a delayed nak."
+        sentence = f"Puts messages off by about {format_elapsed(delay)}, probably with a delayed nak."
         advice = "If that is not how it schedules work, find out why the first attempt fails."
         return as_summary(about(poll, key, entry, "redelivers", sentence, evidence, advice), 1)
     # One burst, as after a redeploy, leaves the window again; a pattern also shows in lifetime counters.
@@ -287,13 +289,13 @@ def _floor_stuck(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
             extra, entry.get("delivered.consumer_seq") - _first_deliveries(poll, key, entry, recent=False)
         )
     evidence = Evidence(
-        f"sequence {amount(floor)}", "is its ack floor", f"{count_of(unacked, 'ack')} pending"
+        f"sequence {format_int(floor)}", "is its ack floor", f"{pluralize(unacked, 'ack')} pending"
     )
     sentence = "Its oldest message is not acked, so the ack floor stands still."
     advice = "Read the first message above the ack floor. Ack or terminate it, and set max_deliver."
     finding = about(poll, key, entry, "ack floor stuck", sentence, evidence, advice)
     if repeated > 0 and extra >= 5 * repeated and entry.span >= min(2 * wait, LATELY):
-        evidence.more = f"{amount(extra)} redeliveries of {count_of(repeated, 'message')}"
+        evidence.more = f"{format_int(extra)} redeliveries of {pluralize(repeated, 'message')}"
         finding.sentence = "Gets the same message again and again, so the ack floor stands still."
         # A backoff or max_deliver shows that retries are intended, and a delayed nak looks the same.
         planned = entry.get("config.backoff") or entry.get("config.max_deliver") > 0

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.sources.diagnosis.reports import LATELY, Round
 
 TRENDS = "growth, stalls and error rates, which need two reports 10 s apart"
@@ -16,10 +16,12 @@ def checked(poll: Round) -> list[str]:
     links |= dict.fromkeys(("mirrors", "sources", "replicas"), streams)
     errors = {"API errors": poll.accounts, "closed connections": poll.closed_listed}
     phrases = [
-        f"limits of {listed(names)}" if (names := [name for name, seen in limits.items() if seen]) else "",
-        listed(name for name, seen in links.items() if seen),
+        f"limits of {join_names(names)}"
+        if (names := [name for name, seen in limits.items() if seen])
+        else "",
+        join_names(name for name, seen in links.items() if seen),
         "acks, filters and backlogs of consumers" if streams else "",
-        listed(name for name, seen in errors.items() if seen),
+        join_names(name for name, seen in errors.items() if seen),
         "service errors" if poll.services_asked else "",
     ]
     return [phrase for phrase in phrases if phrase]
@@ -33,7 +35,7 @@ def unchecked(poll: Round) -> list[str]:
     if unreached := sorted(
         {link.peer for link in poll.links if link.peer} - poll.servers.keys() - poll.silent.keys()
     ):
-        names = listed(unreached) if len(unreached) < 4 else f"{len(unreached)} servers"
+        names = join_names(unreached) if len(unreached) < 4 else f"{len(unreached)} servers"
         phrases.append(f"{names}, which this system account does not reach")
     if not poll.services_asked:
         phrases.append("services, which need an account's login that may ask $SRV.STATS")

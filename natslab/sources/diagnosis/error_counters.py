@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from natslab._util.text import amount, count_of, lasting
+from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab._util.times import (
     unix_time,
 )
@@ -70,14 +70,14 @@ def closed_connections(poll: Round) -> Iterator[Suspicion]:
         many = len(clients) > 3
         for closes in [[entry for group in clients for entry in group]] if many else clients:
             candidate = _closed(poll, reason, closes)
-            candidate.finding.kind += f", and {amount(len(clients) - 1)} more" if many else ""
+            candidate.finding.kind += f", and {format_int(len(clients) - 1)} more" if many else ""
             yield candidate
 
 
 def _closed(poll: Round, reason: str, closes: list[Entry]) -> Suspicion:
     """Return the candidate finding for connections closed for `reason`; a note unless it keeps happening."""
     moments = [poll.at - unix_time(entry.get("stop")) for entry in closes]
-    times = count_of(len(closes), "time")
+    times = pluralize(len(closes), "time")
     evidence = Evidence(times, f"closed: {reason}", moments=moments[:40], span=600)
     if reason == "Slow Consumer":
         evidence.words = "closed as a slow consumer"
@@ -116,7 +116,10 @@ def api_errors(poll: Round) -> Iterator[Suspicion]:
             continue
         bars = [Bar([(failed, "dead"), (max(0, total - failed), "done")])]
         evidence = Evidence(
-            f"{amount(failed)} of {amount(total)}", "API requests failed", f"in {lasting(entry.span)}", bars
+            f"{format_int(failed)} of {format_int(total)}",
+            "API requests failed",
+            f"in {format_elapsed(entry.span)}",
+            bars,
         )
         finding = about_account(poll, account, "API errors", "Its JetStream API requests fail.", evidence)
         finding.advice = "The advisories name each request and its error: nats events --js-advisory"
@@ -175,8 +178,8 @@ def server_counters(poll: Round) -> Iterator[Suspicion]:
     """Yield a finding for the first growing error counter of each server."""
     for name, entry in poll.server_stats.items():
         if counter := next((counter for counter in _COUNTERS if entry.delta(counter.path) > 0), None):
-            grown = amount(entry.delta(counter.path))
-            evidence = Evidence(grown, counter.words, f"in {lasting(entry.span)}")
+            grown = format_int(entry.delta(counter.path))
+            evidence = Evidence(grown, counter.words, f"in {format_elapsed(entry.span)}")
             finding = about_server(name, "server errors", counter.sentence, evidence)
             finding.advice, finding.level = counter.advice, "trouble" if counter.serious else "note"
             yield Suspicion(finding)
@@ -191,7 +194,7 @@ def unnamed_slow_consumers(poll: Round) -> Iterator[Suspicion]:
         if total := entry.get("slow_consumers"):
             grown = entry.delta("slow_consumers")
             evidence = Evidence(
-                amount(total), f"slow consumers on {entry.server}", f"{amount(grown)} just now"
+                format_int(total), f"slow consumers on {entry.server}", f"{format_int(grown)} just now"
             )
             sentence = "Has had clients that read too slowly, and lost messages."
             finding = about_account(poll, poll.account, "slow consumer", sentence, evidence)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
-from natslab._util.text import amount, lasting, size
+from natslab._util.text import format_elapsed, format_int, format_size
 from natslab.sources.diagnosis.reports import BURST, LATELY, Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client, as_summary
 from natslab.tape.overview import Bar, Evidence
@@ -17,7 +17,7 @@ _GROWTH = 3  # increase of such a count since the previous report
 def _evidence(total: int, grown: int, label: str, seconds: float) -> Evidence:
     """Return Evidence that a count is at `total` after growing by `grown` within `seconds`."""
     bars = [Bar([(total - grown, "stored"), (grown, "used")])]
-    return Evidence(amount(total), label, f"{amount(grown)} more in {lasting(seconds)}", bars)
+    return Evidence(format_int(total), label, f"{format_int(grown)} more in {format_elapsed(seconds)}", bars)
 
 
 def subscriptions(poll: Round) -> Iterator[Suspicion]:
@@ -90,9 +90,9 @@ def messages(poll: Round) -> Iterator[Suspicion]:
         stored, key = max(growing)
         entry = poll.streams[key]
         grown = max(0, entry.delta("state.bytes"))
-        detail = f"{size(grown)} more in {lasting(entry.span)}"
+        detail = f"{format_size(grown)} more in {format_elapsed(entry.span)}"
         evidence = Evidence(
-            size(stored), "kept", detail, [Bar([(stored - grown, "stored"), (grown, "used")])]
+            format_size(stored), "kept", detail, [Bar([(stored - grown, "stored"), (grown, "used")])]
         )
         sentence = "Grows, and has no limit of size, count or age."
         advice = "Set max_age or max_bytes, unless it has to keep everything."

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Literal, NamedTuple
 
-from natslab._util.text import amount, lasting, size
+from natslab._util.text import format_elapsed, format_int, format_size
 from natslab._util.times import (
     unix_time,
 )
@@ -172,7 +172,7 @@ def _judge(poll: Round, resource: Resource, limit: Limit) -> Suspicion | None:
         return None
     if limit.by_design(poll, resource, limit):
         return None
-    fmt = size if limit.storage else amount
+    fmt = format_size if limit.storage else format_int
     unit = "kept" if resource.scope == "stream" and not limit.creation else "used"
     bars = [Bar([(used, "used"), (max(0, allowed - used), "free")])]
     evidence = Evidence(f"{fmt(used)} of {fmt(allowed)}", unit, limit.setting, bars)
@@ -205,7 +205,7 @@ def _judge(poll: Round, resource: Resource, limit: Limit) -> Suspicion | None:
     # Acks and expiry free space again, so there only the last fifth is a warning.
     only_grows = entry.get("config.retention") == "limits" and not entry.get("config.max_age")
     if rate > 0 and free / rate < SOON and (nearly or only_grows) and not _is_drained(poll, resource):
-        evidence.more = f"{limit.setting} in about {lasting(free / rate)}"
+        evidence.more = f"{limit.setting} in about {format_elapsed(free / rate)}"
         sentence = f"Full within the hour. Then it refuses {limit.refused}."
         return Suspicion(make_finding("filling", sentence), 0.0 if nearly else BURST)
     if nearly and resource.scope != "consumer":
@@ -223,7 +223,7 @@ def _most_connections(poll: Round, resource: Resource) -> str:
         if resource.key.account in ("", entry.get("account"))
     )
     return "".join(
-        f"{name} has {amount(count)} of them." for name, count in names.most_common(1) if count > 1
+        f"{name} has {format_int(count)} of them." for name, count in names.most_common(1) if count > 1
     )
 
 
@@ -324,7 +324,9 @@ def _expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[S
     """Fill in `finding` and yield it if `subject` has expired or does within a week; else yield nothing."""
     if seconds_left >= EXPIRY_NOTICE:
         return
-    finding.evidence = Evidence(lasting(abs(seconds_left), hours=True), "left" if seconds_left > 0 else "ago")
+    finding.evidence = Evidence(
+        format_elapsed(abs(seconds_left), hours=True), "left" if seconds_left > 0 else "ago"
+    )
     if seconds_left > 0:  # short lifetimes with automatic renewal are common
         finding.level, finding.sentence = "note", f"{subject} expires within a week."
     else:

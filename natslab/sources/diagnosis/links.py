@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from natslab._util.text import count_of, listed, natural, size
+from natslab._util.text import format_size, join_names, natural_key, pluralize
 from natslab.sources.diagnosis import servers
 from natslab.sources.diagnosis.reports import LATELY, Json, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
@@ -21,7 +21,7 @@ def routes(poll: Round) -> Iterator[Suspicion]:
     """Yield a finding for each cluster in which a server has fewer route peers than it should."""
     away = servers.absent(poll)
     clusters: dict[str, list[str]] = {}
-    for name in sorted(poll.varz, key=natural):
+    for name in sorted(poll.varz, key=natural_key):
         if (poll.varz[name].get("cluster") or {}).get("cluster_port"):
             clusters.setdefault(poll.servers[name].get("cluster", ""), []).append(name)
     for cluster, members in clusters.items():
@@ -44,7 +44,7 @@ def routes(poll: Round) -> Iterator[Suspicion]:
             if (name, "route") in poll.link_reports
             else []
         )
-        far_end = listed(unreached[:3]) if unreached else "a server that its configuration names"
+        far_end = join_names(unreached[:3]) if unreached else "a server that its configuration names"
         sentence = f"Has no route to {far_end}, so some clients and streams of {cluster} are out of reach."
         finding = about_server(name, "route down", sentence, evidence, "%nats server report routes")
         finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
@@ -81,7 +81,7 @@ def gateways(now: Round) -> Iterator[Suspicion]:
         members = sum(server.get("cluster") == cluster for server in now.servers.values())
         detail = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
         evidence = _evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
-        sentence = f"No gateway connection from {listed(sorted(names, key=natural)[:3])}: "
+        sentence = f"No gateway connection from {join_names(sorted(names, key=natural_key)[:3])}: "
         sentence += "its servers have stopped answering." if remote in down else "messages do not get there."
         line = "%nats server report gateways"
         finding = Finding("gateway down", remote, f"gateway of {cluster}", sentence, line, evidence, names[0])
@@ -122,7 +122,7 @@ def duplicate_leafnodes(poll: Round) -> Iterator[Suspicion]:
         if leaf not in reported and (certain or (len(set(names)) > 1 and not any(clusters))):
             reported.add(leaf)
             evidence = Evidence(
-                str(len(names)), f"links of {poll.name_of(account)}", f"to {listed(sorted(names))}"
+                str(len(names)), f"links of {poll.name_of(account)}", f"to {join_names(sorted(names))}"
             )
             sentence = (
                 "Has several links for one account. Into one cluster, they deliver every message twice."
@@ -159,7 +159,9 @@ def imports(poll: Round) -> Iterator[Suspicion]:
     for account, claims in poll.claims.items():
         if claims.get("missing_imports"):
             subjects = claims["missing_imports"]
-            evidence = Evidence(count_of(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200])
+            evidence = Evidence(
+                pluralize(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200]
+            )
             sentence = f"Its import of {subjects[0]} does not work, so those messages do not arrive."
             finding = about_account(poll, account, "import broken", sentence, evidence)
             finding.advice = (
@@ -180,7 +182,7 @@ def stalled(poll: Round) -> Iterator[Suspicion]:
         if read > entry.before.get("pending_bytes") or pending < 65536:
             continue
         evidence = Evidence(
-            size(pending), "wait in the server", f"max_pending is {size(limit)}" * bool(limit)
+            format_size(pending), "wait in the server", f"max_pending is {format_size(limit)}" * bool(limit)
         )
         sentence = "Does not keep up with what it is sent. The server will close it as a slow consumer."
         finding = about_client(poll, entry, "not reading", sentence, evidence)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import amount, count_of, lasting
+from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab._util.times import (
     unix_time,
 )
@@ -45,7 +45,7 @@ def _lost(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None
     elif active < 0:
         evidence = Evidence(name, "has never answered", (origin.get("external") or {}).get("api", ""))
     elif active > CONTACT:
-        evidence, hold = Evidence(name, f"has been silent for {lasting(active, hours=True)}"), 0.0
+        evidence, hold = Evidence(name, f"has been silent for {format_elapsed(active, hours=True)}"), 0.0
     elif poll.complete and not origin.get("external") and not poll.has_stream(key._replace(stream=name)):
         evidence = Evidence(name, "does not exist")
     else:
@@ -85,7 +85,9 @@ def _stored_twice(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicio
     stored, copied = entry.delta("state.last_seq"), upstream.delta("state.last_seq")
     if not shared or stored < 1.8 * copied:
         return None
-    evidence = Evidence(amount(stored), f"stored, for {amount(copied)} in {origin['name']}", shared[0])
+    evidence = Evidence(
+        format_int(stored), f"stored, for {format_int(copied)} in {origin['name']}", shared[0]
+    )
     sentence = f"Stores messages twice: from its subject {shared[0]}, and from its source {origin['name']}."
     advice = "Remove that subject from this stream, or keep it off the leafnode link."
     return Suspicion(about(poll, key, entry, "stored twice", sentence, evidence, advice))
@@ -106,7 +108,9 @@ def _stuck(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | Non
     ):
         end = upstream.get("state.last_seq")
         bars = [Bar([(copied, "stored")], key.stream), Bar([(end, "stored")], name)]
-        evidence = Evidence(f"sequence {amount(copied)}", f"while {name} is at {amount(end)}", bars=bars)
+        evidence = Evidence(
+            f"sequence {format_int(copied)}", f"while {name} is at {format_int(end)}", bars=bars
+        )
         sentence = f"Is ahead of {name}, which was recreated or restored. It misses the new messages."
         finding = about(poll, key, entry, "mirror ahead", sentence, evidence)
         finding.advice = "Save what the mirror holds, then delete and recreate it."
@@ -121,7 +125,9 @@ def _stuck(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | Non
             missed = max(missed, arrived)
     if missed <= 0:
         return None
-    evidence = Evidence(count_of(missed, "message"), f"of {name} not copied", f"for {lasting(entry.span)}")
+    evidence = Evidence(
+        pluralize(missed, "message"), f"of {name} not copied", f"for {format_elapsed(entry.span)}"
+    )
     finding = about(poll, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
     finding.advice = "Check this stream's limits, and whether the origin was recreated since it was added."
     return Suspicion(finding)
@@ -161,11 +167,11 @@ def _behind(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | No
     if entry.get("mirror") and unix_time(entry.get("created")) < written < entry.before.at - SKEW:
         age = entry.at - written
         evidence = Evidence(
-            lasting(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age
+            format_elapsed(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age
         )
         sentence = f"Is behind {name}: who reads the mirror reads the past."
     elif entry.span >= LATELY and origin.get("lag", 0) > _lag(entry.before, origin) >= LAG:
-        evidence = Evidence(amount(origin["lag"]), f"messages of {name} not copied", "and growing")
+        evidence = Evidence(format_int(origin["lag"]), f"messages of {name} not copied", "and growing")
         sentence = f"Falls further behind {name}."
     else:
         return None
@@ -190,7 +196,7 @@ def replicas(poll: Round) -> Iterator[Suspicion]:
                 Bar([(total, "done")], entry.server),
                 Bar([(total - lag, "done"), (lag, "missing")], name),
             ]
-            rule, evidence = "replica lags", Evidence(amount(lag), "operations are missing", bars=bars)
+            rule, evidence = "replica lags", Evidence(format_int(lag), "operations are missing", bars=bars)
             sentence = f"{name} lags. If another server stops, writing may wait for it."
             advice = f"Check the disk, the network and the log of {name}."
         elif len(peers) + 1 < wanted and not overruled(entry, "peer-expect"):
@@ -205,7 +211,7 @@ def replicas(poll: Round) -> Iterator[Suspicion]:
                 Bar([(on_follower, "stored")], follower.server),
             ]
             evidence = Evidence(
-                amount(on_follower), f"messages there, {amount(on_leader)} on the leader", bars=bars
+                format_int(on_follower), f"messages there, {format_int(on_leader)} on the leader", bars=bars
             )
             rule, sentence = (
                 "replica differs",
@@ -254,7 +260,9 @@ def elections(poll: Round) -> Iterator[Suspicion]:
     ]
     if elected:
         key, entry = elected[0]
-        evidence = Evidence(count_of(len(elected), "stream"), f"had an election within {lasting(entry.span)}")
+        evidence = Evidence(
+            pluralize(len(elected), "stream"), f"had an election within {format_elapsed(entry.span)}"
+        )
         sentence = "Has had an election, during which it stored nothing."
         advice = "Unless a leader was asked to step down, look for CPU starvation, pauses or packet loss."
         yield Suspicion(
@@ -272,7 +280,7 @@ def unresponsive_peers(poll: Round) -> Iterator[Suspicion]:
                 if peer["name"] in poll.varz and not peer.get("current") and ELECTION < seconds < 1e9:
                     quiet[peer["name"]] = max(seconds, quiet.get(peer["name"], 0))
     for name, seconds in quiet.items():
-        evidence = Evidence(lasting(seconds, hours=True), "since a leader heard from it")
+        evidence = Evidence(format_elapsed(seconds, hours=True), "since a leader heard from it")
         sentence = "Runs, but its JetStream replicas are silent."
         finding = about_server(name, "replica offline", sentence, evidence, "%nats server report jetstream")
         finding.advice = "Read its log: a server turns JetStream off when its disk is full or fails."
@@ -283,7 +291,7 @@ def leaderless_consumers(poll: Round) -> Iterator[Suspicion]:
     """Yield a finding for each consumer that only followers report, although its stream has a leader."""
     for key, entry in poll.leaderless.items():
         if key not in poll.consumers and key._replace(consumer="") in poll.streams and poll.complete:
-            evidence = Evidence(count_of(len(entry.members), "replica"), "without a leader")
+            evidence = Evidence(pluralize(len(entry.members), "replica"), "without a leader")
             finding = about(poll, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
             finding.advice = "Bring back a majority of its servers, or recreate the consumer."
             yield Suspicion(finding, ELECTION)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client
 from natslab.tape.overview import Bar, Evidence
@@ -56,7 +56,7 @@ def captured(poll: Round) -> Iterator[Suspicion]:
                 bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
                 caller_name = callers[0].client_name or "a client"
                 evidence = Evidence(
-                    amount(replies), f"replies to {amount(sent)} requests of {caller_name}", bars=bars
+                    format_int(replies), f"replies to {format_int(sent)} requests of {caller_name}", bars=bars
                 )
                 sentence = f"Stores the requests on {subject}, so callers get its PubAck as the reply."
                 advice = "Take that subject out of the stream, or set no_ack if it has to record them."
@@ -71,7 +71,7 @@ def unacknowledged(poll: Round) -> Iterator[Suspicion]:
         waiting = [c for c in clients if _only_asks(c) and not c.get("out_msgs")]
         if waiting and _is_about(sum(client.delta("in_msgs") for client in waiting), stored):
             name = waiting[0].client_name or "a client"
-            evidence = Evidence(amount(stored), "messages stored", f"{name} has had no reply")
+            evidence = Evidence(format_int(stored), "messages stored", f"{name} has had no reply")
             sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
             advice = "Turn no_ack off, or publish without waiting for a PubAck."
             yield Suspicion(about(poll, key, stream, "no PubAck", sentence, evidence, advice))
@@ -103,7 +103,9 @@ def _ineffective(poll: Round, caller: Entry) -> Suspicion | None:
     """Return a note if a caller's replies have stopped, or look like PubAcks without storage; else None."""
     sent, replies = caller.delta("in_msgs"), caller.delta("out_msgs")
     bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
-    evidence = Evidence(amount(sent), f"requests, {amount(replies)} replies", "no stream has grown", bars)
+    evidence = Evidence(
+        format_int(sent), f"requests, {format_int(replies)} replies", "no stream has grown", bars
+    )
     if not replies and caller.get("out_msgs") >= max(10, 0.3 * caller.get("in_msgs")):
         sentence = "Its requests used to be answered, and no longer are."
         finding = about_client(poll, caller, "no longer answered", sentence, evidence)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from natslab._util.text import amount, count_of, lasting, listed
+from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab._util.times import (
     unix_time,
 )
@@ -68,7 +68,7 @@ def down(poll: Round) -> Iterator[Suspicion]:
             names = _some([key.stream for key in streams])
             sentence += f" {names} {'is' if len(streams) == 1 else 'are'} out of reach."
         if absence.copies:
-            sentence += f" {count_of(absence.copies, 'stream has', 'streams have')} one copy less."
+            sentence += f" {pluralize(absence.copies, 'stream has', 'streams have')} one copy less."
         parts = [
             (len(streams), "dead"),
             (absence.copies, "retry"),
@@ -78,12 +78,12 @@ def down(poll: Round) -> Iterator[Suspicion]:
             poll.at - unix_time(poll.silent[name].get("time")) if name in poll.silent else 0
         )
         evidence = Evidence(
-            lasting(since, hours=True) if since else "No word",
+            format_elapsed(since, hours=True) if since else "No word",
             "since it was heard" if since else "to its leader",
         )
         if streams or absence.copies:
             evidence.bars = [Bar([(float(n), state) for n, state in parts])]
-            evidence.more = "streams: {} away, {} short, {} whole".format(*(amount(n) for n, _ in parts))
+            evidence.more = "streams: {} away, {} short, {} whole".format(*(format_int(n) for n, _ in parts))
         line = "%nats server list" if poll.varz else "%js stream report"
         finding = Finding("server down", name, "server", sentence, line, evidence, name)
         finding.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
@@ -98,7 +98,7 @@ def down(poll: Round) -> Iterator[Suspicion]:
         yield Suspicion(finding, 0.0 if absence.seconds > RESTART else RESTART)
     if unexplained:
         evidence = Evidence(
-            amount(len(unexplained)), f"of {count_of(len(unexplained) + len(poll.streams), 'stream')}"
+            format_int(len(unexplained)), f"of {pluralize(len(unexplained) + len(poll.streams), 'stream')}"
         )
         evidence.bars = [Bar([(len(unexplained), "dead"), (len(poll.streams), "done")])]
         sentence = "No server answers for it: nothing is stored or delivered."
@@ -132,4 +132,4 @@ def leaderless(poll: Round) -> Iterator[Suspicion]:
 def _some(names: list[str]) -> str:
     """Return one or two sorted names as a phrase; for three or more, "FIRST and N more"."""
     names = sorted(names)
-    return listed(names if len(names) < 3 else [names[0], f"{amount(len(names) - 1)} more"])
+    return join_names(names if len(names) < 3 else [names[0], f"{format_int(len(names) - 1)} more"])

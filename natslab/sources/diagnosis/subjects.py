@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from rapidfuzz.distance import OSA
 
-from natslab._util.text import amount, command
+from natslab._util.text import command, format_int
 from natslab.sources.diagnosis.reports import Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Evidence, Finding
@@ -51,7 +51,7 @@ def unheard(poll: Round) -> Iterator[Suspicion]:
         if any(matches(pattern, first) for pattern in patterns):
             continue  # fixed since the sample
         lost, total = sum(sample.counts[subject] for subject in subjects), sum(sample.counts.values())
-        evidence = Evidence(f"{amount(lost)} of {amount(total)}", "sampled messages", names=[first])
+        evidence = Evidence(f"{format_int(lost)} of {format_int(total)}", "sampled messages", names=[first])
         sent = next(
             (f"{requesters[subject]} asks there" for subject in subjects if subject in requesters),
             "Is published",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from natslab._util.text import amount, command
+from natslab._util.text import command, format_int
 from natslab.sources.diagnosis.reports import Entry, Key, Round
 from natslab.tape.overview import Evidence, Finding
 
@@ -33,7 +33,7 @@ def most_urgent(candidates: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
 def as_summary(finding: Finding, count: int) -> Suspicion:
     """Change `finding` into a note that represents `count` similar ones, and return it as a candidate."""
     finding.level = "note"
-    finding.kind += f", and {amount(count - 1)} more" if count > 1 else ""
+    finding.kind += f", and {format_int(count - 1)} more" if count > 1 else ""
     return Suspicion(finding)
 
 

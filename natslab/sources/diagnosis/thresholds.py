@@ -9,7 +9,7 @@ import contextlib
 import math
 from collections.abc import Iterator
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab._util.times import (
     parse_duration,
 )
@@ -46,7 +46,7 @@ def crossed(poll: Round) -> Iterator[Suspicion]:
             if limit and ("<" if value < limit else ">" if value > limit else "=") in sign:
                 bars = [Bar([(value, "used")], "now"), Bar([(limit, "free")], "limit")]
                 evidence = Evidence(
-                    amount(round(value)), label, f"the threshold is {amount(round(limit))}", bars
+                    format_int(round(value)), label, f"the threshold is {format_int(round(limit))}", bars
                 )
                 finding = about(
                     poll, key, entry, "threshold", f"Is past your own threshold {name}.", evidence

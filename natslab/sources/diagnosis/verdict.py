@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.sources.diagnosis import (
     backlog,
     clients,
@@ -80,7 +80,7 @@ class Verdict:
         before, self._since, self.pending = self._since, {}, 0.0
         at, confirmed = time.monotonic(), []
         for rule in RULES:
-            candidates = sorted(rule(poll), key=lambda s: (natural(s.finding.name), s.finding.kind))
+            candidates = sorted(rule(poll), key=lambda s: (natural_key(s.finding.name), s.finding.kind))
             for finding, hold, note_for in candidates:
                 key = (finding.rule, finding.account, finding.kind, finding.name)
                 self._since[key] = before.get(key, at)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Literal
 
-from natslab._util.text import duration
+from natslab._util.text import format_ns
 from natslab.sources.metrics.samples import Scrape
 
 Vector = dict[tuple[str, ...], float]  # by the values of the labels that are kept
@@ -15,7 +15,7 @@ Vector = dict[tuple[str, ...], float]  # by the values of the labels that are ke
 def scaled(seconds: float, speed: float) -> str:
     """Return `seconds / speed` as a Prometheus duration, in milliseconds if it is not whole seconds."""
     ms = round(1000 * seconds / speed)
-    return f"{ms}ms" if ms % 1000 or not ms else duration(ms * 10**6)
+    return f"{ms}ms" if ms % 1000 or not ms else format_ns(ms * 10**6)
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from natslab._util.subjects import covers
-from natslab._util.text import command, count_of
+from natslab._util.text import command, pluralize
 from natslab.clients.usage import MOST, Usage
 from natslab.errors import LabError
 from natslab.sources.permissions.patterns import lasting, merged
@@ -49,7 +49,7 @@ class Needs:
         )
         return "\n".join(
             [
-                f"{self.client} needs {count_of(len(self.without), 'permission')} for what it did.\n",
+                f"{self.client} needs {pluralize(len(self.without), 'permission')} for what it did.\n",
                 f"{self.config}\n",
                 f"{self.line}\n",
                 "What it did, sent again to a server of its own:",

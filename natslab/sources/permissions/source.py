@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from natslab._util.subjects import matches
-from natslab._util.text import available
+from natslab._util.text import available_hint
 from natslab.clients.connection import Plain
 from natslab.clients.registry import ClientRegistry
 from natslab.clients.subject import check_subject
@@ -237,7 +237,9 @@ class Authorization:
     def _usage(self, client: str) -> Usage:
         """Return the recorded activity of the clients with this name, or raise CommandError."""
         if client not in self._hub.usage:
-            hint = available(self._hub.usage) if self._hub.usage else "Let it work first, under that name."
+            hint = (
+                available_hint(self._hub.usage) if self._hub.usage else "Let it work first, under that name."
+            )
             raise CommandError(f"No client called {client[:60]!r} has connected to this lab.", hint)
         return self._hub.usage[client]
 
@@ -261,7 +263,7 @@ class Authorization:
 def _named(users: dict[str, User], name: str) -> User:
     """Return the user with this name. Raises CommandError, listing the available users, if there is none."""
     if name not in users:
-        raise CommandError(f"There is no user {name[:60]!r} in this lab.", available(users))
+        raise CommandError(f"There is no user {name[:60]!r} in this lab.", available_hint(users))
     return users[name]
 
 

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from natslab._util.files import load_json
 from natslab._util.subjects import matches
-from natslab._util.text import command, listed
+from natslab._util.text import command, join_names
 from natslab.clients.connection import Plain
 from natslab.clients.usage import Usage
 from natslab.servers.config.server import TRACES
@@ -99,10 +99,12 @@ def advised(violation: Violation, user: User) -> Violation:
         steps = ["set allow_responses"]
     if before is None:
         allow = [] if violation.kind == "answer" else [f"allow it to {violation.wanted}"]
-        return replace(violation, change=listed([*allow, *steps]))
+        return replace(violation, change=join_names([*allow, *steps]))
     after = changed(before, violation)
     line = command("natslab permissions allow", user.name) if user.editable and after != before else ""
-    return replace(violation, change=listed([*_steps(before, after, violation.wanted), *steps]), line=line)
+    return replace(
+        violation, change=join_names([*_steps(before, after, violation.wanted), *steps]), line=line
+    )
 
 
 def changed(before: Permissions, violation: Violation) -> Permissions:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from natslab._util.text import amount, listed
+from natslab._util.text import format_int, join_names
 from natslab._util.times import (
     unix_time,
 )
@@ -107,10 +107,10 @@ async def connections(observer: Observer, pager: Pager, poll: Round, last: Round
     if replies:
         poll.seen.add("connections")
     if truncated := [server_of(r) for r in replies if r["data"].get("total", 0) > MOST]:
-        poll.gaps.append(f"Of {listed(truncated)} only {amount(MOST)} connections are read.")
+        poll.gaps.append(f"Of {join_names(truncated)} only {format_int(MOST)} connections are read.")
     if 0 < len(replies) < servers_named(observer) and not observer.system:
         # After a reload, only one server replies to an account (2.10 to 2.15).
-        poll.gaps.append(f"Only {listed(sorted(map(server_of, replies)))} told of connections.")
+        poll.gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} told of connections.")
     all_entries = list(entries(observer, replies))
     poll.names |= {
         entry.get("account"): entry.get("name_tag") for entry in all_entries if entry.get("name_tag")

@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import Any, TypeAlias
 
-from natslab._util.text import count_of, listed, natural, release
+from natslab._util.text import join_names, major_minor, natural_key, pluralize
 
 Json: TypeAlias = dict[str, Any]
 #: Publishes a request and returns the compressed replies: subject, body, names of the servers to wait for.
@@ -94,7 +94,11 @@ class Pager:
         """One sentence for each kind of data that was not requested because it might not fit."""
         sentences = []
         for description, names in sorted(self._omitted.items()):
-            servers = listed(sorted(names, key=natural)) if len(names) < 4 else count_of(len(names), "server")
+            servers = (
+                join_names(sorted(names, key=natural_key))
+                if len(names) < 4
+                else pluralize(len(names), "server")
+            )
             sentences.append(
                 f"Not read from {servers}: {description}. The reply could exceed max_payload and close a "
                 "leafnode connection; connect to that server directly."
@@ -168,7 +172,7 @@ class Pager:
         """Return whether the filters match no server behind a leafnode link, ignoring the id `but`."""
         return not any(
             # Before 2.12 a server ignores exact_match and looks for a substring.
-            _matches(server, filters, exact=release(server.get("ver", "")) >= (2, 12))
+            _matches(server, filters, exact=major_minor(server.get("ver", "")) >= (2, 12))
             for server in self._servers
             if server["id"] in self._behind_leafnode and server["id"] != but
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from typing import Literal
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.sources.diagnosis.reports import Json, Round
 from natslab.sources.diagnosis.servers import absent
 from natslab.tape.event import Link, Server, Snap
@@ -36,7 +36,7 @@ class Servers:
         away, links = absent(poll), _links(poll)
         # A leafnode with its own system account does not reply, but its link names it.
         link_only = {name for pair in links for name in pair} - {*poll.servers, *away}
-        for name in sorted({*poll.servers, *away, *link_only, *self._told}, key=natural):
+        for name in sorted({*poll.servers, *away, *link_only, *self._told}, key=natural_key):
             if name in poll.servers:
                 self._tell(name, "up", poll.servers[name])
             elif name in away:
@@ -91,7 +91,7 @@ def _links(poll: Round) -> dict[tuple[str, str], _Kind]:
         if link.kind == "leafnode":
             links[(link.server, link.peer) if link.dials else (link.peer, link.server)] = link.kind
         else:
-            a, b = sorted((link.server, link.peer), key=natural)
+            a, b = sorted((link.server, link.peer), key=natural_key)
             links[a, b] = link.kind
     # Without LEAFZ, a hub's CONNZ still names its leafnodes; a leaf's own has no name for the hub.
     for entry in poll.leafnodes.values():
@@ -102,13 +102,15 @@ def _links(poll: Round) -> dict[tuple[str, str], _Kind]:
 
 def _inferred_gateways(poll: Round) -> set[tuple[str, str]]:
     """Return one server pair for each configured gateway to a responding cluster, if GATEWAYZ is missing."""
-    first = {poll.servers[name].get("cluster"): name for name in sorted(poll.varz, key=natural, reverse=True)}
+    first = {
+        poll.servers[name].get("cluster"): name for name in sorted(poll.varz, key=natural_key, reverse=True)
+    }
     pairs = set()
     for name in first.values():
         remotes = (poll.varz[name].get("gateway") or {}).get("gateways") or []
         for remote in () if (name, "gateway") in poll.link_reports else remotes:
             if first.get(remote["name"], name) != name:
-                a, b = sorted((name, first[remote["name"]]), key=natural)
+                a, b = sorted((name, first[remote["name"]]), key=natural_key)
                 pairs.add((a, b))
     return pairs
 
@@ -119,7 +121,7 @@ def _routes(poll: Round) -> set[tuple[str, str]]:
     VARZ only counts a server's peers, and does not name them.
     """
     clusters: dict[str, list[str]] = {}
-    for name in sorted(poll.varz.keys() & poll.servers.keys(), key=natural):
+    for name in sorted(poll.varz.keys() & poll.servers.keys(), key=natural_key):
         clusters.setdefault(poll.servers[name].get("cluster", ""), []).append(name)
     return {
         pair

@@ -13,7 +13,7 @@ import msgspec
 import nats.errors
 
 from natslab._util.listeners import Listeners
-from natslab._util.text import listed, natural, release
+from natslab._util.text import join_names, major_minor, natural_key
 from natslab.errors import ClientError, ServerError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
@@ -220,13 +220,13 @@ def _nodes(poll: Round) -> list[Node]:
         )
         for name, info in servers.items()
     ]
-    return sorted(nodes, key=lambda node: (node.cluster, natural(node.name)))
+    return sorted(nodes, key=lambda node: (node.cluster, natural_key(node.name)))
 
 
 def _old(poll: Round) -> list[str]:
     """Return a list with one sentence naming the servers too old for tracing (before 2.11), or []."""
-    old = sorted(name for name, info in poll.servers.items() if release(info.get("ver", "")) < (2, 11))
-    return [f"No traces on {listed(old)}: they need nats-server 2.11."] if old else []
+    old = sorted(name for name, info in poll.servers.items() if major_minor(info.get("ver", "")) < (2, 11))
+    return [f"No traces on {join_names(old)}: they need nats-server 2.11."] if old else []
 
 
 def _sees(observer: Observer) -> str:
@@ -236,11 +236,11 @@ def _sees(observer: Observer) -> str:
         allowed = [
             topic for topic, report in requests.items() if observer.may(f"$SYS.REQ.SERVER.PING.{report}")
         ]
-        return f"{listed(allowed)} of all accounts"
+        return f"{join_names(allowed)} of all accounts"
     requests = {
         "streams": "$JS.API.STREAM.LIST",
         "clients": "$SYS.REQ.ACCOUNT.PING.CONNZ",
         "services": "$SRV.STATS",
     }
     allowed = [topic for topic, subject in requests.items() if observer.may(subject)]
-    return f"its own {listed(allowed)}" if allowed else "nothing"
+    return f"its own {join_names(allowed)}" if allowed else "nothing"

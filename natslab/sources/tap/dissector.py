@@ -66,5 +66,5 @@ def _frame(data: bytes) -> Frame:
     if op == "CONNECT":
         fields = {name.lower() for _, name in _FIELD.findall(text)}
         secret = next((label for name, label in _SECRETS.items() if name in fields), "")
-    text = redaction.hidden(_FIELD.sub(rf"\1{redaction.MASK}", text))
+    text = redaction.redact(_FIELD.sub(rf"\1{redaction.MASK}", text))
     return Frame(op, len(data), text[:TEXT], secret=secret)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import fitting, short_name
 from natslab.tape.counters import Consumer, Stream, own, parent
 from natslab.views._counters.sheet import (
@@ -37,14 +37,14 @@ def acks(state: State) -> Sheet:
     sheet = Sheet("", missing or note, legend=LEGEND)
     add(state, consumers, sheet)
     backlog, many = (
-        f"{count_of(pending, 'ack')} pending, {amount(unprocessed)} unprocessed",
+        f"{pluralize(pending, 'ack')} pending, {format_int(unprocessed)} unprocessed",
         len(consumers) > 1,
     )
     order = many and "those in trouble first, then by backlog"
-    sheet.total = phrase(count_of(len(consumers), "consumer"), backlog, order)
+    sheet.total = phrase(pluralize(len(consumers), "consumer"), backlog, order)
     first = min(consumers, key=lambda consumer: _urgency(state, consumer))
     name = short_name(own(first.name))
-    headline = f"{f'{amount(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
+    headline = f"{f'{format_int(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
     if leaderless := sum(not c.leader for c in consumers):
         sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
     elif _blocked(first):
@@ -105,22 +105,22 @@ def _position(state: State, consumer: Consumer) -> Row:
         (reached - settled, FLIGHT),
         (max(consumer.num_pending, stream.last_seq - reached), KEPT if consumer.num_pending else ROOM),
     ]
-    row.left = f"ack floor {amount(floor)} · delivered {amount(delivered)}"
+    row.left = f"ack floor {format_int(floor)} · delivered {format_int(delivered)}"
     if dead:
-        row.right = f"at least {amount(dead)} given up"
+        row.right = f"at least {format_int(dead)} given up"
     elif consumer.num_redelivered:
-        row.right = f"{amount(consumer.num_redelivered)} redelivered"
+        row.right = f"{format_int(consumer.num_redelivered)} redelivered"
     elif consumer.last_ack:
         row.timed = f"last ack {state.since(consumer.last_ack)} ago"
     row.alarm = _blocked(consumer)
-    row.figure = f"{amount(consumer.num_pending)} unprocessed"
+    row.figure = f"{format_int(consumer.num_pending)} unprocessed"
     if consumer.num_ack_pending and consumer.max_ack_pending:
         row.gauge = consumer.num_ack_pending / consumer.max_ack_pending
         row.more = (
-            f"{amount(consumer.num_ack_pending)} of {count_of(consumer.max_ack_pending, 'ack')} pending"
+            f"{format_int(consumer.num_ack_pending)} of {pluralize(consumer.max_ack_pending, 'ack')} pending"
         )
     elif consumer.num_ack_pending:
-        row.more = f"{count_of(consumer.num_ack_pending, 'ack')} pending"
+        row.more = f"{pluralize(consumer.num_ack_pending, 'ack')} pending"
     elif not consumer.num_pending:
         row.figure = "caught up"
     return row.dated(state, consumer)
@@ -133,12 +133,12 @@ def deadletters(state: State) -> Sheet:
     if not consumers:
         return unreported("redelivery and no max_deliver", state.of, _unseen(state) or note)
     dead, scale = sum(map(_given_up, consumers)), max(c.num_redelivered for c in consumers)
-    given_up = f"{count_of(dead, 'message')} given up"
+    given_up = f"{pluralize(dead, 'message')} given up"
     sheet = Sheet(
         f"The counters show at least {given_up}." if dead else "The counters prove no dead letter.", note
     )
     sheet.total = phrase(
-        f"{count_of(len(consumers), 'consumer')} with max_deliver or redeliveries",
+        f"{pluralize(len(consumers), 'consumer')} with max_deliver or redeliveries",
         dead and f"at least {given_up}",
     )
     sheet.legend = {DEAD: "given up", RETRY: "redelivered, and not acked"}
@@ -162,9 +162,9 @@ def _letters(state: State, consumer: Consumer, scale: int) -> Row:
     """Return a consumer's row with a bar of exhausted and redelivered messages; `scale` fills the bar."""
     row, dead = _row(state, consumer), _given_up(consumer)
     row.bar = [(dead, DEAD), (consumer.num_redelivered - dead, RETRY), (scale - consumer.num_redelivered, "")]
-    pending = count_of(consumer.num_ack_pending, "ack")
-    row.left = f"{amount(consumer.num_redelivered)} redelivered · {pending} pending"
-    row.figure = f"at least {amount(dead)} given up" if dead else "none proven"
+    pending = pluralize(consumer.num_ack_pending, "ack")
+    row.left = f"{format_int(consumer.num_redelivered)} redelivered · {pending} pending"
+    row.figure = f"at least {format_int(dead)} given up" if dead else "none proven"
     if consumer.max_deliver:
         row.more = f"max_deliver {consumer.max_deliver}"
     else:

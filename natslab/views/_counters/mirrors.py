@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Origin, Stream, own, parent
 from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, phrase, unreported
@@ -60,12 +60,14 @@ def mirrors(state: State) -> Sheet:
         headline = f"{copy} copies nothing from {origin}."
     else:
         headline = (
-            f"{copy} is {amount(first.behind)} behind {origin}." if first.behind else "No copy reports a lag."
+            f"{copy} is {format_int(first.behind)} behind {origin}."
+            if first.behind
+            else "No copy reports a lag."
         )
     sheet = Sheet(
         headline, "Behind a slow line a copy may report no lag: the age of its newest message tells more."
     )
-    sheet.total = phrase(count_of(count, "mirror"), count_of(len(links) - count, "source"))
+    sheet.total = phrase(pluralize(count, "mirror"), pluralize(len(links) - count, "source"))
     sheet.legend = {KEPT: "kept by the copy", LACKING: "not copied yet"}
     sheet.rank(links, lambda link: _urgency(state, link), lambda link: _row(state, link))
     return sheet
@@ -85,15 +87,15 @@ def _row(state: State, link: Link) -> Row:
     kind = phrase(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
     row = Row(f"link/{copy.name}/{link.number}", own(copy.name), kind, alarm=bool(origin.error))
     row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
-    kept = f"at {amount(copy.last_seq)}" if origin.mirror else f"keeps {amount(copy.messages)} in all"
+    kept = f"at {format_int(copy.last_seq)}" if origin.mirror else f"keeps {format_int(copy.messages)} in all"
     row.left = origin.error or phrase(kept, origin.filters and f"takes {' '.join(origin.filters)}")
     if link.upstream and link.upstream.leader:
-        row.more = f"origin at {amount(link.upstream.last_seq)}"
+        row.more = f"origin at {format_int(link.upstream.last_seq)}"
     else:
         row.more = "origin not seen"
     no_lag = "no lag reported" if link.end != copy.last_seq else "caught up"
     row.figure = (
-        "copies nothing" if origin.error else f"{amount(link.behind)} behind" if link.behind else no_lag
+        "copies nothing" if origin.error else f"{format_int(link.behind)} behind" if link.behind else no_lag
     )
     if copy.messages:  # a mirror keeps the original timestamp; a source sets a new one
         age = state.since(copy.last_ts)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import fit, plain, text_width, wrapped
@@ -25,7 +25,9 @@ def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
         scene.marks.append(_row(row, scene.width, y))
         y += 54 if scene.width == WIDTH else 92
     if rest := len(sheet.rows) - len(shown) + sheet.unlisted:
-        text = f"and {amount(rest)} more: open the table, or narrow the view by a name or a pattern with *"
+        text = (
+            f"and {format_int(rest)} more: open the table, or narrow the view by a name or a pattern with *"
+        )
         y = _paragraph(scene, "more", text, "t12 ink2", y)
     for i, gap in enumerate(gaps[:3]):
         y = _paragraph(scene, f"gap/{i}", gap, "t12 ink2", y)

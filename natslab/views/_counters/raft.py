@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from natslab._util.text import amount, count_of, natural
+from natslab._util.text import format_int, natural_key, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Consumer, Group, Stream, own, parent
 from natslab.views._counters.sheet import DEAD, DONE, LACKING, RETRY, USED, Row, Sheet, phrase, unreported
@@ -30,17 +30,17 @@ def raft(state: State) -> Sheet:
     leads = Counter(group.leader for group in groups)
     leaderless, degraded = leads.pop("", 0), sum(bool(g.leader and (g.lagging or g.unheard)) for g in groups)
     top_leaders = sorted(leads.items(), key=lambda pair: (-pair[1], pair[0]))[:LEADERS]
-    count = count_of(len(groups), "group")
+    count = pluralize(len(groups), "group")
     sheet.total = phrase(
         count,
-        leaderless and f"{amount(leaderless)} without a leader",
-        degraded and f"{amount(degraded)} short of a replica",
-        *(f"{short_name(name)} leads {amount(n)}" for name, n in top_leaders),
+        leaderless and f"{format_int(leaderless)} without a leader",
+        degraded and f"{format_int(degraded)} short of a replica",
+        *(f"{short_name(name)} leads {format_int(n)}" for name, n in top_leaders),
     )
     if leaderless:
-        sheet.sentence = f"No leader answers for {amount(leaderless)} of {count}."
+        sheet.sentence = f"No leader answers for {format_int(leaderless)} of {count}."
     elif degraded:
-        sheet.sentence = f"In {amount(degraded)} of {count} a replica is not current."
+        sheet.sentence = f"In {format_int(degraded)} of {count} a replica is not current."
     elif len(groups) == 1:
         leader, name = short_name(groups[0].leader), short_name(sheet.rows[0].name)
         sheet.sentence = f"{leader} leads {name}, and every replica is current."
@@ -84,10 +84,10 @@ def _row(state: State, group: Group) -> Row:
         row = Row(f"stream/{group.name}", own(group.name), f"stream {state.where(group.name)}".strip())
     else:
         row = Row(f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream itself")
-    servers = sorted(group.members, key=natural)
+    servers = sorted(group.members, key=natural_key)
     row.members = [(name, _look(group, name)) for name in servers]
     if group.leader:
-        lags = {name: f"{amount(n)} behind" if n else "not current" for name, n in group.lagging.items()}
+        lags = {name: f"{format_int(n)} behind" if n else "not current" for name, n in group.lagging.items()}
         late = lags | dict.fromkeys(group.unheard, "unheard")
         current, quorum = len(servers) - len(late), len(servers) // 2 + 1
         row.left = phrase(*(f"{name} is {status}" for name, status in sorted(late.items())))

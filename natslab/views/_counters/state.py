@@ -8,7 +8,7 @@ from typing import TypeVar
 
 import msgspec
 
-from natslab._util.text import lasting
+from natslab._util.text import format_elapsed
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Scrape, Stream, own, parent
 from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
@@ -42,7 +42,7 @@ class State(ViewState, kw_only=True):
         seconds = max(0, self.scrape.at - time)
         if seconds >= 2 * 86400:
             return f"{seconds // 86400} days"
-        return lasting(seconds, hours=True) if seconds >= 10 else f"{seconds} s"
+        return format_elapsed(seconds, hours=True) if seconds >= 10 else f"{seconds} s"
 
     def chosen(self) -> list[Consumer]:
         """Return the consumers that match the view's filters: a stream, then names of its consumers."""

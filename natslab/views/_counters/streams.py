@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from natslab._util.text import amount, count_of, duration, size
+from natslab._util.text import format_int, format_ns, format_size, pluralize
 from natslab.drawing.text import fitting, short_name
 from natslab.tape.counters import Stream, own, parent
 from natslab.views._counters import consumers
@@ -63,7 +63,7 @@ def _subjects(stream: Stream) -> str:
 def _keys(stream: Stream) -> str:
     """Return a bucket's subtitle, e.g. "3 keys · history 5"."""
     history = stream.max_msgs_per_subject
-    return phrase(count_of(stream.num_subjects, "key"), history and f"history {history}")
+    return phrase(pluralize(stream.num_subjects, "key"), history and f"history {history}")
 
 
 def _sheet(state: State, kind: Kind) -> Sheet:
@@ -89,18 +89,16 @@ def _sheet(state: State, kind: Kind) -> Sheet:
         ),
         lambda s: _row(state, s, kind, largest),
     )
-    contents = (
-        f"{count_of(sum(s.messages for s in streams), kind.item)}, {size(sum(s.bytes for s in streams))}"
-    )
+    contents = f"{pluralize(sum(s.messages for s in streams), kind.item)}, {format_size(sum(s.bytes for s in streams))}"
     first = sheet.rows[0]
     name = short_name(first.name, 24)
     if len(streams) == 1:
         headline = f"{name} keeps {contents}."
         _details(state, streams[0], sheet)
     else:
-        headline = f"{count_of(len(streams), kind.noun)} keep {contents}."
+        headline = f"{pluralize(len(streams), kind.noun)} keep {contents}."
         sheet.total = phrase(
-            count_of(len(streams), kind.noun), contents, "those in trouble first, then by size"
+            pluralize(len(streams), kind.noun), contents, "those in trouble first, then by size"
         )
     if leaderless := sum(not s.leader for s in streams):
         sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
@@ -132,12 +130,12 @@ def _refuses(stream: Stream) -> bool:
 def _limits(state: State, stream: Stream) -> Iterator[Limit]:
     """Yield a Limit, with its usage, for each of max_msgs, max_bytes and max_age that the stream sets."""
     if stream.max_msgs:
-        yield Limit(stream.messages / stream.max_msgs, "max_msgs", amount(stream.max_msgs))
+        yield Limit(stream.messages / stream.max_msgs, "max_msgs", format_int(stream.max_msgs))
     if stream.max_bytes:
-        yield Limit(stream.bytes / stream.max_bytes, "max_bytes", size(stream.max_bytes))
+        yield Limit(stream.bytes / stream.max_bytes, "max_bytes", format_size(stream.max_bytes))
     if stream.max_age:
         oldest = max(0, (stream.stale or state.scrape.at) - stream.first_ts) if stream.messages else 0
-        yield Limit(min(1, oldest * 1e9 / stream.max_age), "max_age", duration(stream.max_age))
+        yield Limit(min(1, oldest * 1e9 / stream.max_age), "max_age", format_ns(stream.max_age))
 
 
 def _percent(limit: Limit) -> str:
@@ -153,15 +151,19 @@ def _row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
         return row.dated(state, stream)
     row.kind = phrase(row.kind, kind.about(stream))
     row.bar = [(stream.bytes, KEPT), (largest - stream.bytes, "")]
-    row.figure = count_of(stream.messages, kind.item)
+    row.figure = pluralize(stream.messages, kind.item)
     if stream.messages:
-        row.left = phrase(size(stream.bytes), f"seq {amount(stream.first_seq)} to {amount(stream.last_seq)}")
+        row.left = phrase(
+            format_size(stream.bytes), f"seq {format_int(stream.first_seq)} to {format_int(stream.last_seq)}"
+        )
     else:
         row.left = (
-            f"none left, up to {amount(stream.last_seq)}" if stream.last_seq else "nothing was stored yet"
+            f"none left, up to {format_int(stream.last_seq)}" if stream.last_seq else "nothing was stored yet"
         )
     if stream.rate and stream.leader:
-        row.timed = f"{amount(round(stream.rate)) if stream.rate >= 10 else f'{stream.rate:.2g}'} a second"
+        row.timed = (
+            f"{format_int(round(stream.rate)) if stream.rate >= 10 else f'{stream.rate:.2g}'} a second"
+        )
     elif stream.last_ts and stream.last_seq:
         row.timed = f"last {state.since(stream.last_ts)} ago"
     if nearest := max(_limits(state, stream), default=None):
@@ -181,10 +183,10 @@ def _details(state: State, stream: Stream, sheet: Sheet) -> None:
         return
     holes = stream.messages and stream.last_seq - stream.first_seq + 1 - stream.messages
     sheet.total = phrase(
-        f"{count_of(stream.messages, 'message')}, {size(stream.bytes)}",
-        count_of(stream.num_subjects, "subject"),
-        holes and f"{amount(holes)} gone in between",
-        count_of(stream.consumer_count, "consumer"),
+        f"{pluralize(stream.messages, 'message')}, {format_size(stream.bytes)}",
+        pluralize(stream.num_subjects, "subject"),
+        holes and f"{format_int(holes)} gone in between",
+        pluralize(stream.consumer_count, "consumer"),
     )
     for limit in _limits(state, stream) if stream.leader else ():
         refuses = stream.discard == "new" and limit.name != "max_age"

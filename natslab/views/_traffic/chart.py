@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
-from natslab._util.text import amount, count_of, lasting
+from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark, Scene
 from natslab.drawing.text import plain
@@ -56,9 +56,9 @@ class Section:
             return rows, []
         rest = rows[self.most :]
         idle = sum(not row.total for row in rest)
-        detail = f"{amount(idle)} without any message" if idle else ""
+        detail = f"{format_int(idle)} without any message" if idle else ""
         members = [member for row in rest for member in row.members]
-        return rows[: self.most], [Row(f"{amount(len(rest))} more", detail, members)]
+        return rows[: self.most], [Row(f"{format_int(len(rest))} more", detail, members)]
 
 
 def rows_of(
@@ -81,12 +81,12 @@ def who(members: Members) -> str:
     """Return the members' most common client names, e.g. "billing ×3, audit"."""
     names = Counter(client.name for client, _ in members).most_common()
     text = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
-    return f"{amount(len(members))} clients: {text}, …" if names[3:] else text
+    return f"{format_int(len(members))} clients: {text}, …" if names[3:] else text
 
 
 def where(members: Members) -> str:
     """Return "at n1" for a single member, or a count such as "3 connections" for several."""
-    return count_of(len(members), "connection") if members[1:] else f"at {members[0][0].place}"
+    return pluralize(len(members), "connection") if members[1:] else f"at {members[0][0].place}"
 
 
 @dataclass
@@ -162,7 +162,7 @@ class Chart:
         )
         pen.label("total", right, 17, _figure(row.total), "t12 ink2 num end")
         return pen.group(
-            plain(f"{row.name[:120]}: {count_of(row.total, 'message')}. {row.detail[:160]}"), y=y
+            plain(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}"), y=y
         )
 
     def _rate(self, row: Row) -> str:
@@ -175,13 +175,15 @@ class Chart:
         """Return the footer: what the bars measure, the report's age if old, and untracked subscriptions."""
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
-            f"Bars: the rate over {lasting(window)}"
+            f"Bars: the rate over {format_elapsed(window)}"
             if window
             else "Bars: all messages, until there is a rate"
         )
         age = now - self.traffic.t
-        lines = [f"{bars}." + f" Reported {lasting(age, hours=True)} ago." * (age > OLD)]
-        return lines + [f"{count_of(left_out, 'more subscription')} not followed: too many."] * bool(left_out)
+        lines = [f"{bars}." + f" Reported {format_elapsed(age, hours=True)} ago." * (age > OLD)]
+        return lines + [f"{pluralize(left_out, 'more subscription')} not followed: too many."] * bool(
+            left_out
+        )
 
     def table(self) -> Table:
         """Return the chart as a table: each section's total, followed by its drawn rows."""
@@ -191,11 +193,11 @@ class Chart:
                 total = Row(section.title, "", [member for row in section.rows for member in row.members])
                 shown, rest = section.split()
                 for j, row in enumerate([total, *shown, *rest], -1):
-                    table.rows.append([row.name, row.detail, self._rate(row), amount(row.total)])
+                    table.rows.append([row.name, row.detail, self._rate(row), format_int(row.total)])
                     table.keys.append(f"counted/{i}/{j}" if j >= 0 else f"counted/{i}")
         return table
 
 
 def _figure(n: int, unit: int = 10**9) -> str:
     """Return `n` as text, abbreviated from `unit` on: as "1.2 G" for 10**9, "1.2 M" for 10**6."""
-    return amount(n) if n < unit else f"{n / unit:.1f} {'G' if unit == 10**9 else 'M'}"
+    return format_int(n) if n < unit else f"{n / unit:.1f} {'G' if unit == 10**9 else 'M'}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
@@ -116,7 +116,7 @@ def _crossing(pen: Pen, plan: Plan, imp: Import, source: Side, target: Side) -> 
     pen.path("sign", placed(shape, plan.wall, 0), SIGN, 1.5)
     if imp.kind == "service":
         _caption(pen, plan, source, "requests →" if direction > 0 else "← requests", "t11 ink2")
-    _caption(pen, plan, target, f"{amount(imp.count)} crossed", "t12 w6 num")
+    _caption(pen, plan, target, f"{format_int(imp.count)} crossed", "t12 w6 num")
 
 
 def _stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
@@ -124,7 +124,7 @@ def _stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
     _way(pen, side, plan.wall + 23 * side.away, stop.count)
     if stop.count:
         pen.path("cross", cross(plan.wall + 13 * side.away, 0, 4.5), "edge dead round", 2)
-        _caption(pen, plan, side, f"{amount(stop.count)} stayed", "t12 ink2 num")
+        _caption(pen, plan, side, f"{format_int(stop.count)} stayed", "t12 ink2 num")
 
 
 def _way(pen: Pen, source: Side, end_x: float, count: int) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import plain, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.accounts.fold import why
@@ -41,7 +41,7 @@ def fate(state: State, row: Import | Stop) -> str:
         stayed = "stayed" if row.count else "stays"
         return f"{subject} {stayed} in {short_name(row.account)}: {reason(state, row)}."
     source, target = map(short_name, ends(row))
-    count = count_of(row.count, "message" if row.kind == "stream" else "request")
+    count = pluralize(row.count, "message" if row.kind == "stream" else "request")
     return f"{count} on {subject} crossed from {source} to {target}."
 
 
@@ -60,9 +60,9 @@ def footnotes(state: State) -> dict[str, str]:
     """Return notes about omitted rows and untraced messages, by mark key; {} if there are none."""
     notes = {}
     if omitted := shown(state).more:
-        notes["more"] = f"{amount(omitted)} more: %natslab view accounts NAME"
+        notes["more"] = f"{format_int(omitted)} more: %natslab view accounts NAME"
     if state.untraced:
-        notes["untraced"] = f"not counted: {count_of(state.untraced, 'message')} without a trace"
+        notes["untraced"] = f"not counted: {pluralize(state.untraced, 'message')} without a trace"
     return notes
 
 
@@ -71,11 +71,11 @@ def table(state: State) -> Table:
     result = Table(["from", "subject", "border", "to", "as", "crossed", "stayed"], [], [])
     for row in shown(state).rows:
         if isinstance(row, Stop):
-            cells = [row.account, row.subject, reason(state, row), "", "", "0", amount(row.count)]
+            cells = [row.account, row.subject, reason(state, row), "", "", "0", format_int(row.count)]
         else:
             source, target = ends(row)
             sent, received = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)
-            cells = [source, sent, row.kind, target, received, amount(row.count), ""]
+            cells = [source, sent, row.kind, target, received, format_int(row.count), ""]
         result.rows.append(list(map(plain, cells)))
         result.keys.append(row.key)
     for key, note in footnotes(state).items():

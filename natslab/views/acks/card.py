@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command
+from natslab._util.text import command, format_int
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Mark
@@ -104,7 +104,7 @@ class Card:
                 pen.label("hint", x - hint_width, y - 1, "to answer it yourself: ", "t11 ink3")
                 pen.label("hint/line", x, y - 1, line, "mono t11 ink2")
                 x -= hint_width
-        title = f"Message {amount(self.seq)} for {short_name(self.consumer.name)}"
+        title = f"Message {format_int(self.seq)} for {short_name(self.consumer.name)}"
         runs = [(title, "t13 w6")]
         if cell is not None:
             runs.append((f"\u2002attempt {attempt_words(self.consumer, cell.attempt)}", "t13"))

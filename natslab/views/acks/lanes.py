@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from natslab._util.text import amount, command, lasting
+from natslab._util.text import command, format_elapsed, format_int
 from natslab.drawing import glyphs
 from natslab.drawing.layout import Box, hits
 from natslab.drawing.pen import Pen, label, path, rect
@@ -140,7 +140,7 @@ class Lanes:
         taken.append((plan.right + 4, plan.width))
         done: set[int] = set()
         for column in order:
-            text = amount(column.a)
+            text = format_int(column.a)
             half = text_width(text, "t11 w6" if column in picked else "t11") / 2 + 3
             x = column.middle
             if column.a in done or any(a < x + half and x - half < b for a, b in taken):
@@ -159,9 +159,7 @@ class Lanes:
                 taken.append((x - half, x + half))
         for column in plan.columns:
             if column.a != column.b:
-                title = (
-                    f"{amount(column.b - column.a + 1)} messages, {amount(column.a)} to {amount(column.b)}, "
-                )
+                title = f"{format_int(column.b - column.a + 1)} messages, {format_int(column.a)} to {format_int(column.b)}, "
                 title += "are left out: nothing happens there."
                 pen.label(f"gap/{column.a}", column.middle, 136, "…", "t11 ink3 middle", title=title)
         return pen.marks
@@ -173,16 +171,16 @@ class Lanes:
         right = -1.0
         last = plan.columns[-1]
         for column in plan.columns:
-            text = amount(column.a)
+            text = format_int(column.a)
             width = text_width(text, "t11")
             if column.x > right and (column.x + width + 12 < last.x or column is plan.columns[0]):
                 pen.label(str(column.a), column.x, 136, text, "t11 ink3 num")
                 right = column.x + width + 26
         last_seq = max(plan.stream.last, max(c.delivered for c, _, _ in self.tops))
         end = last.x + last.w
-        width = text_width(amount(last_seq), "t11")
+        width = text_width(format_int(last_seq), "t11")
         if end - width > right - 16:
-            pen.label(str(last_seq), end, 136, amount(last_seq), "t11 ink3 num end")
+            pen.label(str(last_seq), end, 136, format_int(last_seq), "t11 ink3 num end")
         return pen.marks
 
     # --- the lanes -------------------------------------------------------------------------------
@@ -242,7 +240,7 @@ class Lanes:
                 for m in self.cell(consumer, seq, [y], min(5.0, self.plan.r))
             ]
         key = f"says/{consumer.key}"
-        pending = amount(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
+        pending = format_int(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
         return [
             *marks,
             self.head(consumer, "t12"),
@@ -254,8 +252,8 @@ class Lanes:
         y = TOP + BAND * len(self.plan.bands) + 16
         pending = sum(c.says.get("pending", 0) for c in self.plan.more)
         pen = Pen("more")
-        pen.label("words", 24, y, f"{amount(len(self.plan.more))} more", "t12 ink3")
-        pen.add(margin.row("more/pending", y, "ack pending", amount(pending)))
+        pen.label("words", 24, y, f"{format_int(len(self.plan.more))} more", "t12 ink3")
+        pen.add(margin.row("more/pending", y, "ack pending", format_int(pending)))
         return pen.group(f"{more_words(self.state, self.plan)}. They are only counted.")
 
     def lane(self, consumer: Consumer) -> list[Mark]:
@@ -301,7 +299,10 @@ class Lanes:
         """Return a lane's "ack floor" and "delivered" labels and the ack pending bracket between them."""
         pen = Pen(f"lane/{consumer.key}")
         a, b = self.plan.edge(consumer.floor), self.plan.edge(consumer.delivered)
-        floor, delivered = (amount(consumer.floor), "t12 w6 num"), (amount(consumer.delivered), "t12 w6 num")
+        floor, delivered = (
+            (format_int(consumer.floor), "t12 w6 num"),
+            (format_int(consumer.delivered), "t12 w6 num"),
+        )
         pen.label("floor", a - 9, y, [("ack floor ", "t12 ink3 end"), floor])
         pen.label("delivered", b + 8, y, [("delivered ", "t12 ink3"), delivered])
         if b - a >= 9:
@@ -311,7 +312,7 @@ class Lanes:
     def bracket(self, consumer: Consumer, a: float, b: float, y: float) -> list[Mark]:
         """Return the bracket from x = `a` to `b` that shows the acks pending out of max_ack_pending."""
         pen, count, limit = Pen(f"pending/{consumer.key}"), consumer.pending, consumer.limit
-        ratio = f"{amount(count)} of {amount(limit)}" if limit > 0 else amount(count)
+        ratio = f"{format_int(count)} of {format_int(limit)}" if limit > 0 else format_int(count)
         available = b - a - 2 * 8
         pips_width = 7 * limit + 8 if 0 < limit <= PIPS else 0
         choices = [
@@ -319,7 +320,7 @@ class Lanes:
             (f"{ratio} ack pending", 0),
             (ratio, pips_width),
             (ratio, 0),
-            (amount(count), 0),
+            (format_int(count), 0),
         ]
         text, pip = next(
             ((w, p) for w, p in choices if text_width(w, "t12") + p + 8 <= available), (choices[-1][0], 0)
@@ -337,8 +338,8 @@ class Lanes:
         if pip:
             x = left + text_width(text, "t12") + 10
             pen.add(*glyphs.pips(f"{pen.key}/pip", x, y - 9, count, limit, 10))
-        title = f"{amount(count)} delivered and not acked"
-        title += f"; at {amount(limit)} nothing new is handed out." if limit > 0 else "."
+        title = f"{format_int(count)} delivered and not acked"
+        title += f"; at {format_int(limit)} nothing new is handed out." if limit > 0 else "."
         return [pen.group(title, state={"ack pending": count, "max_ack_pending": limit})]
 
     # --- cells -----------------------------------------------------------------------------------
@@ -394,7 +395,7 @@ class Lanes:
     ) -> Mark:
         """Return the mark of finished attempt number `i` of a message; `attempt` is None if it was unseen."""
         state = "unseen" if attempt is None else attempt.end or "expired"
-        title = f"Message {amount(seq)}, attempt {i}: "
+        title = f"Message {format_int(seq)}, attempt {i}: "
         if attempt is None:
             title += "nobody saw it."
         else:
@@ -439,7 +440,7 @@ class Lanes:
     def story(self, consumer: Consumer, seq: int, cell: Cell | None, status: str) -> str:
         """Return the tooltip sentence that describes a message's state at a consumer."""
         name, subject = short_name(consumer.name), self.plan.stream.subjects.get(seq, "")
-        message = f"Message {amount(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
+        message = f"Message {format_int(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
         if cell is None:
             if status == "stored":
                 return f"{message} is stored; {name} has not handed it out yet."
@@ -451,9 +452,9 @@ class Lanes:
         text = f"{message} for {name}: attempt {attempt}{to}, {STATES[status]}"
         end = consumer.deadline(cell)
         if status == "flight" and end is not None:
-            text += f", {lasting(end - self.state.now)} left"
+            text += f", {format_elapsed(end - self.state.now)} left"
         if status == "nak" and last is not None and last.delay:
-            text += f", again in {lasting(last.ended + last.delay - self.state.now)}"
+            text += f", again in {format_elapsed(last.ended + last.delay - self.state.now)}"
         if status == "expired":
             text += " (≈ inferred: the server tells nobody)"
         if status == "exhausted":
@@ -657,7 +658,9 @@ class Lanes:
             ink = {"stored": "stored", "settled": "done", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
             text = STATES.get(status, "not its own")
-            title = f"{amount(column.a)} to {amount(column.b)} for {short_name(consumer.name)}: {text}."
+            title = (
+                f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}: {text}."
+            )
             marks.append(path(key, d, f"edge {ink} none round", 3.4, title=title))
         return marks
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Group, Mark, Text, walk
 from natslab.drawing.shapes import px
@@ -73,9 +73,9 @@ def counters(state: State, consumer: Consumer, y: float, lines: int, *, whole: b
     rows: list[tuple[str, str, int | None]] = []
     for counter, name in facts.COUNTERS.items():
         cells = mismatches.get(counter, (0, None))[1]
-        rows.append((name, amount(consumer.says[counter]), cells))
+        rows.append((name, format_int(consumer.says[counter]), cells))
     if not consumer.push:
-        rows.append(("waiting pulls", amount(consumer.says["waiting"]), None))
+        rows.append(("waiting pulls", format_int(consumer.says["waiting"]), None))
     elif whole:
         rows.append(("subscriber", "yes" if consumer.says["bound"] else "none", None))
     marks: list[Mark] = []
@@ -85,7 +85,7 @@ def counters(state: State, consumer: Consumer, y: float, lines: int, *, whole: b
         marks.append(row(f"{key}/{name}", y, name, value))
         y, lines = y + LINE, lines - 1
         if cells is not None and lines:
-            marks += _delta(f"{key}/{name}/delta", y, amount(cells))
+            marks += _delta(f"{key}/{name}/delta", y, format_int(cells))
             y, lines = y + LINE, lines - 1
     if whole:
         marks.append(path(f"{key}/line", f"M{MARGIN:g} {y + 5:g}H{END:g}", "edge hair"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import bisect
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import short_name
@@ -87,8 +87,8 @@ def bars(state: State, plan: Plan, consumer: Consumer, top: float, height: float
                 y -= h
                 classes = f"{category} fill" + (" inferred" if category == "stored" else "")
                 pen.rect(category, column.x + 0.75, y, column.w - 1.5, h, classes)
-        summary = ", ".join(f"{amount(count[s])} {WORDS[s]}" for s in ORDER if count[s])
+        summary = ", ".join(f"{format_int(count[s])} {WORDS[s]}" for s in ORDER if count[s])
         last = min(column.b, max(plan.stream.last, consumer.delivered))
-        title = f"{amount(column.a)} to {amount(last)} for {name}: {summary}."
+        title = f"{format_int(column.a)} to {format_int(last)} for {name}: {summary}."
         marks.append(pen.group(title, state={WORDS[s]: c for s, c in count.items() if c}))
     return marks

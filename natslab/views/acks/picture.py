@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of
+from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import short_name, shorten
@@ -63,7 +63,7 @@ def draw(state: State) -> Scene:
 
 def _bare(state: State, name: str, y: float) -> Mark:
     """Return a one-line mark with a stream's counts, used when there are no lanes to draw."""
-    pen, held = Pen(f"stream/{name}"), count_of(state.streams[name].messages, "message")
+    pen, held = Pen(f"stream/{name}"), pluralize(state.streams[name].messages, "message")
     text = f"{short_name(name, 40)}: {held}, {other_words(state, name)}"
     pen.label("words", 24, y, shorten(text, state.width - 48, "t12"), "t12 ink3")
     return pen.group(f"{text}.")
@@ -74,13 +74,13 @@ def left_out(state: State, plan: Plan) -> str:
     parts = []
     if plan.before:
         first = max(1, min(plan.stream.first, plan.before))
-        parts.append(f"{amount(first)} to {amount(plan.before)} are settled and not shown")
+        parts.append(f"{format_int(first)} to {format_int(plan.before)} are settled and not shown")
     gaps = [c for c in plan.columns if c.a != c.b] if plan.how == "cells" else []
     if gaps:
-        ranges = ", ".join(f"{amount(c.a)} to {amount(c.b)}" for c in gaps[:4])
+        ranges = ", ".join(f"{format_int(c.a)} to {format_int(c.b)}" for c in gaps[:4])
         parts.append(f"… stands for {ranges}" + (" and more" if len(gaps) > 4 else ""))
     if plan.how == "mosaic" and plan.size > 1:
-        parts.append(f"each column is {amount(plan.size)} sequences")
+        parts.append(f"each column is {format_int(plan.size)} sequences")
     rebuilt = [c for c in plan.lanes if c.reconstructed]
     if rebuilt and len(rebuilt) < len(plan.lanes):
         parts.append(

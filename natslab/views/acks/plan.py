@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.views.acks.facts import blocking, exhausted, focus, selected, trouble
@@ -225,7 +225,7 @@ def _place(plan: Plan) -> bool:
 
 def floor_room(plan: Plan, consumer: Consumer) -> float:
     """Return the pixels needed by the labels left of a consumer's ack floor line."""
-    width = text_width("ack floor ", "t12") + text_width(amount(consumer.floor), "t12 w6") + 14
+    width = text_width("ack floor ", "t12") + text_width(format_int(consumer.floor), "t12 w6") + 14
     if (
         plan.how == "cells"
         and consumer is plan.expanded
@@ -237,7 +237,7 @@ def floor_room(plan: Plan, consumer: Consumer) -> float:
 
 def delivered_room(consumer: Consumer) -> float:
     """Return the pixels needed by the label right of a consumer's delivered line."""
-    return text_width("delivered ", "t12") + text_width(amount(consumer.delivered), "t12 w6") + 8
+    return text_width("delivered ", "t12") + text_width(format_int(consumer.delivered), "t12 w6") + 8
 
 
 def _mosaic(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of, lasting, listed
+from natslab._util.text import command, format_elapsed, format_int, join_names, pluralize
 from natslab.drawing.text import fitting, short_name
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.acks import facts
@@ -26,12 +26,12 @@ STATES = {
 def messages_of(seqs: list[int]) -> str:
     """Return sequences as text: "Message 6", "Messages 6 and 9", "Messages 6, 7, 8 and others"."""
     if len(seqs) == 1:
-        return f"Message {amount(seqs[0])}"
+        return f"Message {format_int(seqs[0])}"
     if len(seqs) <= 4:
-        return f"Messages {listed([amount(s) for s in seqs])}"
+        return f"Messages {join_names([format_int(s) for s in seqs])}"
     if seqs[0] > 9_999:
-        return f"Messages {amount(seqs[0])} and others"
-    return f"Messages {', '.join(amount(s) for s in seqs[:3])} and others"
+        return f"Messages {format_int(seqs[0])} and others"
+    return f"Messages {', '.join(format_int(s) for s in seqs[:3])} and others"
 
 
 @drawn
@@ -95,10 +95,10 @@ def _blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
     ahead = facts.acked_ahead(consumer)
     if seqs[0] != consumer.floor + 1:
         return sentence, ""
-    blocker = "It" if single else f"Message {amount(seqs[0])}"
-    note = f"{blocker} also holds {name}’s ack floor at {amount(consumer.floor)}"
+    blocker = "It" if single else f"Message {format_int(seqs[0])}"
+    note = f"{blocker} also holds {name}’s ack floor at {format_int(consumer.floor)}"
     if ahead:
-        note += f", although {count_of(ahead, 'later message is', 'later messages are')} acked"
+        note += f", although {pluralize(ahead, 'later message is', 'later messages are')} acked"
     return sentence, note + "."
 
 
@@ -109,8 +109,8 @@ def _differs(state: State, consumer: Consumer) -> tuple[str, str] | None:
         return None
     key, (server, cells) = next(iter(mismatches.items()))
     return (
-        f"The server counts {amount(server)} {facts.COUNTERS[key]} for {short_name(consumer.name)}, "
-        f"the cells say {amount(cells)}.",
+        f"The server counts {format_int(server)} {facts.COUNTERS[key]} for {short_name(consumer.name)}, "
+        f"the cells say {format_int(cells)}.",
         "Something was not seen; the server’s counter is right.",
     )
 
@@ -142,16 +142,16 @@ def _full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     if not facts.full(consumer):
         return None
     waiting = totals_of(state, consumer).stored
-    backlog = f"; {count_of(waiting, 'message waits', 'messages wait')}" if waiting else ""
+    backlog = f"; {pluralize(waiting, 'message waits', 'messages wait')}" if waiting else ""
     needed = consumer.pending - consumer.limit + 1
     if needed > 1:
         return (
-            f"{short_name(consumer.name)} is over its limit: {amount(consumer.pending)} messages wait for an "
-            f"ack, {amount(consumer.limit)} may.",
-            f"Nothing new is handed out until {amount(needed)} of them are acked{backlog}.",
+            f"{short_name(consumer.name)} is over its limit: {format_int(consumer.pending)} messages wait for an "
+            f"ack, {format_int(consumer.limit)} may.",
+            f"Nothing new is handed out until {format_int(needed)} of them are acked{backlog}.",
         )
     return (
-        f"{short_name(consumer.name)} is full: {amount(consumer.pending)} of {amount(consumer.limit)} "
+        f"{short_name(consumer.name)} is full: {format_int(consumer.pending)} of {format_int(consumer.limit)} "
         "messages wait for an ack.",
         f"Nothing new is handed out until one is acked{backlog}.",
     )
@@ -166,15 +166,15 @@ def _next(state: State, consumers: list[Consumer], timed: bool) -> str:
         return ""
     end, consumer, cell = min(ends, key=lambda e: (e[0], e[2].seq))
     owner = f" of {short_name(consumer.name)}" if len(consumers) > 1 and consumer is not consumers[0] else ""
-    when = f" in {lasting(end - state.now)}" if timed and end - state.now >= 0.05 else ""
-    return f"Next deadline: message {amount(cell.seq)}{owner}{when}."
+    when = f" in {format_elapsed(end - state.now)}" if timed and end - state.now >= 0.05 else ""
+    return f"Next deadline: message {format_int(cell.seq)}{owner}{when}."
 
 
 def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
     """Return (headline, note) for consumers without problems: acks pending, nothing delivered, or done."""
     waiting = [c for c in consumers if c.pending]
     if waiting:
-        parts = [f"{short_name(c.name)} waits for {count_of(c.pending, 'ack')}" for c in waiting]
+        parts = [f"{short_name(c.name)} waits for {pluralize(c.pending, 'ack')}" for c in waiting]
         variants = [[*parts[:k], *(["others wait too"] if len(parts) > k else [])] for k in (3, 2, 1)]
         delayed = [
             c.seq
@@ -184,7 +184,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
         note = _next(state, consumers, timed)
         if not note and delayed:
             note = f"{messages_of(sorted(delayed))} comes again when its delay is over."
-        return fitting(*(f"{listed(variant)}." for variant in variants)), note
+        return fitting(*(f"{join_names(variant)}." for variant in variants)), note
     totals = [(c, totals_of(state, c)) for c in consumers]
     exhausted = [c for c, t in totals if t.exhausted]
     ends = [
@@ -204,7 +204,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
         stream = short_name(first.stream)
         held = plan.stream.messages
         # With a filter, not all of them belong to the consumer.
-        quantity = count_of(held, "message") if any(t.stored == held for _, t in totals) else "messages"
+        quantity = pluralize(held, "message") if any(t.stored == held for _, t in totals) else "messages"
         owner = short_name(first.name) if len(consumers) == 1 else "each consumer"
         return (
             f"{stream} has {quantity}; {owner} has handed out none yet.",
@@ -214,7 +214,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
             else "It hands them out as soon as somebody subscribes.",
         )
     names = [short_name(c.name) for c in consumers]
-    owner = listed(names) if len(names) <= 3 else "all consumers"
+    owner = join_names(names) if len(names) <= 3 else "all consumers"
     if len(owner) > 45:
         owner = "all consumers"
     if all(c.ack == "none" for c in consumers):
@@ -228,10 +228,10 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
     else:
         sentence = f"Everything that {owner} handed out is {done}."
     notes = [
-        f"{count_of(t.stored, 'message waits', 'messages wait')} for {short_name(c.name)}"
+        f"{pluralize(t.stored, 'message waits', 'messages wait')} for {short_name(c.name)}"
         for c, t in backlogged[:2]
     ]
-    note = f"{listed(notes)}." if notes else "Nothing waits."
+    note = f"{join_names(notes)}." if notes else "Nothing waits."
     return sentence, note
 
 
@@ -243,7 +243,7 @@ def _nothing_for(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]
     if len(consumers) > 1:
         return "No message that is stored is for one of them."
     if consumer.filters:
-        filters = listed([short_name(f, 24) for f in consumer.filters[:3]])
+        filters = join_names([short_name(f, 24) for f in consumer.filters[:3]])
         return f"No message that is stored matches its filter, {filters}."
     return "What is stored came before it begins; it takes what comes from now on."
 
@@ -279,14 +279,14 @@ def _empty(state: State) -> tuple[str, str]:
                 "The messages stay where the stream keeps them.",
             )
         return (
-            f"Stream {title} has {count_of(stream.messages, 'message')} and no consumer.",
+            f"Stream {title} has {pluralize(stream.messages, 'message')} and no consumer.",
             "A consumer remembers what was acked: "
             + command("%js consumer add", title, "billing", flags="--pull --defaults"),
         )
     names = [short_name(c.name) for c in consumers[:3]]
     return (
         fitting(
-            f"Stream {title} is empty: there is nothing for {listed(names)}.", f"Stream {title} is empty."
+            f"Stream {title} is empty: there is nothing for {join_names(names)}.", f"Stream {title} is empty."
         ),
         "Publish something, and it appears here.",
     )
@@ -295,11 +295,11 @@ def _empty(state: State) -> tuple[str, str]:
 def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -> str:
     """Return a consumer's counts as text, e.g. "ack floor 5, delivered 16, 6 of 8 ack pending"."""
     totals = totals or totals_of(state, consumer)
-    limit = f" of {amount(consumer.limit)}" if consumer.limit > 0 else ""
+    limit = f" of {format_int(consumer.limit)}" if consumer.limit > 0 else ""
     parts = [
-        f"ack floor {amount(consumer.floor)}",
-        f"delivered {amount(consumer.delivered)}",
-        f"{amount(totals.ack_pending)}{limit} ack pending",
+        f"ack floor {format_int(consumer.floor)}",
+        f"delivered {format_int(consumer.delivered)}",
+        f"{format_int(totals.ack_pending)}{limit} ack pending",
     ]
     excess = consumer.pending - consumer.limit if consumer.limit > 0 else 0
     for count, name in (
@@ -313,9 +313,9 @@ def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -
         (totals.exhausted, "exhausted"),
     ):
         if count:
-            parts.append(f"{amount(count)} {name}")
+            parts.append(f"{format_int(count)} {name}")
     for key, (server, _) in facts.disagreements(state, consumer).items():
-        parts.append(f"the server says {amount(server)} {facts.COUNTERS[key]}")
+        parts.append(f"the server says {format_int(server)} {facts.COUNTERS[key]}")
     return ", ".join(parts)
 
 
@@ -381,7 +381,7 @@ def table(state: State) -> Table:
             rows.append([f"{len(plan.more)} more", "", more_words(state, plan), "", "", ""])
             keys.append("more")
     for stream in others(state, plan.stream.name) if plan is not None else bare(state):
-        held = count_of(state.streams[stream].messages, "message")
+        held = pluralize(state.streams[stream].messages, "message")
         rows.append([stream, "", f"{held}, {other_words(state, stream)}", "", "", ""])
         keys.append(f"stream/{stream}")
     return Table(columns, rows, keys)
@@ -390,7 +390,7 @@ def table(state: State) -> Table:
 def more_words(state: State, plan: Plan) -> str:
     """Return a summary of the consumers that are not drawn, e.g. "3 more consumers: 7 ack pending"."""
     pending = sum(c.pending for c in plan.more)
-    return f"{count_of(len(plan.more), 'more consumer')}: {amount(pending)} ack pending"
+    return f"{pluralize(len(plan.more), 'more consumer')}: {format_int(pending)} ack pending"
 
 
 def others(state: State, focused: str) -> list[str]:
@@ -407,4 +407,4 @@ def other_words(state: State, stream: str) -> str:
     """Return a summary of a stream's consumers, e.g. "2 consumers, 5 ack pending"."""
     consumers = state.of_stream(stream)
     pending = sum(c.pending for c in consumers)
-    return f"{count_of(len(consumers), 'consumer')}, {amount(pending)} ack pending"
+    return f"{pluralize(len(consumers), 'consumer')}, {format_int(pending)} ack pending"

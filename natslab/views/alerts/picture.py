@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, lasting
+from natslab._util.text import command, format_elapsed
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
@@ -68,7 +68,7 @@ def _frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
         pen.label("for", axis.edge, HEAD, "for", "t11 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
     pace = f"; rules at {state.speed:g} times their speed" if state.speed != 1 else ""
-    pen.label("span", axis.right, bottom + 18, lasting(axis.last - axis.first) + pace, "t11 ink3 end")
+    pen.label("span", axis.right, bottom + 18, format_elapsed(axis.last - axis.first) + pace, "t11 ink3 end")
     return pen.marks
 
 
@@ -113,7 +113,7 @@ def _row(row: Row, axis: _Axis, y: float) -> Mark:
                 )
     _figures(pen, row, axis)
     status = f"{rule.name} is {words.verdict(row)} {words.whom(row)}".strip()
-    return pen.group(f"{status}. It fires after {lasting(rule.hold)} above {threshold}.", y=y)
+    return pen.group(f"{status}. It fires after {format_elapsed(rule.hold)} above {threshold}.", y=y)
 
 
 def _figures(pen: Pen, row: Row, axis: _Axis) -> None:
@@ -125,10 +125,10 @@ def _figures(pen: Pen, row: Row, axis: _Axis) -> None:
     episode = (row.alerts or row.episodes)[-1]
     end = episode.ended or axis.last
     if episode.fired is None:
-        held = f"{lasting(end - episode.began)} of {lasting(row.reading.hold)}"
+        held = f"{format_elapsed(end - episode.began)} of {format_elapsed(row.reading.hold)}"
         pen.label("held", axis.edge, -4, held, "t12 num end")
         return
-    after = lasting(episode.fired - (episode.cause or episode.began))
+    after = format_elapsed(episode.fired - (episode.cause or episode.began))
     pen.label("after", axis.edge - (60 if axis.wide else 0), -4, after, "t13 w6 num end")
     if axis.wide:
-        pen.label("for", axis.edge, -4, lasting(end - episode.fired), "t13 num end")
+        pen.label("for", axis.edge, -4, format_elapsed(end - episode.fired), "t13 num end")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, listed
+from natslab._util.text import format_int, join_names
 from natslab.drawing.text import short_name
 from natslab.tape.alerts import Reading
 from natslab.views._contract import Table, unheard
@@ -11,7 +11,7 @@ from natslab.views.alerts.state import Row, State
 
 def measure(reading: Reading, value: float) -> str:
     """Return `value` with the unit of a rule's reading, or as a whole number if it has no unit."""
-    return f"{round(value, 1):g} {reading.unit}" if reading.unit else amount(round(value))
+    return f"{round(value, 1):g} {reading.unit}" if reading.unit else format_int(round(value))
 
 
 def verdict(row: Row) -> str:
@@ -29,9 +29,9 @@ def describe(state: State) -> tuple[str, str]:
     if not state.rows:
         return unheard(state) or "No rules are evaluated.", "Start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
-    note = f"Fired and cleared: {listed(cleared)}." if cleared else ""
+    note = f"Fired and cleared: {join_names(cleared)}." if cleared else ""
     if state.firing:
-        return f"{listed(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
+        return f"{join_names(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
     if state.troubles:  # the rules see only exported metrics, and wait for minutes
         sentence = f"No alert is firing, but the doctor reports {short_name(state.troubles[0], 24)}."
         return sentence, note or "See: %natslab view overview"

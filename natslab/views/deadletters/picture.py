@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import groupby
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Group, Legend, Scene
@@ -46,7 +46,7 @@ def draw(state: State) -> Scene:
             scene.marks.append(_row(trail, state.width, y))
             y += 54 if state.width == WIDTH else 94
         y += 12
-    omitted = f"{amount(state.total - len(rows))} more not shown. " * (state.total > len(rows))
+    omitted = f"{format_int(state.total - len(rows))} more not shown. " * (state.total > len(rows))
     scene.marks.append(
         label("letters", LEFT, y + 4, f"{omitted}≈ inferred from an equal payload", "t11 ink3")
     )

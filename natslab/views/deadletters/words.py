@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, shown
@@ -42,7 +42,7 @@ def describe(state: State) -> tuple[str, str]:
         letter, current = trails[0].letter, trails[0].status
         ending = "terminated" if letter.terminated else "given up"
         where = "" if current == "not known" else f": it is {STATUS[current][0]}"
-        after = count_of(letter.attempts, "attempt")
+        after = pluralize(letter.attempts, "attempt")
         sentence = f"Message {letter.seq} of {short_name(letter.stream)} was {ending} after {after}{where}."
     note = next(texts[1] for status, texts in STATUS.items() if any(t.status == status for t in trails))
     if any(trail.redrive and trail.redrive.duplicate for trail in shown(trails)):
@@ -56,7 +56,7 @@ def summary(state: State, trails: list[Trail]) -> str:
     counts = Counter(trail.status for trail in trails)
     parts = ", ".join(f"{counts[status]} {texts[0]}" for status, texts in STATUS.items() if counts[status])
     newest = f"; of the newest {len(trails)}" if state.earlier else ""
-    return f"{count_of(state.total, 'dead letter')}{newest}: {parts}"
+    return f"{pluralize(state.total, 'dead letter')}{newest}: {parts}"
 
 
 def cause(trail: Trail) -> str:
@@ -67,7 +67,7 @@ def cause(trail: Trail) -> str:
     verbs = list(trail.original.answers.get(letter.consumer, {}).values())
     noun = "nak" if verbs.count("nak") == letter.attempts else "attempt"
     noun = "timeout" if verbs.count("expired") == letter.attempts else noun
-    return f"given up: {count_of(letter.attempts, noun)}"
+    return f"given up: {pluralize(letter.attempts, noun)}"
 
 
 def presence(message: Message) -> tuple[str, str]:
@@ -97,7 +97,7 @@ def table(state: State) -> Table:
         letter, copy, redrive = trail.letter, trail.copy, trail.redrive
         placeholder = "" if trail.followed else "not followed"
         row = [letter.stream, letter.consumer, str(letter.seq), trail.original.subject]
-        row += [amount(letter.attempts), cause(trail), STATUS[trail.status][0]]
+        row += [format_int(letter.attempts), cause(trail), STATUS[trail.status][0]]
         row.append(f"{copy.stream} {copy.seq}: {presence(copy)[0]}" if copy else placeholder)
         row.append(f"{redrive.seq}: {outcome(trail)[0]}" if redrive else placeholder)
         result.rows.append(row)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab._util.text import interval
+from natslab._util.text import format_interval
 from natslab.drawing.text import plain
 from natslab.tape.event import FOUND, Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views._contract import fold_common
@@ -173,7 +173,7 @@ def _link(state: State, event: Link) -> None:
     if event.state in ("cut", "held", "delayed") and event.state != previous:
         verb = event.state
         if verb == "delayed":
-            note = interval(event.delay)
+            note = format_interval(event.delay)
     elif event.state == "open" and previous in ("cut", "held", "delayed"):
         verb = "healed"
     elif event.connected and not was_connected:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.shapes import cross
@@ -48,7 +48,7 @@ class Lane(msgspec.Struct):
 
 def lanes_of(state: State) -> tuple[list[Lane], float]:
     """Return lanes for up to nine current or former servers, by cluster and name, and their right edge."""
-    names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural(n)))[:MOST]
+    names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MOST]
     texts = [_short(state, n) for n in names]
     cols = places(state)
     max_width = 52.0 if cols is WIDE else min(40.0, 140.0 / max(1, len(texts)))

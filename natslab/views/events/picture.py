@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, listed
+from natslab._util.text import format_int, join_names
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
@@ -36,18 +36,18 @@ def draw(state: State) -> Scene:
     top = head + 24
     rows, gaps, y = _rows(shown, top, bool(older_of(state)))
     bottom = y + 4
-    filters = fit(listed(list(state.of)), 300, "t11") if state.of else ""
+    filters = fit(join_names(list(state.of)), 300, "t11") if state.of else ""
     pen = Pen()
     pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
     pen.add(*heads(state, lanes, head))
-    total = f"{amount(state.total)} {f'about {filters}' if filters else 'in all'}"
+    total = f"{format_int(state.total)} {f'about {filters}' if filters else 'in all'}"
     pen.label("total/", cols.end, head, total, "t11 ink3 end num")
     first, top = top, top - 16
     pen.add(*lines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
     x = max(left, cols.axis + 8) + cols.gap
     if older_of(state):
-        pen.label("more/", x + 16, first + 4, f"{amount(older_of(state))} before", "t12 ink3")
+        pen.label("more/", x + 16, first + 4, f"{format_int(older_of(state))} before", "t12 ink3")
     for key, row_y, seconds in gaps:
         pen.add(_gap(key, cols, row_y, seconds))
     previous: Entry | None = None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import short_name
 from natslab.views.events.state import Entry
 
@@ -66,7 +66,7 @@ def _names(
     """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
     shown = [show(item) for item in entry.items[:limit]]
     omitted = max(entry.count, len(entry.items)) - len(shown)
-    return listed([*shown, f"{amount(omitted)} more"] if omitted > 0 else shown), NAME
+    return join_names([*shown, f"{format_int(omitted)} more"] if omitted > 0 else shown), NAME
 
 
 def _are(entry: Entry) -> str:
@@ -110,7 +110,7 @@ def _wire(entry: Entry) -> list[Run]:
         if single:
             return [(f"the {kind} ", ""), _names(entry, _pair), (f" {phrase}", "")]
         phrase = "connect" if entry.verb == "connected" else "have no connection any more"
-        return [(f"{count_of(len(entry.items), kind)} {phrase}: ", ""), _names(entry, _pair, 6)]
+        return [(f"{pluralize(len(entry.items), kind)} {phrase}: ", ""), _names(entry, _pair, 6)]
     phrase = {
         "cut": f"{_were(entry)} cut",
         "held": f"{_are(entry)} held",
@@ -122,13 +122,13 @@ def _wire(entry: Entry) -> list[Run]:
 
 def _client(entry: Entry) -> list[Run]:
     """Return the text runs for a client entry, e.g. "shop connected to n1"."""
-    servers = listed([short_name(p, 20) for p in entry.places]) if entry.places else ""
+    servers = join_names([short_name(p, 20) for p in entry.places]) if entry.places else ""
     if len(entry.places) > 4:
-        servers = count_of(len(entry.places), "server")
+        servers = pluralize(len(entry.places), "server")
     single = len(entry.items) == 1
     if entry.verb == "dropped":
-        count = count_of(entry.count, "message")
-        clients = listed([short_name(item, 24) for item in entry.items[:4]])
+        count = pluralize(entry.count, "message")
+        clients = join_names([short_name(item, 24) for item in entry.items[:4]])
         handler = "its handler is" if len(entry.items) == 1 else "their handlers are"
         return [(clients, NAME), (f" threw {count} away: {handler} too slow", "")]
     phrases = {
@@ -143,10 +143,10 @@ def _client(entry: Entry) -> list[Run]:
     if entry.verb == "lost" and servers:
         phrases["lost"] += f" to {servers}"
     # A single client that did this repeatedly gets a repeat count.
-    repeats = f" {amount(entry.count)} times" if single and entry.count > 1 else ""
+    repeats = f" {format_int(entry.count)} times" if single and entry.count > 1 else ""
     if single:
         return [(short_name(entry.items[0], 24), NAME), (phrases[entry.verb] + repeats, "")]
-    return [(f"{amount(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names(entry)]
+    return [(f"{format_int(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names(entry)]
 
 
 def _whole(item: str, kind: str) -> str:
@@ -163,12 +163,12 @@ def _stored(entry: Entry) -> list[Run]:
     if entry.verb == "purged" and single:
         count = int(entry.note) if entry.note.isdecimal() else 0
         return [
-            (f"{count_of(count, 'message')} of ", ""),
+            (f"{pluralize(count, 'message')} of ", ""),
             _names(entry),
             (" were purged" if count != 1 else " was purged", ""),
         ]
     if entry.verb == "message deleted":
-        messages = "a message" if entry.count == 1 else count_of(entry.count, "message")
+        messages = "a message" if entry.count == 1 else pluralize(entry.count, "message")
         stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names(entry)
         return [(f"{messages} of ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
     phrase = {
@@ -193,10 +193,10 @@ def _stored(entry: Entry) -> list[Run]:
         return [
             (f"{kind} ", ""),
             (_whole(entry.items[0], kind), NAME),
-            (f" {phrase.replace('were', 'was')} {amount(entry.count)} times", ""),
+            (f" {phrase.replace('were', 'was')} {format_int(entry.count)} times", ""),
         ]
     names = _names(entry, lambda item: _whole(item, kind))
-    return [(f"{amount(entry.count)} {kind}s {phrase}: ", ""), names]
+    return [(f"{format_int(entry.count)} {kind}s {phrase}: ", ""), names]
 
 
 def group_of(title: str) -> str:
@@ -213,9 +213,9 @@ def group_of(title: str) -> str:
 
 def _leader(entry: Entry) -> list[Run]:
     """Return the text runs for a leader or quorum entry, e.g. "n2 leads stream ORDERS"."""
-    groups = listed([group_of(item) for item in entry.items[:3]])
+    groups = join_names([group_of(item) for item in entry.items[:3]])
     omitted = len(entry.items) - 3
-    groups += f" and {amount(omitted)} more" if omitted > 0 else ""
+    groups += f" and {format_int(omitted)} more" if omitted > 0 else ""
     if entry.verb == "leads":
         if entry.places:
             return [(short_name(entry.places[0], 20), NAME), (f" leads {groups}", "")]
@@ -237,7 +237,9 @@ def _message(entry: Entry) -> list[Run]:
     """Return the text runs for messages that were nakked, terminated, timed out or hit max_deliver."""
     stream, _, consumer = entry.about.partition(" ")
     messages = (
-        (f"message {entry.items[0]}", NAME) if entry.count == 1 else (f"{amount(entry.count)} messages", NAME)
+        (f"message {entry.items[0]}", NAME)
+        if entry.count == 1
+        else (f"{format_int(entry.count)} messages", NAME)
     )
     suffix = f" of {short_name(stream, 24)}"
     if entry.count > 1:
@@ -262,11 +264,11 @@ def _message(entry: Entry) -> list[Run]:
 def _health(entry: Entry) -> list[Run]:
     """Return the text runs for a server health entry, e.g. "n1 cut off a slow consumer"."""
     server = (short_name(entry.items[0], 24), NAME)
-    slow = "a slow consumer" if entry.count == 1 else f"{amount(entry.count)} slow consumers"
+    slow = "a slow consumer" if entry.count == 1 else f"{format_int(entry.count)} slow consumers"
     phrases = {
         "slow consumer": f" cut off {slow}",
-        "stalled": f" made a publisher wait {'once' if entry.count == 1 else f'{amount(entry.count)} times'}",
-        "stale": f" closed {count_of(entry.count, 'connection')} that did not answer its pings",
+        "stalled": f" made a publisher wait {'once' if entry.count == 1 else f'{format_int(entry.count)} times'}",
+        "stale": f" closed {pluralize(entry.count, 'connection')} that did not answer its pings",
         "out of storage": " has no storage left",
         "busy": " refuses API requests: there are too many at once",
     }

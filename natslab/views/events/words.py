@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.events.state import KINDS, Entry, State
@@ -32,7 +32,7 @@ def describe(state: State) -> tuple[str, str]:
             return "No such change was reported." if state.of else "No change was reported.", SELDOM
         if state.of:
             return (
-                f"Nothing happened yet that concerns {listed([short_name(o, 30) for o in state.of[:3]])}.",
+                f"Nothing happened yet that concerns {join_names([short_name(o, 30) for o in state.of[:3]])}.",
                 "",
             )
         return "Nothing happened yet.", "Servers, clients, streams, faults: whatever happens appears here."
@@ -48,8 +48,8 @@ def _note(state: State) -> str:
     if state.total == 1:
         return "One thing happened so far."
     counts = sorted(state.counts.items(), key=lambda c: (-c[1], list(KINDS).index(c[0])))
-    parts = [f"{KINDS[kind]} {amount(n)}" for kind, n in counts]
-    total = f"{count_of(state.total, 'thing')} happened"
+    parts = [f"{KINDS[kind]} {format_int(n)}" for kind, n in counts]
+    total = f"{pluralize(state.total, 'thing')} happened"
     note = f"{total}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
     return note if len(note) <= NOTE else f"{total}."
 
@@ -61,19 +61,19 @@ def table(state: State) -> Table:
     if not shown:
         if state.of:
             result.rows.append(
-                ["", "", f"nothing about {plain(listed(list(state.of)))}. {unheard(state)}".strip()]
+                ["", "", f"nothing about {plain(join_names(list(state.of)))}. {unheard(state)}".strip()]
             )
             result.keys.append("nothing/")
         return result
     if older_of(state):
-        result.rows.append(["", "", f"{amount(older_of(state))} before"])
+        result.rows.append(["", "", f"{format_int(older_of(state))} before"])
         result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.guess else ""
         result.rows.append([entry.kind, plain(", ".join(entry.places)), plain(guess + text_of(entry))])
         result.keys.append(key_of(entry))
-    counts = ", ".join(f"{KINDS[kind]} {amount(n)}" for kind, n in sorted(state.counts.items()))
-    result.rows.append(["all", "", f"{amount(state.total)}: {counts}"])
+    counts = ", ".join(f"{KINDS[kind]} {format_int(n)}" for kind, n in sorted(state.counts.items()))
+    result.rows.append(["all", "", f"{format_int(state.total)}: {counts}"])
     result.keys.append("total/")
     return result
 

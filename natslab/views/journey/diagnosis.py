@@ -6,7 +6,7 @@ may be meant to receive nothing, so it counts as a loss only if nobody received 
 
 from __future__ import annotations
 
-from natslab._util.text import closest, listed, natural
+from natslab._util.text import closest, join_names, natural_key
 from natslab.drawing.text import plain, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
@@ -83,7 +83,7 @@ def _in_order(case: Case, column: Column) -> list[Column]:
     parents = {c.parent for c in case.columns}
     rest = [c for c in case.columns if c.parent]
     # servers that forward go last, next to their children
-    rest.sort(key=lambda c: (c.server in parents, natural(c.server)))
+    rest.sort(key=lambda c: (c.server in parents, natural_key(c.server)))
     cluster = [column, *(c for c in rest if c.parent == column.server and c.via == "route")]
     behind = [c for peer in reversed(cluster) for c in rest if c.parent == peer.server and c not in cluster]
     return [*cluster, *(descendant for child in behind for descendant in _in_order(case, child))]
@@ -96,8 +96,8 @@ def _read(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
     findings["account"] = Finding("cleared", "stays in account", ingress.account)
     findings["permission"] = Finding("cleared", "nothing refused")
     outgoing = [h for h in hops if h.step in ("egress", "store") and "no echo" not in h.error]
-    if names := sorted({h.client or h.stream for h in outgoing}, key=natural):
-        interested = f"{listed(names) if len(names) < 3 else len(names)} {'ask' if names[1:] else 'asks'}"
+    if names := sorted({h.client or h.stream for h in outgoing}, key=natural_key):
+        interested = f"{join_names(names) if len(names) < 3 else len(names)} {'ask' if names[1:] else 'asks'}"
         findings["interest"] = Finding(
             "cleared", interested, ", ".join(sorted({h.sub for h in outgoing if h.sub}))
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import groupby
 
-from natslab._util.text import count_of, natural, waited
+from natslab._util.text import format_wait, natural_key, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH
@@ -76,7 +76,7 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
         _server(pen, column, plan.x[column.server], y)
     if rest := [c for c in case.columns if c.server not in plan.x]:
         pen.label(
-            "more", 24, bottom + 4, f"and {count_of(len(rest), 'more server')}, in the table", "t11 ink3"
+            "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')}, in the table", "t11 ink3"
         )
         for i, column in enumerate(rest):
             x = 244 + i * min(14, 200 / len(rest))
@@ -119,7 +119,7 @@ def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
         link.add(*glyphs.message(f"{link.key}/lost", "terminated", middle, lane, 8))
     else:
         link.path("line", d, "way edge flight", 3, dash="" if column.status == "told" else "2 6")
-        took = f"+{waited(round(column.after * 1e9))}" if column.status == "told" else ""
+        took = f"+{format_wait(round(column.after * 1e9))}" if column.status == "told" else ""
         if lane == y:
             link.label("via", middle, y + 17, column.via, "t11 ink3 middle")
         text = took if lane == y else f"{column.via} {took}"
@@ -135,7 +135,7 @@ def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> 
     )
     if case.loss is not None and case.loss.server == column.server and not drawn:
         rows.append(Listener("", "lost", "it ends here"))
-    rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural(entry.name)))
+    rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural_key(entry.name)))
     hidden = rows[LISTENERS - 1 :] if rows[LISTENERS:] else []
     x, max_width = plan.x[column.server], plan.pitch - 62
     bottom = top + 58 + ROW * (len(rows) - len(hidden))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, in_words, listed
+from natslab._util.text import command, join_names, spell_number
 from natslab.drawing.text import note_of, plain, short_name, shorten
 from natslab.tape.subject import example
 from natslab.views._contract import Table, unheard
@@ -28,7 +28,7 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
         return unheard(state) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
     subject, loss = short_name(case.subject, 32), case.loss
     names = [short_name(name) for name in case.receivers]
-    receivers = listed([*names[:2], "others"] if names[3:] else names)
+    receivers = join_names([*names[:2], "others"] if names[3:] else names)
     reached = f"{'would reach' if case.dry else 'reached'} {receivers}"
     notes = ["A dry run: a new message, delivered to nobody."] if case.dry else []
     if loss is not None:
@@ -40,7 +40,7 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
         sentence = f"Where {subject} ended is not known: {case.gap}."
         notes += [f"It {reached}."] if names else []
     else:
-        over = f", over {in_words(len(case.columns))} servers" if case.columns[1:] else ""
+        over = f", over {spell_number(len(case.columns))} servers" if case.columns[1:] else ""
         sentence = f"{subject} {reached}{over}."
         notes += ["No server reports a loss."] if case.traced else []
     if case.told and not case.dry:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from natslab._util.text import amount, command, count_of, lasting
+from natslab._util.text import command, format_elapsed, format_int, pluralize
 from natslab.drawing.glyphs import pips
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
@@ -59,7 +59,7 @@ def draw(state: State) -> Scene:
         scene.flights += section.flights
         y = section.bottom + 18
     for bucket in others:
-        text = "deleted" if bucket.gone < math.inf else count_of(max(len(bucket.keys), bucket.told), "key")
+        text = "deleted" if bucket.gone < math.inf else pluralize(max(len(bucket.keys), bucket.told), "key")
         runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
@@ -150,7 +150,7 @@ class _Section:
         bucket = self.bucket
         gone = bucket.gone < math.inf
         pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.told)
-        counts = f"{count_of(keys, 'key')} · revision {amount(bucket.rev)}"
+        counts = f"{pluralize(keys, 'key')} · revision {format_int(bucket.rev)}"
         text = f"\u2002{'deleted' if gone else rules(bucket)}"
         max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24
         name = fit(bucket.name, max(60, max_width - text_width(text, "t12")), "t14 w6")
@@ -169,9 +169,9 @@ class _Section:
         """Draw a box that explains why the bucket has no key lanes, and return the y below it."""
         bucket, text = self.bucket, "no key yet"
         if bucket.messages:
-            text = f"{count_of(bucket.messages, 'revision')} that this lab did not see singly"
+            text = f"{pluralize(bucket.messages, 'revision')} that this lab did not see singly"
         elif bucket.counted:
-            text = f"{count_of(bucket.counted, 'revision')} came in a rush"
+            text = f"{pluralize(bucket.counted, 'revision')} came in a rush"
         key = f"none/{bucket.name}"
         self.pen.rect(f"{key}/box", NAMES, self.top + 30, self.plan.at.end - NAMES, 44, "ghost", 8)
         self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, text, "t13 ink3 middle")
@@ -188,7 +188,7 @@ class _Section:
             self.pen.label(f"head/{name}/earlier", self.plan.at.grid, y, "earlier", "t11 ink3")
         taken = math.inf
         for rev in reversed(plan.revs):
-            text, newest = amount(rev), rev == plan.revs[-1]
+            text, newest = format_int(rev), rev == plan.revs[-1]
             half = text_width(text, "t11 w6") / 2 + 2.5
             x = plan.x(rev)
             if x + half > taken or x - half < self.plan.at.grid + (46 if plan.earlier else -30):
@@ -209,10 +209,10 @@ class _Section:
         earlier = self.plan.left(key)
         if earlier:
             mark_key = f"earlier/{self.bucket.name}/{key.name}"
-            count_text = count_of(earlier, "earlier revision")
+            count_text = pluralize(earlier, "earlier revision")
             title = f"{count_text} of {short_name(key.name)} kept, left of the columns."
             self.pen.label(
-                mark_key, self.plan.at.grid, y + 4, f"+{amount(earlier)}", "t12 ink2 num", title=title
+                mark_key, self.plan.at.grid, y + 4, f"+{format_int(earlier)}", "t12 ink2 num", title=title
             )
         entries = self.plan.shown(key)
         for i, entry in enumerate(entries):
@@ -249,7 +249,7 @@ class _Section:
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
             pen.add(*pips(f"{pen.key}/pip", x, y + 6, kept, depth))
         title = f"Key {short_name(key.name, 80)}: {text} revisions kept"
-        title += f", {count_of(key.written, 'write')} seen."
+        title += f", {pluralize(key.written, 'write')} seen."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
 
     def title_of(self, key: Key, entry: Entry) -> str:
@@ -329,18 +329,22 @@ class _Section:
         style = "mono t14 w6" if entry.size else "t13 ink3"
         text = fit(said(entry), self.plan.at.latest, style)
         self.pen.label(mark_key, x, y + 1, text, style, title=self.title_of(key, entry))
-        runs = [(fit(f"revision {amount(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
+        runs = [(fit(f"revision {format_int(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
         ttl = age_of(self.bucket, entry)
         if ttl:
             remaining = max(0.0, entry.t + ttl - self.state.now)
             glass = x + text_width(runs[0][0], "t11") + 11
             if (
-                glass + 10 + text_width(lasting(remaining, hours=True), "t11 w6")
+                glass + 10 + text_width(format_elapsed(remaining, hours=True), "t11 w6")
                 <= x + self.plan.at.latest + 6
             ):
                 self.pen.add(signs.hourglass(f"{mark_key}/glass", glass, y + 12.5))
                 self.pen.label(
-                    f"{mark_key}/left", glass + 9, y + 16.5, lasting(remaining, hours=True), "t11 w6 num"
+                    f"{mark_key}/left",
+                    glass + 9,
+                    y + 16.5,
+                    format_elapsed(remaining, hours=True),
+                    "t11 w6 num",
                 )
         self.pen.label(f"{mark_key}/rev", x, y + 16.5, runs)
 
@@ -383,7 +387,7 @@ class _Section:
     def rest(self, y: float) -> float:
         """Draw the count of keys without a lane and a bar strip of their writes; return the y below it."""
         rest, pen = self.plan.rest, Pen(f"more/{self.bucket.name}")
-        text = f"{amount(len(rest))} more keys"
+        text = f"{format_int(len(rest))} more keys"
         title = f"{text}; they changed less often than the ones above."
         pen.label("words", NAMES, y + 11, text, "t12 ink2")
         max_width = self.plan.at.end - self.plan.at.grid
@@ -436,7 +440,7 @@ class _Section:
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
             pen.add(signs.tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
         pen.add(*signs.eye(pen.key, x, y, not gone))
-        rev = amount(watcher.rev) if watcher.rev else "nothing yet"
+        rev = format_int(watcher.rev) if watcher.rev else "nothing yet"
         rev += ", behind" if behind(bucket, watcher) and watcher.rev and not gone else ""
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import brief, note_of, plain, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.kv.plan import newest_try, plan_of, shown, watchers
@@ -46,7 +46,7 @@ def rules(bucket: Bucket) -> str:
 
 def kept_of(bucket: Bucket, key: Key) -> str:
     """Return how many revisions of a key are retained: "3 of 5", or "3" if the history is unknown."""
-    return f"{key.kept} of {bucket.history}" if bucket.history else amount(key.kept)
+    return f"{key.kept} of {bucket.history}" if bucket.history else format_int(key.kept)
 
 
 def verdict(attempt: Try) -> str:
@@ -85,7 +85,7 @@ def _sentence(bucket: Bucket) -> str:
     """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
-        keys = count_of(max(len(bucket.keys), bucket.told), "key")
+        keys = pluralize(max(len(bucket.keys), bucket.told), "key")
         return f"{name} is deleted, and its {keys} with it." if bucket.keys else f"{name} is deleted."
     key = bucket.keys.get(bucket.last)
     attempt = newest_try(bucket, bucket.last)
@@ -93,7 +93,7 @@ def _sentence(bucket: Bucket) -> str:
         return _refusal(bucket, attempt)
     if key is None or not key.entries:
         if bucket.messages:
-            return f"{name} has {count_of(bucket.told, 'key')}, written before this lab looked."
+            return f"{name} has {pluralize(bucket.told, 'key')}, written before this lab looked."
         return f"{name} is a new bucket: it has no key yet."
     entry = key.entries[-1]
     key_name, kept = short_name(key.name), kept_of(bucket, key)
@@ -180,21 +180,21 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
         entry = key.entries[-1]
         lost = sum(e.why == "history" and e.gone >= entry.t for e in key.entries)
         if lost:
-            yield f"The oldest made room: {name} keeps {count_of(bucket.history, 'revision')} of each key."
+            yield f"The oldest made room: {name} keeps {pluralize(bucket.history, 'revision')} of each key."
         elif entry.op == "del" and bucket.history != 1:
             yield "A purge would also remove the older values."
         elif entry.op == "purge":
             yield "Only the mark that it is purged is left."
     if bucket.counted:
-        yield f"{count_of(bucket.counted, 'revision')} came in a rush and were only counted."
+        yield f"{pluralize(bucket.counted, 'revision')} came in a rush and were only counted."
     active, hidden = watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:
         yield f"{watcher_name(active[0])} watches{_far(bucket, active[0])}."
     elif active:
         lagging = [w for w in active if behind(bucket, w)]
-        status = f"{count_of(len(lagging), 'is', 'are')} behind" if lagging else "all have seen the newest"
-        yield f"{count_of(len(active), 'watcher')}: {status}."
+        status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all have seen the newest"
+        yield f"{pluralize(len(active), 'watcher')}: {status}."
 
 
 def behind(bucket: Bucket, watcher: Watcher) -> bool:
@@ -244,17 +244,23 @@ def table(state: State) -> Table:
     sections, others = shown(state)
     for bucket in sections:
         status = "deleted" if bucket.gone < math.inf else rules(bucket)
-        counts = [count_of(max(len(bucket.keys), bucket.told), "key")]
+        counts = [pluralize(max(len(bucket.keys), bucket.told), "key")]
         active = [w for w in bucket.watchers.values() if w.gone == math.inf]
         if active:
-            counts.append(count_of(len(active), "watcher"))
+            counts.append(pluralize(len(active), "watcher"))
         lagging = sum(behind(bucket, w) for w in active)
         if lagging:
             counts.append(f"{lagging} behind")
         if bucket.counted:
-            counts.append(f"{amount(bucket.counted)} only counted")
+            counts.append(f"{format_int(bucket.counted)} only counted")
         add_row(
-            f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", ", ".join(counts), status, ""
+            f"bucket/{bucket.name}",
+            bucket.name,
+            format_int(bucket.rev),
+            "bucket",
+            ", ".join(counts),
+            status,
+            "",
         )
         plan = plan_of(state, bucket)
         for key in plan.keys:
@@ -269,11 +275,11 @@ def table(state: State) -> Table:
                     "",
                     "",
                     "",
-                    f"{amount(earlier)} earlier",
+                    f"{format_int(earlier)} earlier",
                     "",
                 )
             for entry in plan.shown(key):
-                cells = (amount(entry.rev), OPS[entry.op], said(entry), fate(entry), entry.client)
+                cells = (format_int(entry.rev), OPS[entry.op], said(entry), fate(entry), entry.client)
                 add_row(f"msg/KV_{bucket.name}/{entry.rev}", key.name, *cells)
             attempt = newest_try(bucket, key.name)
             if attempt is not None:
@@ -281,13 +287,13 @@ def table(state: State) -> Table:
                 cells = ("", op, attempt.value, verdict(attempt), attempt.client)
                 add_row(f"try/{bucket.name}/{key.name}", key.name, *cells)
         if plan.rest:
-            rest_text = f"{amount(len(plan.rest))} more keys"
-            kept = f"{amount(sum(k.kept for k in plan.rest))} kept"
+            rest_text = f"{format_int(len(plan.rest))} more keys"
+            kept = f"{format_int(sum(k.kept for k in plan.rest))} kept"
             add_row(f"more/{bucket.name}", rest_text, "", "", "", kept, "")
         visible, hidden = watchers(state, bucket)
         for watcher in visible:
             role = "watcher" if watcher.gone == math.inf else "watcher, gone"
-            add_row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", amount(watcher.rev),
+            add_row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", format_int(watcher.rev),
                 role, "", initial(watcher), watcher_name(watcher))  # fmt: skip
         if hidden:
             count = sum(w.gone == math.inf for w in (*visible, *hidden))
@@ -296,6 +302,6 @@ def table(state: State) -> Table:
             )
     for bucket in others:
         status = "deleted" if bucket.gone < math.inf else rules(bucket)
-        keys = count_of(max(len(bucket.keys), bucket.told), "key")
-        add_row(f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", keys, status, "")
+        keys = pluralize(max(len(bucket.keys), bucket.told), "key")
+        add_row(f"bucket/{bucket.name}", bucket.name, format_int(bucket.rev), "bucket", keys, status, "")
     return result

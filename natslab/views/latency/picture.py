@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from natslab._util.text import count_of, waited
+from natslab._util.text import format_wait, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
@@ -45,7 +45,7 @@ def draw(state: State) -> Scene:
     pen = Pen("axis")
     for power in powers[:: 2 if len(powers) * 70 > axis.right else 1]:
         side = "" if power == powers[0] else " end" if power == powers[-1] else " middle"
-        pen.label(str(power), axis.x(power), TOP - 9, waited(10**power), f"t11 ink3{side}")
+        pen.label(str(power), axis.x(power), TOP - 9, format_wait(10**power), f"t11 ink3{side}")
     pen.label("rate", right, TOP - 9, "msgs/s", "t11 ink3 end")
     scene.marks += pen.marks
     top, fastest = TOP, max(run.rate for run in state.runs.values())
@@ -61,7 +61,7 @@ def draw(state: State) -> Scene:
         if run.percentiles:
             _distribution(pen, run, axis)
             pen.label("loop", right, BASE, run.loop, "t11 ink2 end")
-        scene.marks.append(pen.group(f"Run {number}: {count_of(run.count, 'message')}.", y=top))
+        scene.marks.append(pen.group(f"Run {number}: {pluralize(run.count, 'message')}.", y=top))
         top += 102 if run.percentiles else 56
     scene.height = top + 4
     if bins:
@@ -89,5 +89,5 @@ def _distribution(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     pen.circle("p99", x["p99"], BASE + 8, 4.5, _P99)
     pen.circle("p50", x["p50"], BASE + 8, 3.5, _P50)
     for i, name in enumerate(words.PERCENTILES):
-        figure = [(f"{name} ", "t11 ink3"), (waited(run.percentiles[name]), "t12 w6")]
+        figure = [(f"{name} ", "t11 ink3"), (format_wait(run.percentiles[name]), "t12 w6")]
         pen.label(f"{name}/time", 24 + 108 * i, BASE + 30, figure)

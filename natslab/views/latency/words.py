@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, waited
+from natslab._util.text import format_int, format_wait
 from natslab.tape.measurements import Benchmark
 from natslab.views._contract import Table, unheard
 from natslab.views.latency.state import State
@@ -13,7 +13,7 @@ PERCENTILES = ("p50", "p90", "p99", "max")
 def rate(run: Benchmark) -> str:
     """Return a run's messages per second to three significant digits (two below 10); "-" if it is 0."""
     rounded = float(f"{run.rate:.3g}")
-    return amount(round(rounded)) if rounded >= 10 else f"{rounded:.2g}" if rounded else "-"
+    return format_int(round(rounded)) if rounded >= 10 else f"{rounded:.2g}" if rounded else "-"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -30,11 +30,11 @@ def describe(state: State) -> tuple[str, str]:
         note = "A closed loop sends nothing while it waits, so a stall counts only for what was under way."
     if len(tails) > 1:
         (low, best), (high, worst) = tails[0], tails[-1]
-        return f"p99 goes from {waited(low)} in run {best} to {waited(high)} in run {worst}.", note
+        return f"p99 goes from {format_wait(low)} in run {best} to {format_wait(high)} in run {worst}.", note
     if tails:
         tail, number = tails[0]
-        median = waited(runs[number].percentiles["p50"])
-        return f"In run {number} p50 is {median}, and p99 is {waited(tail)}.", note
+        median = format_wait(runs[number].percentiles["p50"])
+        return f"In run {number} p50 is {median}, and p99 is {format_wait(tail)}.", note
     number = max(runs, key=lambda number: runs[number].rate)
     if not runs[number].rate:
         return "Too few messages to tell how fast they were.", "Give more --msgs."
@@ -47,9 +47,9 @@ def table(state: State) -> Table:
         [
             str(number),
             " ".join(run.words),
-            amount(run.count),
+            format_int(run.count),
             rate(run),
-            *(waited(run.percentiles[name]) if run.percentiles else "-" for name in PERCENTILES),
+            *(format_wait(run.percentiles[name]) if run.percentiles else "-" for name in PERCENTILES),
             run.loop if run.percentiles else "-",
         ]
         for number, run in state.runs.items()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from itertools import pairwise
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
@@ -27,7 +27,7 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
     pitch = slot_width + GAP
     arrivals = arrivals[-fits(places, slot_width) :]
     title = f"{short_name(stream.name, 40)}\u2002"
-    text = f"{count_of(len(links), 'source')} in one stream: its own numbers above, theirs in the slots"
+    text = f"{pluralize(len(links), 'source')} in one stream: its own numbers above, theirs in the slots"
     text = fit(text, places.end - NAMES - text_width(title, "t14 w6"), "t12")
     pen = Pen()
     pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 12:g}H{places.end:g}", "edge hair")
@@ -36,7 +36,7 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
     ys = [first + i * STRAND for i in range(len(links))]
     taken = math.inf
     for col in reversed(range(len(arrivals))):
-        number, x = amount(arrivals[col][0]), places.grid + col * pitch + slot_width / 2
+        number, x = format_int(arrivals[col][0]), places.grid + col * pitch + slot_width / 2
         half = text_width(number, "t11") / 2 + 3
         if x + half < taken:
             taken = x - half
@@ -51,7 +51,7 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
     for link, y in zip(links, ys, strict=True):
         pen.add(_strand(stream, link, places, y))
     if not arrivals:
-        text = f"{count_of(stream.messages, 'message')}, told only in sum" if stream.messages else "empty"
+        text = f"{pluralize(stream.messages, 'message')}, told only in sum" if stream.messages else "empty"
         pen.label(f"braid/{stream.name}/none", places.grid, first + 4, text, "t12 ink3")
     bottom = ys[-1] + 26
     rest = beside(stream)
@@ -66,9 +66,9 @@ def beside(stream: Stream) -> str:
     """Return text that counts a stream's directly published and untracked messages; "" if none."""
     parts = []
     if stream.own:
-        parts.append(f"{count_of(stream.own, 'message')} written here")
+        parts.append(f"{pluralize(stream.own, 'message')} written here")
     if stream.rushed:
-        parts.append(f"{count_of(stream.rushed, 'message')} came in a rush: only counted")
+        parts.append(f"{pluralize(stream.rushed, 'message')} came in a rush: only counted")
     return ", ".join(parts)
 
 
@@ -101,9 +101,9 @@ def _strand(stream: Stream, link: Link, places: Places, y: float) -> Mark:
     pen = Pen(f"braid/{stream.name}/{link.index}")
     pen.label("name", NAMES, y + 4, link.origin, "t13", room=places.grid - NAMES - 20)
     if link.carried:
-        pen.label("count", places.side, y + 6, amount(link.carried), "t20 w6 num")
-        x = places.side + text_width(amount(link.carried), "t20 w6") + 6
+        pen.label("count", places.side, y + 6, format_int(link.carried), "t20 w6 num")
+        x = places.side + text_width(format_int(link.carried), "t20 w6") + 6
         pen.label("word", x, y + 5, "came", "t12 ink3")
     name = short_name(link.origin, 40)
-    title = f"{count_of(link.carried, 'message')} of {short_name(stream.name, 40)} came from {name}."
+    title = f"{pluralize(link.carried, 'message')} of {short_name(stream.name, 40)} came from {name}."
     return pen.group(title, state={"came": link.carried})

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from natslab._util.text import amount, command, count_of
+from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
@@ -189,7 +189,7 @@ class _Block:
             self.pen.rect(f"{key}/none", dims.grid, y - 14, dims.room, 28, "ghost", 6)
             self.pen.label(f"{key}/why", dims.grid + dims.room / 2, y + 4.5, text, "t12 ink3 middle")
             return
-        count_text = "deleted" if origin.gone < math.inf else count_of(origin.messages, "message")
+        count_text = "deleted" if origin.gone < math.inf else pluralize(origin.messages, "message")
         self.pen.label(
             f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", room=dims.end - dims.side
         )
@@ -250,7 +250,9 @@ class _Block:
         if not stream.messages or last < first:
             self.pen.label(f"{key}/empty", self.at.grid, y + 4.5, "empty", "t12 ink3")
             return
-        title = f"{short_name(stream.name, 40)} holds {count_of(stream.messages, 'message')}, {span(stream)}."
+        title = (
+            f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, {span(stream)}."
+        )
         details = {"first": first, "last": last}
         self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
         holes = ""
@@ -259,7 +261,7 @@ class _Block:
         if holes:
             width = max(1.0, round(block.x(2) - block.x(1), 2))
             self.pen.path(f"{key}/holes", holes, "edge ground", width)
-        low, high = amount(first), amount(last)
+        low, high = format_int(first), format_int(last)
         self.pen.label(f"{key}/last", max(x1, x0 + 40), y + 23, high, "t11 num end")
         if x1 - x0 > text_width(low + high, "t11") + 20:
             self.pen.label(f"{key}/first", x0, y + 23, low, "t11 ink3 num")
@@ -304,9 +306,9 @@ class _Block:
         elif (link.copy, link.origin) in loops(self.state):
             text = "a loop: both ways"
         elif kept:
-            text = f"{amount(kept)} gone upstream"
+            text = f"{format_int(kept)} gone upstream"
         elif link.peak >= WORTH and link.cut == math.inf:
-            text = f"was up to {amount(link.peak)} behind"
+            text = f"was up to {format_int(link.peak)} behind"
         pen = Pen(key)
         if text:
             pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", room=dims.end - dims.side)
@@ -380,14 +382,17 @@ class _Block:
             self.pen.rect(
                 f"{key}/bar", dims.grid, y - 8, width, 16, "stored fill", 3, title=title, opacity=faint
             )
-            self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, amount(end), "t11 num end")
+            self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, format_int(end), "t11 num end")
         if lag and origin.last > end:
             x0, x1 = block.x(end + 1) + 2, block.x(origin.last + 1)
-            title, details = f"{short_name(link.copy, 40)} lacks {count_of(lag, 'message')}.", {"what": "lag"}
+            title, details = (
+                f"{short_name(link.copy, 40)} lacks {pluralize(lag, 'message')}.",
+                {"what": "lag"},
+            )
             self.pen.rect(
                 f"{key}/gap", x0, y - 8, max(2.0, x1 - x0), 16, "ghost", 3, state=details, title=title
             )
-            text = amount(lag)
+            text = format_int(lag)
             if x1 - x0 > text_width(text, "t11 w6") + 12:
                 self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, text, "t11 w6 num middle")
 
@@ -404,6 +409,6 @@ class _Block:
                 y=y,
                 t0=link.moved,
                 t1=link.moved,
-                title=f"{short_name(link.copy, 40)} is at {amount(reached(self.state, link))}.",
+                title=f"{short_name(link.copy, 40)} is at {format_int(reached(self.state, link))}.",
             )
         )

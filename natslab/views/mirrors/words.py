@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import brief, note_of, plain, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.mirrors.braid import beside
@@ -62,20 +62,20 @@ def _sentence(state: State, links: list[Link]) -> str:
     broken = [li for li in active if trouble(state, li)]
     if broken:
         link = min(broken, key=lambda li: (bool(cut_off(state, li)), -behind(state, li)))
-        suffix = f" {count_of(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
+        suffix = f" {pluralize(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
         start = f"{_name(link.copy)} cannot copy {_name(link.origin)}"
         if cut_off(state, link):
             start = _part(state, link)
         return brief(f"{start}: {trouble(state, link)}.{suffix}", f"{start}.{suffix}")
     lagging = sorted((li for li in active if behind(state, li)), key=lambda li: -behind(state, li))
     if lagging:
-        link, count = lagging[0], count_of(behind(state, lagging[0]), "message")
+        link, count = lagging[0], pluralize(behind(state, lagging[0]), "message")
         suffix = f"; {len(lagging)} copies are behind" if len(lagging) > 1 else ""
         return f"{_name(link.copy)} is {count} behind {_name(link.origin)}{suffix}."
     kept = sorted((li for li in active if spared(state, li)), key=lambda li: -spared(state, li))
     if kept:
         link = kept[0]
-        count = count_of(spared(state, link), "message")
+        count = pluralize(spared(state, link), "message")
         return f"{_name(link.copy)} still has {count} that {_name(link.origin)} has no more."
     cut = [li for li in links if li.cut < math.inf]
     if cut and not active:
@@ -84,10 +84,10 @@ def _sentence(state: State, links: list[Link]) -> str:
     if len(active) == 1:
         return f"{_calm(state, active[0])}."
     mirrors = sum(li.mirror for li in active)
-    parts = [count_of(mirrors, "mirror")] if mirrors else []
+    parts = [pluralize(mirrors, "mirror")] if mirrors else []
     if len(active) > mirrors:
-        parts.append(count_of(len(active) - mirrors, "source"))
-    return f"{listed(parts).capitalize()}: every copy is caught up."
+        parts.append(pluralize(len(active) - mirrors, "source"))
+    return f"{join_names(parts).capitalize()}: every copy is caught up."
 
 
 def cut_off(state: State, link: Link) -> str:
@@ -105,13 +105,13 @@ def _part(state: State, link: Link) -> str:
         return f"{copy} gets nothing of {origin} now"
     if not lag:
         return f"{copy} has all of {origin} and gets nothing now"
-    return f"{copy} has {amount(total - lag)} of the {count_of(total, 'message')} of {origin}"
+    return f"{copy} has {format_int(total - lag)} of the {pluralize(total, 'message')} of {origin}"
 
 
 def _calm(state: State, link: Link) -> str:
     """Return a clause saying that a link's copy is caught up, with its message count."""
     copy = stream_of(state, link.copy)
-    count = count_of(copy.messages, "message")
+    count = pluralize(copy.messages, "message")
     if link.mirror:
         return f"{_name(link.copy)} mirrors {_name(link.origin)} and is caught up: {count}"
     return f"{_name(link.copy)} takes from {_name(link.origin)} and is caught up: {count}"
@@ -125,9 +125,9 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     stale = [li for li in active if cut_off(state, li) and behind(state, li) > li.lag]
     if stale:
         place, origin = stream_of(state, stale[0].copy).place, _name(stale[0].origin)
-        yield f"{place} still reports lag {amount(stale[0].lag)}: it cannot know what came into {origin}."
+        yield f"{place} still reports lag {format_int(stale[0].lag)}: it cannot know what came into {origin}."
     if skipping := next((li for li in active if ahead(state, li)), None):
-        yield f"{_name(skipping.copy)} skips the new messages up to sequence {amount(skipping.skips)}."
+        yield f"{_name(skipping.copy)} skips the new messages up to sequence {format_int(skipping.skips)}."
     elif any(trouble(state, li) for li in active):
         unreachable = any(cut_off(state, li) for li in active)
         yield (
@@ -190,24 +190,24 @@ def standing(state: State, link: Link) -> str:
         return "copies no more"
     problem, lag = trouble(state, link), behind(state, link)
     if problem == "it was recreated":
-        return f"skips 1–{amount(link.skips)}"
+        return f"skips 1–{format_int(link.skips)}"
     if cut_off(state, link):
-        return f"{amount(lag)} behind, cut off" if lag else "cut off"
+        return f"{format_int(lag)} behind, cut off" if lag else "cut off"
     if problem:
         return f"its origin{problem[2:]}" if problem in ("it was deleted", "it is not there") else problem
-    return f"{amount(lag)} behind" if lag else "caught up"
+    return f"{format_int(lag)} behind" if lag else "caught up"
 
 
 def claim(state: State, link: Link) -> str:
     """Return "<server> says lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
     if not cut_off(state, link) or behind(state, link) <= link.lag:
         return ""
-    return f"{plain(stream_of(state, link.copy).place)} says lag {amount(link.lag)}"
+    return f"{plain(stream_of(state, link.copy).place)} says lag {format_int(link.lag)}"
 
 
 def span(stream: Stream) -> str:
     """Return a stream's sequence range, e.g. "3 to 9", or "empty"."""
-    return f"{amount(stream.first)} to {amount(stream.last)}" if stream.messages else "empty"
+    return f"{format_int(stream.first)} to {format_int(stream.last)}" if stream.messages else "empty"
 
 
 def table(state: State) -> Table:
@@ -228,13 +228,13 @@ def table(state: State) -> Table:
             "",
             "stream",
             span(origin),
-            amount(origin.messages),
+            format_int(origin.messages),
             status,
         )
         for link in block.links:
             copy = stream_of(state, link.copy)
             add_row(f"link/{link.origin}>{link.name}", link.copy, link.origin, kind(link, copy), span(copy),
-                amount(copy.messages), "; ".join(_facts(state, link)))  # fmt: skip
+                format_int(copy.messages), "; ".join(_facts(state, link)))  # fmt: skip
         if block.rest:
             lagging = sum(behind(state, li) > 0 for li in block.rest)
             add_row(f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
@@ -242,7 +242,7 @@ def table(state: State) -> Table:
     for stream in braids(state):
         for link in stream.links:
             if not link.mirror and link.cut == math.inf:
-                carried = amount(link.carried) if link.carried else ""
+                carried = format_int(link.carried) if link.carried else ""
                 add_row(
                     f"braid/{stream.name}/{link.index}",
                     stream.name,
@@ -267,15 +267,15 @@ def _facts(state: State, link: Link) -> Iterator[str]:
     if cut_off(state, link):
         yield cut_off(state, link)
         total = stream_of(state, link.origin).messages
-        yield f"{amount(total - min(behind(state, link), total))} of {amount(total)}"
+        yield f"{format_int(total - min(behind(state, link), total))} of {format_int(total)}"
     if claim(state, link):
         yield claim(state, link)
     if pipe(link):
         yield pipe(link)
     if spared(state, link):
-        yield f"{amount(spared(state, link))} gone upstream"
+        yield f"{format_int(spared(state, link))} gone upstream"
     if reached(state, link) and not link.mirror:
-        yield f"reached {amount(reached(state, link))}"
+        yield f"reached {format_int(reached(state, link))}"
     bounce = next((b for b in reversed(state.bounces) if b.stream == link.copy), None)
     if bounce is not None:
         yield f"write of {bounce.client or 'a client'} refused, {bounce.code}"
@@ -290,7 +290,7 @@ def totals(state: State) -> str:
     lagging = sum(behind(state, li) > 0 for li in links)
     broken = sum(bool(trouble(state, li)) for li in links)
     counts = ((mirrors, "mirror"), (len(links) - mirrors, "source"))
-    parts = [count_of(n, noun) for n, noun in counts if n] or ["nothing is copied now"]
+    parts = [pluralize(n, noun) for n, noun in counts if n] or ["nothing is copied now"]
     if lagging:
         parts.append(f"{lagging} behind")
     if broken:
@@ -300,4 +300,6 @@ def totals(state: State) -> str:
 
 def block_title(block: Block) -> str:
     """Return a sentence that says how many copies a block's origin has."""
-    return f"{short_name(block.origin, 60)} is copied {count_of(len(block.links) + len(block.rest), 'time')}."
+    return (
+        f"{short_name(block.origin, 60)} is copied {pluralize(len(block.links) + len(block.rest), 'time')}."
+    )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from itertools import groupby
 
-from natslab._util.text import command, count_of
+from natslab._util.text import command, pluralize
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
@@ -44,7 +44,7 @@ def draw(state: State) -> Scene:
             for frame, count in _runs(row):
                 counts[frame] += count
         if section.shown and (omitted := len(section.rows) - len(section.shown)):
-            text = f"and {count_of(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
+            text = f"and {pluralize(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
             key = f"store/{section.bucket.name}/more"
             scene.marks.append(label(key, LEFT, y + 14, text, "t12 ink3", room=state.width - 2 * LEFT))
             y += 22

@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple, TypeAlias
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.views._contract import ViewState
 
 ROWS, BUCKETS = 10, 3  # rows per bucket, and buckets that show rows
@@ -82,7 +82,7 @@ class Bucket(msgspec.Struct):
         uncertain = unseen != 0 or any(not (meta.nuid or meta.link) for meta in self.objects.values())
         taken = {meta.nuid for meta in self.objects.values() if not meta.deleted}
         rows = []
-        for name in sorted(self.objects, key=natural):
+        for name in sorted(self.objects, key=natural_key):
             meta = self.objects[name]
             row = self._row(f"object/{self.name}/{meta.seq}", name, meta.nuid, meta)
             rows.append(_judged(row, meta, unseen, reported=meta.seq <= self.last))

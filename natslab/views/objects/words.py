@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of, size
+from natslab._util.text import command, format_int, format_size, pluralize
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.objects.state import Row, Section, State, urgency
@@ -31,10 +31,10 @@ def _news(section: Section) -> tuple[str, str]:
     row = min(section.rows, key=urgency, default=None)
     if row is None or row.status == "not known":
         return (
-            f"{store} has {count_of(section.bucket.messages, 'message')}.",
+            f"{store} has {pluralize(section.bucket.messages, 'message')}.",
             "A meta record was not read whole.",
         )
-    name, chunks = f"“{short_name(row.name, 24)}”", count_of(row.kept, "chunk")
+    name, chunks = f"“{short_name(row.name, 24)}”", pluralize(row.kept, "chunk")
     match row.status:
         case "damaged":
             return (
@@ -44,7 +44,7 @@ def _news(section: Section) -> tuple[str, str]:
         case "orphaned":
             origin = f"They are left of {name}" if row.name else "It is still going on, or was given up"
             return (
-                f"A put to {store} has {chunks}, {size(row.bytes)}, and no meta record.",
+                f"A put to {store} has {chunks}, {format_size(row.bytes)}, and no meta record.",
                 f"{origin}. No list shows such chunks, but they take room.",
             )
         case "deleted":
@@ -53,11 +53,11 @@ def _news(section: Section) -> tuple[str, str]:
             return f"{name} is a link {verdict(row)}.", "A link is a meta record without chunks of its own."
     if row.meta and row.meta.before:
         return (
-            f"{name} was replaced: it is now {size(row.bytes)} in {chunks}.",
+            f"{name} was replaced: it is now {format_size(row.bytes)} in {chunks}.",
             "The client stores the new version, then purges the old chunks. There is no way back.",
         )
     return (
-        f"{name} is whole: {size(row.bytes)} in {chunks}, and a meta record.",
+        f"{name} is whole: {format_size(row.bytes)} in {chunks}, and a meta record.",
         "The meta record comes last, and says which chunks make the object.",
     )
 
@@ -65,43 +65,43 @@ def _news(section: Section) -> tuple[str, str]:
 def verdict(row: Row) -> str:
     """Return the detail shown with a row's status, e.g. "1 of 3 chunks missing"."""
     if row.meta is None:
-        return (
-            f"{count_of(row.kept, 'chunk')}, {'in no list' if row.status == 'orphaned' else 'owner not seen'}"
-        )
-    expected = count_of(row.meta.chunks or 0, "chunk")
+        return f"{pluralize(row.kept, 'chunk')}, {'in no list' if row.status == 'orphaned' else 'owner not seen'}"
+    expected = pluralize(row.meta.chunks or 0, "chunk")
     match row.status:
         case "damaged":
-            return f"{amount(row.missing)} of {expected} missing"
+            return f"{format_int(row.missing)} of {expected} missing"
         case "whole":
-            return f"{amount(row.kept)} of {expected}"
+            return f"{format_int(row.kept)} of {expected}"
         case "link":
             return f"to {short_name(row.meta.link, 40)}"
         case "replaced":
             return f"{expected} gone"
         case "deleted":
             return "the record says so"
-    return "record not read whole" if row.meta.chunks is None else f"{amount(row.kept)} of {expected} seen"
+    return (
+        "record not read whole" if row.meta.chunks is None else f"{format_int(row.kept)} of {expected} seen"
+    )
 
 
 def weight(row: Row) -> str:
     """Return a row's size as text: its chunks' if whole or ownerless, else its meta record's, or ""."""
     if row.meta is None or row.status == "whole":
-        return size(row.bytes)
-    return size(row.meta.size) if row.meta.size else ""
+        return format_size(row.bytes)
+    return format_size(row.meta.size) if row.meta.size else ""
 
 
 def contents(section: Section) -> str:
     """Return a store's object and message counts, e.g. "2 objects, 9 messages, sealed"."""
     bucket = section.bucket
-    objects = count_of(sum(not meta.deleted for meta in bucket.objects.values()), "object")
+    objects = pluralize(sum(not meta.deleted for meta in bucket.objects.values()), "object")
     seen, sealed = " seen" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
-    return f"{objects}{seen}, {count_of(bucket.messages, 'message')}{sealed}"
+    return f"{objects}{seen}, {pluralize(bucket.messages, 'message')}{sealed}"
 
 
 def usage(section: Section) -> str:
     """Return a store's size as the server reports it, followed by "of <limit>" if it has one."""
     bucket = section.bucket
-    return size(bucket.bytes) + (f" of {size(bucket.max_bytes)}" if bucket.max_bytes else "")
+    return format_size(bucket.bytes) + (f" of {format_size(bucket.max_bytes)}" if bucket.max_bytes else "")
 
 
 def table(state: State) -> Table:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import difflib
 
-from natslab._util.text import lasting
+from natslab._util.text import format_elapsed
 from natslab.drawing.glyphs import message
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import STATES
@@ -69,7 +69,7 @@ def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> 
             pen.rect(f"at{place}", x + 5 + 3 * place, y - 6, 2, 12, "fill dead")
         else:
             pen.add(*message(f"{pen.key}/at{place}", "terminated", x + 6 + 3 * place, y, 6.5))
-    pen.label("from", x, y + 24, f"{lasting(evidence.span, hours=True)} ago", "t11 ink3")
+    pen.label("from", x, y + 24, f"{format_elapsed(evidence.span, hours=True)} ago", "t11 ink3")
     pen.label("to", x + width, y + 24, "now", "t11 ink3 end")
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zlib
 
-from natslab._util.text import amount, count_of, size
+from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Scene
 from natslab.drawing.shapes import placed
@@ -31,7 +31,7 @@ def draw(state: State) -> Scene:
     for n, finding in enumerate(shown, 1):
         y = _finding(scene, n, finding, y)
     if rest:
-        text = f"and {amount(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
+        text = f"and {format_int(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
         scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", room=scene.width - 80))
         y += 30
     if overview.counts:
@@ -103,7 +103,7 @@ def _rest(scene: Scene, overview: Overview, top: float) -> float:
     pen.label("words", 56, y, text, "t14 w6")
     x = 212.0
     for noun, count in {"servers": len(overview.servers), **overview.counts}.items():
-        runs = [(amount(count), "t20 w6"), (f"\u2002{noun[:-1] if count == 1 else noun}", "t12 ink2")]
+        runs = [(format_int(count), "t20 w6"), (f"\u2002{noun[:-1] if count == 1 else noun}", "t12 ink2")]
         if x + runs_width(runs) > scene.width - 24:
             x, y = 56.0, y + 30
         pen.label(noun, x, y, runs)
@@ -125,8 +125,8 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
     if overview.cost.connections:
         cost = overview.cost
         lines = (
-            f"{count_of(cost.requests, 'request')} and {size(cost.bytes)} in the last minute.",
-            f"{count_of(cost.connections, 'connection')}; no message is read unless you ask.",
+            f"{pluralize(cost.requests, 'request')} and {format_size(cost.bytes)} in the last minute.",
+            f"{pluralize(cost.connections, 'connection')}; no message is read unless you ask.",
             "Lines that change something need -f.",
         )
         cards["What watching costs"] = [[(line, "t12 ink2")] for line in lines]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark, Scene
 from natslab.drawing.shapes import cross
@@ -48,7 +48,7 @@ def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -
         x, bottom = x + width + 12, max(bottom, top + height)
     if len(nodes) > MOST:
         pen = Pen("servers")
-        pen.label("more", 24, bottom + 18, f"and {count_of(len(nodes) - MOST, 'more server')}", "t12 ink2")
+        pen.label("more", 24, bottom + 18, f"and {pluralize(len(nodes) - MOST, 'more server')}", "t12 ink2")
         scene.marks += pen.marks
         bottom += 24
     return bottom
@@ -58,7 +58,9 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
     """Return a server's mark with its client and leader counts, and a badge unless `finding` is 0."""
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
-    lines = [count_of(node.clients, "client"), f"leads {amount(node.leads)}"] if node.up else ["no answer"]
+    lines = (
+        [pluralize(node.clients, "client"), f"leads {format_int(node.leads)}"] if node.up else ["no answer"]
+    )
     runs = [(fit(line, 84, "t11"), "t11 ink2") for line in lines]
     if text_width(plain(node.name), "t12 w6") <= 32:
         pen.label("name", x, y + 4, plain(node.name), f"t12 w6 middle{'' if node.up else ' ink3 strike'}")
@@ -70,5 +72,5 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
         pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
     if finding:
         number(pen, finding, x + 14, y - 16, 8.5)
-    status = f"has {lines[0]} and leads {count_of(node.leads, 'stream')}" if node.up else "does not answer"
+    status = f"has {lines[0]} and leads {pluralize(node.leads, 'stream')}" if node.up else "does not answer"
     return pen.group(f"Server {plain(node.name)} {status}.", state={"version": plain(node.version)})

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import in_words
+from natslab._util.text import spell_number
 from natslab.drawing.text import fitting, plain, short_name
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, unheard
@@ -22,7 +22,7 @@ def headline(overview: Overview) -> str:
     if not troubles:
         all_clear = "It may be a restart." if down else "Nothing needs you."
         return servers + (all_clear if overview.complete else "There is no verdict: reports are missing.")
-    first, count = short_name(troubles[0].name, 24), in_words(len(troubles))
+    first, count = short_name(troubles[0].name, 24), spell_number(len(troubles))
     problems = (
         f"{'Many' if count.isdigit() else count.capitalize()} things need you, and {first} comes first."
     )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import listed
+from natslab._util.text import join_names
 from natslab.drawing.text import fitting, note_of, plain, short_name
 from natslab.tape.permissions import INBOX, Right
 from natslab.views._contract import Table, unheard
@@ -31,7 +31,7 @@ def describe(state: State) -> tuple[str, str]:
             return unheard(state) or "No permissions were tried yet.", tried
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
-        risk = [f"{listed(readers)} can read all answers that come to {INBOX}."] if readers else []
+        risk = [f"{join_names(readers)} can read all answers that come to {INBOX}."] if readers else []
         return "No client of the lab is known to lack a permission.", note_of([tried, *risk])
     sentence, effect = plain(f"{violation.headline}."), "The call itself raises nothing."
     if violation.kind == "inbox":
@@ -65,7 +65,7 @@ def reasons(state: State, cell: Cell) -> list[tuple[str, str]]:
         for pattern in rules.deny
         if operation == "subscribe" and overlaps(pattern, cell.right.subject)
     ]
-    return rows + ([("but", f"it gets nothing of {listed(denied)}, and no error")] if denied else [])
+    return rows + ([("but", f"it gets nothing of {join_names(denied)}, and no error")] if denied else [])
 
 
 def table(state: State) -> Table:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, count_of, listed
+from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.text import plain, short_name
 from natslab.tape.subject import overlaps
 from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
@@ -31,10 +31,10 @@ def chart_of(state: State) -> Chart:
         rows_of(members, lambda _, meter: meter.subject, _group), key=lambda g: (g.name, g.detail)
     )
     if not groups:
-        about = f" for {short_name(listed(state.of), 40)}" if state.of else ""
+        about = f" for {short_name(join_names(state.of), 40)}" if state.of else ""
         return Chart(state.traffic, f"No queue group{about} is reported.", "")
     if len(groups) > GROUPS:
-        title = f"{count_of(len(groups), 'queue group')} with {count_of(len(members), 'member')}"
+        title = f"{pluralize(len(groups), 'queue group')} with {pluralize(len(members), 'member')}"
         line = command("%natslab view queue", plain(max(groups, key=lambda g: (g.rate, g.total)).name))
         note = f"Each member's share: {line}"
         return Chart(state.traffic, f"{title}.", note, [Section(title, groups, ROWS, subjects=True)])
@@ -47,12 +47,12 @@ def chart_of(state: State) -> Chart:
         for group in groups
     ]
     shares = [
-        f"{short_name(g.members[0][1].queue, 14)} has {count_of(len(g.members), 'member')}" for g in groups
+        f"{short_name(g.members[0][1].queue, 14)} has {pluralize(len(g.members), 'member')}" for g in groups
     ]
     note = "The servers count what they gave each member, not what it has handled."
-    return Chart(state.traffic, f"{listed(shares)}.", note, sections)
+    return Chart(state.traffic, f"{join_names(shares)}.", note, sections)
 
 
 def _group(members: Members) -> str:
     """Return a group's subtitle, e.g. "3 members in queue workers"."""
-    return f"{count_of(len(members), 'member')} in queue {members[0][1].queue}"
+    return f"{pluralize(len(members), 'member')} in queue {members[0][1].queue}"

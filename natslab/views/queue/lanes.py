@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, label, path, rect
@@ -76,7 +76,9 @@ class Lanes:
             y += LANE
         if len(self.plain) > PLAIN:
             rest = self.plain[PLAIN:]
-            text = f"and {len(rest)} more plain subscribers: {amount(sum(la.count for la in rest))} copies"
+            text = (
+                f"and {len(rest)} more plain subscribers: {format_int(sum(la.count for la in rest))} copies"
+            )
             self.pen.label("more/", self.plan.at.names, y - 8, text, "t12 ink3")
             y += 24
         top = y + 48.5 - LANE if self.plain else 150.5
@@ -94,7 +96,7 @@ class Lanes:
         ink = " ink3 strike" if lane.gone else " w6"
         pen.label("name", at.names, y + 4.5, fit(lane.label, max_width, f"{size} w6"), size + ink)
         ink = f"{'t12' if tight else 't20'} w6 num end{' ink3' if lane.gone else ''}"
-        pen.label("count", at.end, y + (4.5 if tight else 7), amount(lane.count), ink)
+        pen.label("count", at.end, y + (4.5 if tight else 7), format_int(lane.count), ink)
         if place_of(self.state, lane) and not tight:
             pen.label(
                 "place", at.names, y + 19, f"at {place_of(self.state, lane)}", "t11 ink3", room=max_width
@@ -106,9 +108,9 @@ class Lanes:
         """Return the marks of a plain subscriber: a thin brick per copy, or a comb if there are too many."""
         x0 = self.plan.x0
         text = "a copy of each" if not lane.gone else "left"
-        taken = text_width(amount(lane.count), "t20 w6") + text_width(text, "t12")
+        taken = text_width(format_int(lane.count), "t20 w6") + text_width(text, "t12")
         available = self.plan.at.end - x0 - 24 - taken
-        got = count_of(lane.count, "message")
+        got = pluralize(lane.count, "message")
         title = f"{short_name(lane.label)} has no queue name: it got a copy of each, {got}."
         pen = Pen()
         n = len(lane.bricks)
@@ -215,7 +217,7 @@ class Lanes:
             left, mean = plan.x(max(0.0, lane.mean - 2 * lane.sigma)), plan.x(lane.mean)
             right = min(plan.right, plan.x(lane.mean + 2 * lane.sigma))
             names = [short_name(la.label) for la in run]
-            members = listed(names) if len(run) < 6 else f"each of {len(run)} members"
+            members = join_names(names) if len(run) < 6 else f"each of {len(run)} members"
             title = f"A fair share for {members} is {share_of(lane)}: 19 of 20 fair draws end in here."
             key = f"band/{group.name}/{lane.label}"
             details = {"mean": round(lane.mean, 2), "sigma": round(lane.sigma, 2)}
@@ -247,17 +249,21 @@ class Lanes:
         if self.plan.how == "numbered":
             return "lost"
         return (
-            f"lost {lane.numbers[0]}" if lane.lost == len(lane.numbers) == 1 else f"{amount(lane.lost)} lost"
+            f"lost {lane.numbers[0]}"
+            if lane.lost == len(lane.numbers) == 1
+            else f"{format_int(lane.lost)} lost"
         )
 
     def member(self, group: Group, lane: Lane) -> list[Mark]:
         """Return the marks of one member's lane: its bricks or bar, loss label and heading."""
         plan, y = self.plan, self.places[group.name, lane.label]
         key = f"lane/{group.name}/{lane.label}"
-        title = f"{short_name(lane.label)} got {amount(lane.count)} of {count_of(group.total, 'message')}"
+        title = (
+            f"{short_name(lane.label)} got {format_int(lane.count)} of {pluralize(group.total, 'message')}"
+        )
         title += f"; a fair share is {share_of(lane)}." if lane.var > 0 else "."
         if lane.gone:
-            title += f" It {verb(lane)} after message {amount(lane.went)}."
+            title += f" It {verb(lane)} after message {format_int(lane.went)}."
         if lane.lost:
             title += f" Lost: {losses(lane)}."
         pen = Pen(key)
@@ -282,8 +288,8 @@ class Lanes:
         pen.rect(f"bar/{key}", x0, top, size, height, "flight fill", 3, title=title, state=details)
         if lane.lost:
             lost = min(size, max(2.0, lane.lost * self.plan.unit))
-            gone = count_of(lane.lost, "message")
-            tooltip = f"{short_name(lane.label)}: {gone} of {amount(lane.count)} never arrived."
+            gone = pluralize(lane.lost, "message")
+            tooltip = f"{short_name(lane.label)}: {gone} of {format_int(lane.count)} never arrived."
             details = {"lost": lane.lost}
             end = x0 + size - lost
             pen.rect(f"bar/{key}/lost", end, top, lost, height, "dead fill", 2, title=tooltip, state=details)

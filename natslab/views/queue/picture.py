@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, count_of, quoted
+from natslab._util.text import command, pluralize, quoted
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path
@@ -121,7 +121,7 @@ class _Canvas:
             pen.label("name", 24, port_y - 4, publisher.client, "t14 w6", room=self.at.source - 31)
             pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", room=self.at.source - 18)
             pen.add(port(f"{pen.key}/port", self.at.source, port_y))
-            title = f"{short_name(publisher.client)} published {count_of(publisher.count, 'message')}"
+            title = f"{short_name(publisher.client)} published {pluralize(publisher.count, 'message')}"
             title += f", the newest to {short_name(subject, 80)}."
             marks.add(pen.group(title, state={"messages": publisher.count}))
             self.bottom = max(self.bottom, port_y + 40)

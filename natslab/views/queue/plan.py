@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import short_name, text_width
 from natslab.views.queue.state import Group, Lane, State, copies_of
@@ -86,7 +86,7 @@ def plan_of(state: State) -> Plan:
         longest = max([longest, *(text_width(f"at {short_name(place)}", "t11") for place in places if place)])
     x0 = at.names + min(max(longest + 9, 50), at.most)
     max_count = max((lane.count for lane in lanes + plain), default=0)
-    right = min(at.right, at.end - text_width(amount(max_count), "t20 w6") - 14)
+    right = min(at.right, at.end - text_width(format_int(max_count), "t20 w6") - 14)
     reach = max(
         [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0] + [la.count for la in lanes] + [1]
     )

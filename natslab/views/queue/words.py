@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from natslab._util.text import amount, count_of, in_words, listed
+from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, brief, note_of, short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.queue.counted import chart_of
@@ -23,7 +23,7 @@ def share_of(lane: Lane) -> str:
     """Return a lane's fair share as mean ± two sigma, e.g. "14 ± 6"."""
     if lane.mean < ENOUGH:
         return f"{lane.mean:.1f} ± {2 * lane.sigma:.1f}"
-    return f"{amount(round(lane.mean))} ± {amount(round(2 * lane.sigma))}"
+    return f"{format_int(round(lane.mean))} ± {format_int(round(2 * lane.sigma))}"
 
 
 def _there(group: Group) -> list[Lane]:
@@ -34,7 +34,7 @@ def _there(group: Group) -> list[Lane]:
 def spread(lanes: Sequence[Lane]) -> str:
     """Return the range of the lanes' message counts, e.g. "3 to 9 each" or "5 each"."""
     low, high = min(lane.count for lane in lanes), max(lane.count for lane in lanes)
-    return f"{amount(low)} to {amount(high)} each" if low < high else f"{amount(low)} each"
+    return f"{format_int(low)} to {format_int(high)} each" if low < high else f"{format_int(low)} each"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -46,7 +46,7 @@ def describe(state: State) -> tuple[str, str]:
         if unheard(state):
             return unheard(state), "Queue groups appear here when one is up."
         if state.of:
-            return f"No queue group yet for {listed([short_name(name, 30) for name in state.of])}.", ""
+            return f"No queue group yet for {join_names([short_name(name, 30) for name in state.of])}.", ""
         return (
             "No queue group yet: nobody subscribes with a queue name.",
             "A subscription without a queue name gets its own copy of every message.",
@@ -58,7 +58,7 @@ def describe(state: State) -> tuple[str, str]:
 
 def _sentence(group: Group) -> str:
     """Return the headline for a single group: how it shared its messages, and whether that was fair."""
-    name, lanes, messages = short_name(group.name), _there(group), count_of(group.total, "message")
+    name, lanes, messages = short_name(group.name), _there(group), pluralize(group.total, "message")
     if not group.total:
         k = len(group.alive)
         return f"{name} has {f'{k} members'[: None if k != 1 else -1]} and no message yet."
@@ -69,7 +69,7 @@ def _sentence(group: Group) -> str:
     if group.total == 1:
         receiver = next(lane.label for lane in lanes if lane.count)
         return f"{name} shared 1 message: {short_name(receiver)} got it."
-    counts = listed([amount(lane.count) for lane in lanes])
+    counts = join_names([format_int(lane.count) for lane in lanes])
     if group.mixed or group.apart:
         return brief(
             f"{name} shared {messages}: {counts}.",
@@ -93,18 +93,18 @@ def _sentence(group: Group) -> str:
 
 def _several(state: State, groups: list[Group]) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
-    lead = f"{in_words(len(groups)).capitalize()} groups"
-    named = f"{lead}, {listed([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
+    lead = f"{spell_number(len(groups)).capitalize()} groups"
+    named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"no message yet for {'both' if len(groups) == 2 else 'any'}."
     elif len(handled) > 1 and all(g.issued == state.twice for g in handled):
-        times = "twice" if len(handled) == 2 else f"{in_words(len(handled))} times"
+        times = "twice" if len(handled) == 2 else f"{spell_number(len(handled))} times"
         end = f"every message was handled {times}."
     elif state.twice:
         end = "some messages were handled more than once."
     else:
-        end = f"they shared {listed([amount(g.total) for g in groups])} messages."
+        end = f"they shared {join_names([format_int(g.total) for g in groups])} messages."
     return brief(f"{named}: {end}", f"{lead}: {end}", f"{lead} share messages.")
 
 
@@ -121,8 +121,10 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     if len(lossy) == 1:
         yield _loss(*lossy[0])
     elif lossy:
-        total = listed([amount(g.losses) for g in groups if g.losses])
-        names = f" with {listed([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+        total = join_names([format_int(g.losses) for g in groups if g.losses])
+        names = (
+            f" with {join_names([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+        )
         yield f"{total} messages were lost{names}: core NATS never sends again."
     external = sorted({lane.client for _, lane in lanes if lane.foreign})
     if len(external) == 1:
@@ -136,11 +138,11 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
             yield f"About one fair draw in {1 / group.p:.0f} is as uneven."
         if group.missed:
             it = "it" if group.missed == 1 else "them"
-            came = f"{count_of(group.missed, 'message')} came"
+            came = f"{pluralize(group.missed, 'message')} came"
             yield f"{came} while {short_name(group.name)} was empty: nobody got {it}."
         missing = _missing(state, group)
         if missing:
-            yield f"{count_of(missing, 'message')} of {amount(group.issued)} reached no member."
+            yield f"{pluralize(missing, 'message')} of {format_int(group.issued)} reached no member."
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
     if departed and not any(g.alive for g in groups):
         yield "All members have left." if len(departed) > 1 else "It has left."
@@ -148,12 +150,12 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         group, lane = departed[0]
         replaced = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
         after = "; the others took over" if group.seen > lane.went and replaced else ""
-        yield f"{short_name(lane.label)} {verb(lane)} after message {amount(lane.went)}{after}."
+        yield f"{short_name(lane.label)} {verb(lane)} after message {format_int(lane.went)}{after}."
     elif 1 < len(departed) < 5:
-        yield f"{listed([short_name(lane.label, 12) for _, lane in departed])} left."
+        yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."
     late = [lane for _, lane in lanes if lane.came and lane.alive]
     if len(late) == 1:
-        yield f"{short_name(late[0].label)} came after message {amount(late[0].came)}."
+        yield f"{short_name(late[0].label)} came after message {format_int(late[0].came)}."
     if any(g.bulk for g in groups):
         yield "Counted in bulk: who got which message is not known."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
@@ -169,12 +171,12 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
 def _loss(group: Group, lane: Lane) -> str:
     """Return a sentence on the messages that a member lost, and why."""
     name = short_name(lane.label)
-    subject = f"{count_of(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
+    subject = f"{pluralize(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
     if lane.lost == 1 and lane.numbers:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
         return f"{name} was too slow: {subject[0].lower()}{subject[1:]} thrown away unread."
-    start = f"{name} {verb(lane)} after message {amount(lane.went)}. " if lane.gone else ""
+    start = f"{name} {verb(lane)} after message {format_int(lane.went)}. " if lane.gone else ""
     its, are = ("its", "is") if lane.lost == 1 else ("their", "are")
     end = "lost: core NATS never sends again."
     long = f"{start}{subject} on {its} way to {'it' if start else name} and {are} {end}"
@@ -219,26 +221,28 @@ def table(state: State) -> Table:
 
     for group in state.groups.values():
         name, k = group.name, len(_there(group))
-        lost = amount(group.losses) if group.losses else ""
+        lost = format_int(group.losses) if group.losses else ""
         members = f"{k} member{'' if k == 1 else 's'}"
-        add_row(f"hull/{name}", name, members, amount(group.total), lost, "", verdict_of(state, group))
+        add_row(f"hull/{name}", name, members, format_int(group.total), lost, "", verdict_of(state, group))
         shown, rest = order(state, group)
         for lane in shown:
             share, key = share_of(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
-            add_row(key, name, lane.label, amount(lane.count), losses(lane), share, _fate(state, lane))
+            add_row(key, name, lane.label, format_int(lane.count), losses(lane), share, _fate(state, lane))
         if rest:
             hidden = sum(lane.lost for lane in rest)
-            lost = amount(hidden) if hidden else ""
-            total = amount(sum(lane.count for lane in rest))
+            lost = format_int(hidden) if hidden else ""
+            total = format_int(sum(lane.count for lane in rest))
             add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", spread(rest))
     lanes = list(copies_of(state).values())
     for lane in lanes[:PLAIN]:
         # The server counts everything that an external subscription got, not only the groups' messages.
         status = ", ".join(s for s in ("" if lane.foreign else "a copy of each", _fate(state, lane)) if s)
-        add_row(f"plain/{lane.label}", "", lane.label, amount(lane.count), losses(lane), "", status)
+        add_row(f"plain/{lane.label}", "", lane.label, format_int(lane.count), losses(lane), "", status)
     if len(lanes) > PLAIN:
         rest = lanes[PLAIN:]
-        add_row("more/", "", f"{len(rest)} more", amount(sum(lane.count for lane in rest)), "", "", "copies")
+        add_row(
+            "more/", "", f"{len(rest)} more", format_int(sum(lane.count for lane in rest)), "", "", "copies"
+        )
     return result
 
 
@@ -247,10 +251,10 @@ def losses(lane: Lane) -> str:
 
     A single lost message is given by its number alone.
     """
-    numbers = ", ".join(amount(n) for n in lane.numbers)
+    numbers = ", ".join(format_int(n) for n in lane.numbers)
     if lane.lost == len(lane.numbers) == 1 or not lane.lost:
         return numbers
-    return f"{amount(lane.lost)} ({numbers})" if numbers else amount(lane.lost)
+    return f"{format_int(lane.lost)} ({numbers})" if numbers else format_int(lane.lost)
 
 
 def place_of(state: State, lane: Lane) -> str:
@@ -264,9 +268,9 @@ def _fate(state: State, lane: Lane) -> str:
     if lane.foreign:
         parts.append("not a client of this lab")
     if lane.gone:
-        parts.append(f"{verb(lane)} after message {amount(lane.went)}")
+        parts.append(f"{verb(lane)} after message {format_int(lane.went)}")
     elif lane.came:
-        parts.append(f"came after message {amount(lane.came)}")
+        parts.append(f"came after message {format_int(lane.came)}")
     return ", ".join(parts)
 
 
@@ -281,7 +285,7 @@ def verdict_of(state: State, group: Group) -> str:
             verdict = f"about 1 fair draw in {1 / group.p:.0f} is as uneven"
         parts.append(f"{spread(_there(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
-        parts.append(f"{amount(group.missed)} while it was empty")
+        parts.append(f"{format_int(group.missed)} while it was empty")
     if _missing(state, group):
-        parts.append(f"{amount(_missing(state, group))} of {amount(group.issued)} reached no member")
+        parts.append(f"{format_int(_missing(state, group))} of {format_int(group.issued)} reached no member")
     return "; ".join(parts)

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from natslab._util.text import amount, in_words, listed
+from natslab._util.text import format_int, join_names, spell_number
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import Circle, Flight, Mark, Path
@@ -120,7 +120,7 @@ def _said(group: Group, election: Election, fault: Line | None, after: str) -> s
     cause = f"{fault.text}; " if fault is not None else ""
     request = f"{after}{election.who} asks for votes in term {election.term}"
     won = f"leads with {len(voters) + 1} of {len(group.peers)}" if voters else "leads"
-    grant = f"{listed(voters)} {verb(voters, 'grants', 'grant')}, and {election.who} {won}."
+    grant = f"{join_names(voters)} {verb(voters, 'grants', 'grant')}, and {election.who} {won}."
     full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
     variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
     return _begins(group, fitting(*variants))
@@ -133,7 +133,7 @@ def _begins(group: Group, text: str) -> str:
 
 def _of(group: Group) -> str:
     """Return a sentence that names the group and its servers, e.g. "ORDERS on n1, n2 and n3." """
-    return f"{'The meta group' if group.type == 'meta' else group.title} on {listed(group.peers)}."
+    return f"{'The meta group' if group.type == 'meta' else group.title} on {join_names(group.peers)}."
 
 
 # --- drawing one frame --------------------------------------------------------------------------
@@ -162,8 +162,8 @@ def frame(state: State) -> Frame:
     leader = leader_of(state, group)
     row = {
         "Leader": leader.name if leader is not None else "nobody",
-        "Term": amount(max((m.term for m in group.members.values()), default=0)),
-        "Committed": amount(group.commit),
+        "Term": format_int(max((m.term for m in group.members.values()), default=0)),
+        "Committed": format_int(group.commit),
         "Votes": _votes(state, group),
     }
     return Frame([*marks, *logs], bottom, _words(state, group), row, flights)
@@ -260,7 +260,7 @@ def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
     pen = Pen(key)
     if member.term and not offline:
         size = "t12" if crowded else "t14"
-        pen.label("term", x, y + (11 if crowded else 5), amount(member.term), f"{size} w6 middle")
+        pen.label("term", x, y + (11 if crowded else 5), format_int(member.term), f"{size} w6 middle")
     if crowded:
         short = short_names(group.peers, 30)[name]
         # The "down" symbol fills the circle, so the name goes below it.
@@ -354,8 +354,8 @@ def _votes(state: State, group: Group) -> str:
 
 def _some(names: list[str]) -> str:
     """Return one or two short names as a phrase, or else their count, e.g. "three others"."""
-    text = listed(names)
-    return text if len(names) < 3 and len(text) < 14 else f"{in_words(len(names))} others"
+    text = join_names(names)
+    return text if len(names) < 3 and len(text) < 14 else f"{spell_number(len(names))} others"
 
 
 def _words(state: State, group: Group) -> str:
@@ -389,5 +389,5 @@ def _words(state: State, group: Group) -> str:
             return f"{leader.name} leads{votes}; {doomed} on {member.name} will go."
     unreachable = [p for p in group.peers if p not in reach(state, group, leader.name)]
     if unreachable:
-        return f"{leader.name} leads{votes}, without {listed(unreachable)}."
+        return f"{leader.name} leads{votes}, without {join_names(unreachable)}."
     return f"{leader.name} leads term {leader.term}; each second a heartbeat."

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.views._contract import selected
 from natslab.views.raft.state import (
     Entry,
@@ -66,7 +66,12 @@ def listed(state: State) -> list[Group]:
     groups = [g for g in state.groups.values() if g.type and (not state.of or g.stream == state.of[0])]
     return sorted(
         groups,
-        key=lambda g: (rank.get(g.type, 2), natural(g.stream), g.type != "stream", natural(g.consumer)),
+        key=lambda g: (
+            rank.get(g.type, 2),
+            natural_key(g.stream),
+            g.type != "stream",
+            natural_key(g.consumer),
+        ),
     )
 
 

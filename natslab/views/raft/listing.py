@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of, in_words, natural
+from natslab._util.text import command, format_int, natural_key, pluralize, spell_number
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.text import fit, short_name, text_width
@@ -26,7 +26,7 @@ def rows(state: State) -> tuple[list[Mark], float]:
     groups = focus.listed(state)
     if not groups:
         return servers(state)
-    total = count_of(len(groups), "group")
+    total = pluralize(len(groups), "group")
     marks = [*heads(state, TOP - 24), label("list/total", state.width - 24, TOP - 24, total, "t11 ink3 end")]
     y = TOP
     for group in focus.chosen(state, groups):
@@ -36,7 +36,11 @@ def rows(state: State) -> tuple[list[Mark], float]:
     if omitted > 0:
         marks.append(
             label(
-                "list/more", columns(state)["group"], y, f"and {amount(omitted)} more, all well", "t12 ink3"
+                "list/more",
+                columns(state)["group"],
+                y,
+                f"and {format_int(omitted)} more, all well",
+                "t12 ink3",
             )
         )
         y += ROW
@@ -47,7 +51,7 @@ def servers(state: State) -> tuple[list[Mark], float]:
     """Return a status label for each of the first nine servers, and the y below them."""
     marks: list[Mark] = []
     y = 130.0
-    for name in sorted(state.servers, key=natural)[:9]:
+    for name in sorted(state.servers, key=natural_key)[:9]:
         text = f"{short_name(name, 40)} is {state.servers[name]}"
         marks.append(label(f"srv/{name}", 24, y, text, "t12 ink3", title=f"{text}."))
         y += 22
@@ -79,9 +83,9 @@ def row(state: State, group: Group, y: float) -> Mark:
     pen.rect("ground", 24, y - 17, state.width - 48, 24, "fill ground", 5)
     pen.label("name", xs["group"], y, title, "t13 w5")
     pen.label("leader", xs["leader"], y, leader_name, f"t12{'' if leader else ' w6'}")
-    pen.label("term", xs["term"], y, amount(group.term) if group.term else "-", "t12 num end")
+    pen.label("term", xs["term"], y, format_int(group.term) if group.term else "-", "t12 num end")
     if not narrow:
-        pen.label("commit", xs["committed"], y, amount(group.commit), "t12 num end")
+        pen.label("commit", xs["committed"], y, format_int(group.commit), "t12 num end")
     for i, name in enumerate(group.peers[:9]):
         x = xs["replicas"] + 6 + (9.5 if narrow and len(group.peers) > 5 else 15.0) * i
         is_leader = leader is not None and name == leader.name
@@ -95,15 +99,15 @@ def row(state: State, group: Group, y: float) -> Mark:
             pen.circle(f"{name}", x, y - 4, 4, "fill ink3")
     lag_text = "none" if leader is not None else "-"
     if worst[1]:
-        lag_text = f"{short_name(worst[0], 10)} {amount(worst[1])} behind"
+        lag_text = f"{short_name(worst[0], 10)} {format_int(worst[1])} behind"
         if text_width(lag_text, "t12") > state.width - 24 - xs["lag"]:
-            lag_text = f"{amount(worst[1])} behind"
+            lag_text = f"{format_int(worst[1])} behind"
     pen.label("lag", xs["lag"], y, lag_text, "t12" if worst[1] else "t12 ink3")
     leadership = f"{leader.name} leads it in term {leader.term}" if leader else "Nobody leads it"
     args = {"meta": ["meta"], "stream": [short_name(group.stream, 40)]}.get(
         group.type, [short_name(group.stream, 30), short_name(group.consumer, 30)]
     )
-    replicas = count_of(len(group.peers), "replica")
+    replicas = pluralize(len(group.peers), "replica")
     return pen.group(
         f"{group.title}: {replicas}. {leadership}. From near: {command('%natslab view raft', *args)}",
         classes="card",
@@ -116,7 +120,7 @@ def also(state: State, shown: Group, y: float) -> tuple[list[Mark], float]:
     groups = focus.others(state, shown)
     if not groups:
         return [], y
-    heading = f"{in_words(len(groups)).capitalize()} more {'group' if len(groups) == 1 else 'groups'}"
+    heading = f"{spell_number(len(groups)).capitalize()} more {'group' if len(groups) == 1 else 'groups'}"
     pen = Pen()
     pen.path("also/line", f"M24 {y + 8:g}H{state.width - 24}", "edge hair")
     pen.label("also/head", 24, y + 34, heading, "t14 w6" if state.width == WIDTH else "t13 w6")

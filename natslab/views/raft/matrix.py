@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import Group as Marks
@@ -62,7 +62,7 @@ class Matrix:
                     x, align = (column.x, "middle") if column.a < 10_000 else (column.x - HALF, "")
                     pen.label(f"index/{column.a}", x, self.plan.head, text, f"t12 ink2 num {align}".strip())
             else:
-                title = f"{amount(column.a)} to {amount(column.b)} are left out."
+                title = f"{format_int(column.a)} to {format_int(column.b)} are left out."
                 pen.label(f"gap/{column.a}", column.x, self.plan.head, "…", "t12 ink3 middle", title=title)
         return pen.marks
 
@@ -95,12 +95,12 @@ class Matrix:
         key = f"entry/{entry.index}/{entry.term}"
         requests = [a for a in self.state.asks.values() if (a.index, a.term) == (entry.index, entry.term)]
         kinds = [KINDS.get(op, op) for op in entry.ops]
-        contents = count_of(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
-        title = f"Entry {amount(entry.index)}, made by {entry.by} in term {entry.term}: {contents}."
+        contents = (
+            pluralize(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
+        )
+        title = f"Entry {format_int(entry.index)}, made by {entry.by} in term {entry.term}: {contents}."
         if entry.guess:
-            title = (
-                f"Entry {amount(entry.index)} of {entry.by} in term {entry.term}: nobody saw it being sent."
-            )
+            title = f"Entry {format_int(entry.index)} of {entry.by} in term {entry.term}: nobody saw it being sent."
         marks: list[Mark]
         if not entry.messages:
             marks = [rect(f"{key}/o", x - 2.5, y - 2.5, 5, 5, "fill ink3", 2.5)]
@@ -111,7 +111,7 @@ class Matrix:
             marks = glyphs.message(key, "acked", x, y, 8)
             self.count("acked")
             stored_as = (
-                f" Stored as {listed([f'message {amount(s)}' for s in entry.seqs[:3]])}."
+                f" Stored as {join_names([f'message {format_int(s)}' for s in entry.seqs[:3]])}."
                 if entry.seqs
                 else ""
             )
@@ -159,7 +159,7 @@ class Matrix:
             self.count("open", len(requests))
         max_width = self.plan.end - x - 24
         place = f" at {newest.place}" if newest.place else ""
-        title = f"{count_of(len(requests), 'publish', 'publishes')}{place}: {caption.removeprefix(prefix)}."
+        title = f"{pluralize(len(requests), 'publish', 'publishes')}{place}: {caption.removeprefix(prefix)}."
         text = label(f"{key}/words", x + 23, y + 4, caption, "t12 ink2", room=max_width)
         return [Marks(key=key, marks=[*marks, text], title=title, state={"count": len(requests)})]
 
@@ -201,11 +201,11 @@ class Matrix:
                 status = next((t for t in variants if text_width(t, "t12") <= max_width), age)
             marks.append(label(f"{key}/of", self.plan.verdict, y + 4, status, "t12 ink3"))
         elif member.log.last or member.commit:
-            number = (amount(member.commit), "t12 w6 num")
+            number = (format_int(member.commit), "t12 w6 num")
             lag = self.right.log.last - member.log.last if self.right is not None else 0
             runs = [("commit ", "t12 ink2"), number]
             if lag > 2:
-                lag_run = (f"{amount(lag)} behind", "t12 ink3")
+                lag_run = (f"{format_int(lag)} behind", "t12 ink3")
                 runs = next(
                     variant
                     for variant in (
@@ -239,25 +239,25 @@ class Matrix:
         if status == "committed":
             marks = [Rect(key=f"{key}/o", classes="done fill", **box),
                      label(f"{key}/t", x, y + 4.5, text, f"{size} w6 on done middle")]  # fmt: skip
-            title = f"{member.name} has entry {amount(index)}, and knows that it is committed."
+            title = f"{member.name} has entry {format_int(index)}, and knows that it is committed."
         elif status == "stored":
             marks = [
                 Rect(key=f"{key}/o", classes="stored edge none", dash="5 3", width=1.75, **box),
                 label(f"{key}/t", x, y + 4.5, text, f"{size} middle"),
             ]
-            title = f"{member.name} has entry {amount(index)}, and does not know that it is committed."
+            title = f"{member.name} has entry {format_int(index)}, and does not know that it is committed."
         elif status == "divergent":
             d = f"M{x:g} {y - 12.5:g}L{x + 12.5:g} {y:g}L{x:g} {y + 12.5:g}L{x - 12.5:g} {y:g}Z"
             marks = [
                 path(f"{key}/o", d, "dead edge none", 1.75),
                 label(f"{key}/t", x, y + 4.5, text, f"{size} middle"),
             ]
-            title = f"{member.name} has another entry {amount(index)} than the leader: it will go."
+            title = f"{member.name} has another entry {format_int(index)} than the leader: it will go."
         else:
             marks = [Rect(key=f"{key}/o", classes="ink3 edge dots none", width=1.25, **box)]
-            title = f"{member.name} has no entry {amount(index)}."
+            title = f"{member.name} has no entry {format_int(index)}."
         if term and status != "missing":
-            title += f" It is of term {amount(term)}."
+            title += f" It is of term {format_int(term)}."
         if offline:
             marks[0].classes += " stale"
         return Marks(key=key, marks=marks, title=title)
@@ -277,7 +277,7 @@ class Matrix:
                 f"M{x:g} {top:g}V{bottom:g}",
                 "edge ink2 none",
                 dash="4 4",
-                title=f"Term {amount(term)} begins.",
+                title=f"Term {format_int(term)} begins.",
             )
         ]
 
@@ -312,7 +312,7 @@ class Matrix:
             if x is None:
                 continue
             y = self.plan.rows[name] + HALF + 3
-            title = f"{self.right.name} knows that {name} has everything up to {amount(index)}."
+            title = f"{self.right.name} knows that {name} has everything up to {format_int(index)}."
             d = f"M{x:g} {y - 1:g}L{x + 4:g} {y + 5:g}H{x - 4:g}Z"
             marks.append(path(f"known/{name}", d, "fill ink halo", title=title))
         return marks
@@ -323,7 +323,7 @@ class Matrix:
         wanted: list[tuple[str, float, str, str]] = []
         boundary = self.newest_term()
         if boundary is not None:
-            wanted.append(("rule/words", boundary[1], f"term {amount(boundary[0])} begins", "middle"))
+            wanted.append(("rule/words", boundary[1], f"term {format_int(boundary[0])} begins", "middle"))
         only = self.only()
         if only is not None:
             wanted.append(("only", only[1], only[0], "middle"))

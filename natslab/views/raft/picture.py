@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import listed, natural
+from natslab._util.text import join_names, natural_key
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
@@ -74,7 +74,7 @@ def title(state: State, group: Group, plan: Plan) -> Mark:
     detail = "which streams there are, and where"
     if group.type != "meta":
         detail = f"on {names(group.peers)}"
-        others = sorted((s for s in state.servers if s not in group.peers), key=natural)
+        others = sorted((s for s in state.servers if s not in group.peers), key=natural_key)
         if others:
             variants = (f"{detail}, not on {names(others)}", f"{detail}, not on {len(others)} others")
             detail = next((m for m in variants if text_width(m, "t12") <= max_width), variants[1])
@@ -86,7 +86,7 @@ def names(peers: list[str]) -> str:
     """Return server names as a phrase: "n1 to n5", "n1, n2 and n3" or "no server"."""
     if len(peers) > 4 and peers == [f"n{i}" for i in range(1, len(peers) + 1)]:
         return f"{peers[0]} to {peers[-1]}"
-    return listed(peers) if peers else "no server"
+    return join_names(peers) if peers else "no server"
 
 
 def burst(group: Group) -> Burst | None:

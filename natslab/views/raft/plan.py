@@ -7,7 +7,7 @@ import math
 
 import msgspec
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
@@ -233,4 +233,4 @@ def visible(state: State, group: Group) -> list[Entry]:
 
 def heading(index: int, i: int) -> str:
     """Return the heading of column `i`; from index 10,000 on, "" for all but every third column."""
-    return amount(index) if index < 10_000 or i % 3 == 0 else ""
+    return format_int(index) if index < 10_000 or i % 3 == 0 else ""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.tape.event import Snap
 from natslab.views.raft import story
 from natslab.views.raft.protocol import asks, caught_up, close, lead, member
@@ -74,7 +74,7 @@ def says_raft(state: State, event: Snap) -> None:
     raft.needed = int(data.get("quorum_needed") or 0)
     peers: dict[str, Any] = data.get("peers") or {}
     if len(raft.peers) < 1 + len(peers):
-        raft.peers = sorted({name, *peers, *raft.peers}, key=natural)
+        raft.peers = sorted({name, *peers, *raft.peers}, key=natural_key)
     role, term = str(data.get("state", "")).lower(), int(data.get("term") or 0)
     if term >= reporter.term:
         if term > reporter.term:

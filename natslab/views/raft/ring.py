@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from natslab._util.text import amount, command, count_of, listed
+from natslab._util.text import command, format_int, join_names, pluralize
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Action, Mark
@@ -132,7 +132,7 @@ class Ring:
         size = "t20" if member.term < 1000 else "t14"
         return [
             label(f"{key}/word", x, y - 7, "term", "t11 ink2 middle"),
-            label(f"{key}/term", x, y + 13, amount(member.term), f"{size} w6 {ink} num middle"),
+            label(f"{key}/term", x, y + 13, format_int(member.term), f"{size} w6 {ink} num middle"),
         ]
 
     def silence(self, member: Member, x: float, y: float) -> list[Mark]:
@@ -162,7 +162,7 @@ class Ring:
         """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
         state, group, name = self.state, self.group, member.name
         if status not in ("up", "lame duck"):
-            log_end = f" Its log ends at {amount(member.log.last)}." if member.log.last else ""
+            log_end = f" Its log ends at {format_int(member.log.last)}." if member.log.last else ""
             return f"{name} is {status}.{log_end}"
         reachable = reach(state, group, name)
         activity = {"leader": "leads", "candidate": "asks for votes", "follower": "follows"}.get(
@@ -183,7 +183,7 @@ class Ring:
         else:
             first = f"{name} has not said anything yet."
         log = (
-            f" Its log ends at {amount(member.log.last)}, committed up to {amount(member.commit)}."
+            f" Its log ends at {format_int(member.log.last)}, committed up to {format_int(member.commit)}."
             if member.log.last
             else ""
         )
@@ -300,7 +300,7 @@ class Ring:
         received = election.knows(self.state.now)
         for i, name in enumerate(peers):
             pen.add(*self.pip(f"{key}/{name}", election, name, left + pitch * i, y, name in received))
-        text = f"knows {count_of(len(received), 'vote')}, needs {self.group.quorum}"
+        text = f"knows {pluralize(len(received), 'vote')}, needs {self.group.quorum}"
         middle = left + pitch * (len(peers) - 1) / 2
         pen.label("words", middle, y + 38, text, "t12 ink2 middle")
         return [self.counted(key, election, pen.marks)]
@@ -323,9 +323,7 @@ class Ring:
     def counted(self, key: str, one: Election, marks: list[Mark]) -> Mark:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
         acked, votes = one.knows(self.state.now), one.granted()
-        title = (
-            f"{one.who} asks in term {one.term}. {listed(votes)} voted for it; it knows of {listed(acked)}."
-        )
+        title = f"{one.who} asks in term {one.term}. {join_names(votes)} voted for it; it knows of {join_names(acked)}."
         state = {"term": one.term, "knows": acked, "given": votes}
         return Marks(key=key, marks=marks, title=title, state=state)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import bisect
 from collections.abc import Sequence
 
-from natslab._util.text import amount, in_words, listed
+from natslab._util.text import format_int, join_names, spell_number
 from natslab.tape.event import Event
 from natslab.views.raft import focus
 from natslab.views.raft.state import STOPS, STORY, TWICE, Group, Line, Log, State, parted
@@ -69,11 +69,11 @@ def wires(state: State, group: Group, event: Event, kind: str, pair: str) -> Non
     common = sorted(set.intersection(*ends))
     islands = parted(group.peers, set(pairs)) if len(pairs) > 1 and not common else []
     if len(pairs) == 1:
-        subject, plural = "the wire between " + listed(pairs[0].split("|")), False
+        subject, plural = "the wire between " + join_names(pairs[0].split("|")), False
     elif common:
         subject, plural = f"the wires of {common[0]}", True
     else:
-        subject, plural = f"{in_words(len(pairs))} wires", True
+        subject, plural = f"{spell_number(len(pairs))} wires", True
     are = "are" if plural else "is"
     change = kind.removeprefix("wire ")
     text = {
@@ -86,7 +86,7 @@ def wires(state: State, group: Group, event: Event, kind: str, pair: str) -> Non
         phrase = {"cut": "are cut off from", "held": "are held off from", "open": "are joined again with"}[
             change
         ]
-        text = f"{listed(islands[0])} {phrase} the others"
+        text = f"{join_names(islands[0])} {phrase} the others"
     if len(pairs) == 1:
         tell(group, event, text, kind, pairs)
     else:
@@ -100,7 +100,9 @@ def votes(group: Group, event: Event, voter: str, ok: bool, reason: str) -> None
         return
     last = before(group, event, "grant")
     voters = [*(last.of if last else []), voter]
-    tell_with(group, event, "grant", voters, f"{listed(voters)} {'grants' if len(voters) == 1 else 'grant'}")
+    tell_with(
+        group, event, "grant", voters, f"{join_names(voters)} {'grants' if len(voters) == 1 else 'grant'}"
+    )
 
 
 def committed(group: Group, event: Event, first: int, last: int, log: Log) -> None:
@@ -160,7 +162,7 @@ def late(group: Group, args: list[str], term: int, too: bool) -> str:
     With `too` it is the short form, e.g. "125 too".
     """
     entry = named(group, int(args[-1]), int(args[-1]), term)
-    return f"{entry} too" if too else f"{entry} is not committed: it is on {listed(args[:-1])} only"
+    return f"{entry} too" if too else f"{entry} is not committed: it is on {join_names(args[:-1])} only"
 
 
 def stops(state: State) -> list[tuple[int, bool]]:
@@ -177,8 +179,8 @@ def stops(state: State) -> list[tuple[int, bool]]:
 def span(first: int, last: int) -> str:
     """Return an index range with its verb, e.g. "124 is", "124 and 125 are" or "124 to 129 are"."""
     if first == last:
-        return f"{amount(first)} is"
-    return f"{amount(first)} {'and' if last == first + 1 else 'to'} {amount(last)} are"
+        return f"{format_int(first)} is"
+    return f"{format_int(first)} {'and' if last == first + 1 else 'to'} {format_int(last)} are"
 
 
 def entries(first: int, last: int) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import math
 
-from natslab._util.text import command, count_of, listed
+from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Flight, Mark
@@ -189,7 +189,7 @@ class Wires:
             self.keep_clear((p, q))
         held = all(w.state == "held" for w in wall.wires)
         status = "held" if held else "cut"
-        pairs = listed([f"{w.a}–{w.b}" for w in wall.wires])
+        pairs = join_names([f"{w.a}–{w.b}" for w in wall.wires])
         heal = "natslab heal" if len(self.walls) == 1 else command("natslab heal", wall.names[0])
         if len(wall.wires) == 1:
             heal = command("natslab heal", wall.wires[0].a, wall.wires[0].b)
@@ -390,7 +390,7 @@ def words_of(m: Message) -> str:
     if m.what == "append":
         if not m.entries:
             return f"A heartbeat from {m.a} to {m.b}, term {m.term}."
-        entries = count_of(m.entries, "entry", "entries")
+        entries = pluralize(m.entries, "entry", "entries")
         return f"{m.a} sends {m.b} {entries} as index {m.index + 1}, term {m.term}."
     if m.what == "catchup":
         return f"{m.a} sends {m.b} what it missed: index {m.index + 1}."
@@ -402,7 +402,7 @@ def words_of(m: Message) -> str:
 def lost_words(lost: Lost) -> str:
     """Return the lost messages as a count: "3 heartbeats" if of one kind, otherwise "5 messages"."""
     parts = [
-        count_of(count, noun)
+        pluralize(count, noun)
         for count, noun in (
             (lost.heartbeats, "heartbeat"),
             (lost.appends, "append"),
@@ -412,7 +412,7 @@ def lost_words(lost: Lost) -> str:
         )
         if count
     ]
-    return parts[0] if len(parts) == 1 else count_of(lost.total, "message")
+    return parts[0] if len(parts) == 1 else pluralize(lost.total, "message")
 
 
 # --- geometry -----------------------------------------------------------------------------------

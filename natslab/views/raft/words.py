@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from natslab._util.text import amount, command, count_of, in_words, listed, natural
+from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import fitting, short_name, text_width
 from natslab.views._contract import Table, new_stream, unheard
 from natslab.views.raft import focus
@@ -67,7 +67,7 @@ def _elsewhere(state: State, group: Group) -> str:
     for reason in sorted({blocker for _, blocker in blocked}):
         names = [name_of(g) for g, blocker in blocked if blocker == reason]
         shown = names if len(names) < 3 else [*names[:2], "others"]
-        parts.append(f"{listed(shown)} {verb(shown, 'has', 'have')} {reason}")
+        parts.append(f"{join_names(shown)} {verb(shown, 'has', 'have')} {reason}")
     text = "; ".join(parts)
     return f"{text[:1].upper()}{text[1:]}." if text else ""
 
@@ -81,7 +81,7 @@ def troubled(state: State, group: Group) -> list[tuple[Group, str]]:
 def _up_to(group: Group) -> str:
     """Return a sentence that states the group's commit index, or that nothing is committed."""
     last = group.commit
-    return f"Everything up to {amount(last)} is committed." if last else "Nothing is committed yet."
+    return f"Everything up to {format_int(last)} is committed." if last else "Nothing is committed yet."
 
 
 def name_of(group: Group) -> str:
@@ -115,15 +115,15 @@ def _votes(state: State, group: Group, timed: bool) -> Words | None:
         return sentence, f"{request}, but reaches {reached}: {leader.name} has the majority and goes on."
     if in_flight:
         has, vote = verb(in_flight, "has", "have"), verb(in_flight, "its vote", "their votes")
-        sentence = f"{listed(in_flight)} {has} granted {vote}, and {election.who} does not know it yet."
+        sentence = f"{join_names(in_flight)} {has} granted {vote}, and {election.who} does not know it yet."
     elif refused:
-        sentence = f"{listed(refused)} {verb(refused, 'refuses', 'refuse')} to vote for {election.who}."
+        sentence = f"{join_names(refused)} {verb(refused, 'refuses', 'refuse')} to vote for {election.who}."
     elif len(reachable) < need:
         reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
         sentence = f"{request}, but reaches {reached}: it cannot win."
     else:
         sentence = f"{request}: it needs {need} of {total}."
-    note = f"{election.who} knows of {count_of(len(received), 'vote')}, its own included, and needs {need}."
+    note = f"{election.who} knows of {pluralize(len(received), 'vote')}, its own included, and needs {need}."
     stale = [m for m in leaders(state, group) if m.term < election.term]
     if timed and election.silence >= 1:
         silence = f"It heard nothing for {election.silence:.1f} s."
@@ -153,7 +153,7 @@ def _two(state: State, group: Group, timed: bool) -> Words | None:
         )
     n = len(reach(state, group, leader.name))
     ability = "can commit" if n >= group.quorum else "cannot commit"
-    count = in_words(len(stale) + 1).capitalize()
+    count = spell_number(len(stale) + 1).capitalize()
     sentence = (
         f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher, "
         f"and {n} of {len(group.peers)} {ability}."
@@ -186,7 +186,7 @@ def _lost(state: State, group: Group, timed: bool) -> Words | None:
         else "Nothing can be committed, and nobody can be elected"
     )
     pending = len(focus.open_entries(state, group))
-    waits = f"; {count_of(pending, 'entry waits', 'entries wait')}." if pending else "."
+    waits = f"; {pluralize(pending, 'entry waits', 'entries wait')}." if pending else "."
     return f"No majority: {reached}, {need}.", note + waits
 
 
@@ -199,10 +199,10 @@ def _silence(state: State, group: Group, timed: bool) -> Words | None:
     status = phrases.get(state.servers.get(former, ""), "")
     waiting = [p for p in group.peers if p != former and up(state, p)]
     if 0 <= state.now - group.handed < 2:
-        note = f"It handed over: one of {listed(waiting)} asks for votes at once." if waiting else ""
+        note = f"It handed over: one of {join_names(waiting)} asks for votes at once." if waiting else ""
         return f"{former} has stepped down: nobody leads {name_of(group)} for a moment.", note
     if not status:
-        note = f"One of {listed(waiting)} asks for votes soon." if len(waiting) > 1 else ""
+        note = f"One of {join_names(waiting)} asks for votes soon." if len(waiting) > 1 else ""
         return f"Nobody leads {name_of(group)}.", note
     when = f" {EARLIEST:g} to {LATEST:g} s after the last heartbeat; nobody is told when" if timed else ""
     note = f"The first of them whose patience ends asks for votes{when}."
@@ -213,7 +213,7 @@ def _silence(state: State, group: Group, timed: bool) -> Words | None:
 
 def _hear(names: list[str]) -> str:
     """Return the clause "<names> hear nothing any more", for followers that get no heartbeats."""
-    return f"{listed(names)} {verb(names, 'hears', 'hear')} nothing any more"
+    return f"{join_names(names)} {verb(names, 'hears', 'hear')} nothing any more"
 
 
 def _alone(state: State, group: Group, timed: bool) -> Words | None:
@@ -257,7 +257,7 @@ def _apart(state: State, group: Group, timed: bool) -> Words | None:
     ]
     cut = [p for p in unreachable if p not in (*down, *frozen, *starting, *isolated)]
     parts = [
-        f"{listed(names)} {verb(names, 'is', 'are')} {status}"
+        f"{join_names(names)} {verb(names, 'is', 'are')} {status}"
         for names, status in (
             (down, "down"),
             (frozen, "frozen"),
@@ -268,12 +268,12 @@ def _apart(state: State, group: Group, timed: bool) -> Words | None:
         if names
     ]
     n, spare = len(reachable), len(reachable) - group.quorum
-    margin = f", and {in_words(spare)} more may fail" if spare else "; none of them may fail now"
+    margin = f", and {spell_number(spare)} more may fail" if spare else "; none of them may fail now"
     note = f"{n} of {len(group.peers)} are enough to commit{margin}."
     if cut:
         ask_verb, its = verb(cut, "asks", "ask"), verb(cut, "its", "their")
         note = f"{_hear(cut)}, and {ask_verb} for votes when {its} patience ends."
-    return f"{leader.name} leads in term {leader.term}; {listed(parts)}.", note
+    return f"{leader.name} leads in term {leader.term}; {join_names(parts)}.", note
 
 
 def _lag(state: State, group: Group, timed: bool) -> Words | None:
@@ -286,7 +286,7 @@ def _lag(state: State, group: Group, timed: bool) -> Words | None:
     if n < 3:
         return None
     return (
-        f"{name} is {count_of(n, 'entry', 'entries')} behind {leader.name}.",
+        f"{name} is {pluralize(n, 'entry', 'entries')} behind {leader.name}.",
         f"{leader.name} leads in term {leader.term} and sends it what it lacks.",
     )
 
@@ -305,7 +305,7 @@ def _calm(state: State, group: Group) -> Words:
         return f"No leader of {title} is known yet.", "Nobody has said anything so far."
     spare = total - group.quorum
     note = (
-        f"{group.quorum} of {total} are enough, so {in_words(spare)} may fail."
+        f"{group.quorum} of {total} are enough, so {spell_number(spare)} may fail."
         if spare
         else f"{group.quorum} of {total} are needed: none may fail."
     )
@@ -317,7 +317,7 @@ def _calm(state: State, group: Group) -> Words:
     if focus.behind(state, group) or not leader.log.last:
         return f"{leads}.", note
     return fitting(
-        f"{leads}: all {total} have everything up to {amount(leader.log.last)}.", f"{leads}."
+        f"{leads}: all {total} have everything up to {format_int(leader.log.last)}.", f"{leads}."
     ), note
 
 
@@ -334,7 +334,7 @@ def _list(state: State) -> Words:
     leaderless = [short_name(g.title, 24) for g in groups if leader_of(state, g) is None]
     if leaderless:
         names = (
-            listed(leaderless)
+            join_names(leaderless)
             if len(leaderless) < 4
             else f"{', '.join(leaderless[:3])} and {len(leaderless) - 3} more"
         )
@@ -342,7 +342,7 @@ def _list(state: State) -> Words:
     elif len(groups) == 1:
         sentence = "One RAFT group, and it has a leader."
     else:
-        sentence = f"{count_of(len(groups), 'RAFT group')}, each with a leader."
+        sentence = f"{pluralize(len(groups), 'RAFT group')}, each with a leader."
     note = "See one from near: %natslab view raft STREAM, or click its row."
     return sentence, f"{note} To sort them, open the table: T." if len(groups) > 1 else note
 
@@ -411,16 +411,16 @@ def table(state: State) -> Table:
         rows.append([
             name,
             says(state, group, member),
-            amount(member.term) if member.term else "-",
-            amount(member.log.last),
-            amount(member.commit),
+            format_int(member.term) if member.term else "-",
+            format_int(member.log.last),
+            format_int(member.commit),
             entries(first, end) if first else "-",
-            amount(lags.get(name, 0)) if leader is not None else "-",
-            amount(matched) if leader is not None and leader.name != name and matched else "-",
+            format_int(lags.get(name, 0)) if leader is not None else "-",
+            format_int(matched) if leader is not None and leader.name != name and matched else "-",
             f"{len(reachable)} of {len(group.peers)}" if reachable else "-",
         ])  # fmt: skip
         keys.append(f"srv/{name}")
-    for name in sorted((s for s in state.servers if s not in group.peers), key=natural):
+    for name in sorted((s for s in state.servers if s not in group.peers), key=natural_key):
         rows.append([name, f"{state.servers[name]}, no replica", *["-"] * 7])
         keys.append("group/title")
     for entry in visible(state, group):
@@ -430,13 +430,13 @@ def table(state: State) -> Table:
             "will go" if focus.cell(state, group, holder, entry.index) == "divergent" else "not committed"
         )
         rows.append([
-            f"entry {entry.index}", f"{status}, on {listed(holders)}", amount(entry.term), "", "", "", "", "",
+            f"entry {entry.index}", f"{status}, on {join_names(holders)}", format_int(entry.term), "", "", "", "", "",
             f"{len(holders)} of {len(group.peers)}",
         ])  # fmt: skip
         keys.append(f"entry/{entry.index}/{entry.term}")
     total = len(group.peers)
     if total > 1 or focus.old_leaders(state, group):
-        term, last, commit = amount(group.term), amount(group.last), amount(group.commit)
+        term, last, commit = format_int(group.term), format_int(group.last), format_int(group.commit)
         rows.append(
             ["quorum", _quorum(state, group), term, last, commit, "", "", "", f"{group.quorum} of {total}"]
         )
@@ -445,11 +445,21 @@ def table(state: State) -> Table:
     if election is not None:
         received = len(election.knows(state.now))
         rows.append(
-            ["votes", _fates(election), amount(election.term), "", "", "", "", "", f"{received} of {total}"]
+            [
+                "votes",
+                _fates(election),
+                format_int(election.term),
+                "",
+                "",
+                "",
+                "",
+                "",
+                f"{received} of {total}",
+            ]
         )
         keys.append(f"votes/{election.who}")
     for blocked, reason in troubled(state, group):
-        term, last, commit = amount(blocked.term), amount(blocked.last), amount(blocked.commit)
+        term, last, commit = format_int(blocked.term), format_int(blocked.last), format_int(blocked.commit)
         rows.append([blocked.title, reason, term, last, commit, "", "", "", ""])
         keys.append(focus.key_of(blocked))
     return Table(COLUMNS, rows, keys)
@@ -497,7 +507,7 @@ def _groups(state: State) -> Table:
     """Return a table with a row per listed group and a total; of the servers if there are no groups."""
     rows, keys = [], []
     if not focus.listed(state):
-        servers = sorted(state.servers, key=natural)[:9]
+        servers = sorted(state.servers, key=natural_key)[:9]
         return Table(
             ["Server", "Is"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
         )
@@ -506,8 +516,8 @@ def _groups(state: State) -> Table:
         lags = focus.behind(state, group)
         worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
         rows.append([
-            group.title, group.type, leader.name if leader else "nobody", amount(group.term),
-            amount(group.commit), f"{len(group.peers)}", amount(worst[1]) if leader else "-", worst[0] or "-",
+            group.title, group.type, leader.name if leader else "nobody", format_int(group.term),
+            format_int(group.commit), f"{len(group.peers)}", format_int(worst[1]) if leader else "-", worst[0] or "-",
         ])  # fmt: skip
         keys.append(focus.key_of(group))
     if rows:

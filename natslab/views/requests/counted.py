@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.tape.event import INBOXES, SENT
 from natslab.views._traffic.chart import Chart, Section, rows_of, where
 from natslab.views.requests.state import State
@@ -17,7 +17,7 @@ def chart_of(state: State) -> Chart:
     ]
     answered = [(c, c.meters[INBOXES]) for c in requesters if c.meters[INBOXES].total]
     unanswered = [(c, c.meters[SENT]) for c in requesters if SENT in c.meters and not c.meters[INBOXES].total]
-    got, none = count_of(len(answered), "client"), count_of(len(unanswered), "client")
+    got, none = pluralize(len(answered), "client"), pluralize(len(unanswered), "client")
     sections = [
         Section(f"Came to the inboxes of {got}", rows_of(answered, lambda c, _: c.name, where), 12),
         Section(f"Sent by {none} with an empty inbox", rows_of(unanswered, lambda c, _: c.name, where), 6),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.text import fit, isolate, plain, short_name, text_width
@@ -143,7 +143,9 @@ class Lifelines:
         # Members of a queue group are placed side by side.
         order = sorted(clients, key=lambda client: (list(clients).index(client), client))
         seen = list(dict.fromkeys(self.queues.get(client, f"\n{client}") for client in order))
-        order.sort(key=lambda client: (seen.index(self.queues.get(client, f"\n{client}")), natural(client)))
+        order.sort(
+            key=lambda client: (seen.index(self.queues.get(client, f"\n{client}")), natural_key(client))
+        )
         if len(order) > limit:
             busy = [client for client in order if any(client in r.legs for r in self.shown)]
             keep = set((busy + [client for client in order if client not in busy])[: limit - 1])

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import in_words, listed
+from natslab._util.text import join_names, spell_number
 from natslab.drawing.text import SENTENCE, short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.requests.counted import chart_of
@@ -26,7 +26,7 @@ def _empty(state: State) -> tuple[str, str]:
         return unheard(state), "Requests appear here when one is up."
     start = "No client of this lab sent a request yet" if state.strangers else "No request yet"
     if state.of:
-        return f"{start} for {listed([short_name(o, 30) for o in state.of])}.", ""
+        return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
     return (
         f"{start}.",
         "A request is a message with an inbox for the answer, and a time to wait for it.",
@@ -76,7 +76,7 @@ def headline_of(state: State) -> str:
                 text += f" in {low[:-3].strip()} to {high}"
             else:
                 text += f" in {low} to {high}"
-        parts.append((in_words(n) if state.total > 1 else "", text))
+        parts.append((spell_number(n) if state.total > 1 else "", text))
     counts = ", ".join(f"{n} {text}".strip() for n, text in parts)
     sentence = f"{state.total} request{'s' if state.total > 1 else ''}: {counts}."
     return sentence if len(sentence) <= SENTENCE else describe(state)[0]
@@ -157,7 +157,9 @@ def verdict_of(r: Request) -> tuple[str, str]:
         rivals = sum(q == queue for q in r.among.values()) if queue else len(r.legs)
         reason = f"by {by}" if by else "by the server itself" if not r.legs else ""
         if reason and rivals > 1:
-            reason += f", one of {in_words(rivals)}" if queue else f", the first of {in_words(rivals)}"
+            reason += (
+                f", one of {spell_number(rivals)}" if queue else f", the first of {spell_number(rivals)}"
+            )
         return f"answered in {took}", reason
     if r.outcome == "error":
         return f"failed in {took}", short_name(f"{by}: {r.error}" if by else r.error, 44)
@@ -168,7 +170,7 @@ def verdict_of(r: Request) -> tuple[str, str]:
     if r.outcome == "timeout":
         headline = f"timed out after {took}"
         if r.answers:
-            return headline, f"with {in_words(r.answers)} of the answers"
+            return headline, f"with {spell_number(r.answers)} of the answers"
         if r.late:
             late = next(
                 (short_name(x.by, 14) for x, f in zip(r.replies, r.fates, strict=True) if f == "late"), ""

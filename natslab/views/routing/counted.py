@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, count_of, listed
+from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.text import plain, short_name
 from natslab.tape.event import SENT
 from natslab.tape.subject import example
@@ -17,17 +17,17 @@ def chart_of(state: State) -> Chart:
         (c, m) for c, m in traffic.subscriptions if not state.hides(m.subject) and state.concerns(m.subject)
     ]
     rows = rows_of(subs, lambda _, meter: meter.subject, _subscribers)
-    subjects = count_of(len({row.name for row in rows}), "subject")
-    title = f"{count_of(len(subs), 'subscription')} to {subjects}"
+    subjects = pluralize(len({row.name for row in rows}), "subject")
+    title = f"{pluralize(len(subs), 'subscription')} to {subjects}"
     sections = [Section(title, rows, 5 if state.messages else 12, subjects=True)]
     if not state.of:  # no counter records which subject a client sends to
         sent = [(client, client.meters[SENT]) for client in traffic.clients.values() if SENT in client.meters]
         senders = rows_of(sent, lambda client, _: client.name, where)
-        heading = f"Sent by {count_of(len(sent), 'client')}, to any subject"
+        heading = f"Sent by {pluralize(len(sent), 'client')}, to any subject"
         sections.append(Section(heading, senders, 3 if state.messages else 6))
     top = max(rows, key=lambda row: (row.rate, row.total), default=None)
     if top is None:
-        about = f" to {short_name(listed(state.of), 40)}" if state.of else ""
+        about = f" to {short_name(join_names(state.of), 40)}" if state.of else ""
         sentence = f"No subscription{about} is reported."
     elif top.rate or (top.total and not traffic.window):
         sentence = f"{title}; the busiest is {short_name(top.name, 36)}."

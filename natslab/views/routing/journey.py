@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import plain, short_name, text_width
@@ -71,7 +71,7 @@ def journey_of(message: Message, y: float, right: float) -> tuple[list[Mark], fl
             marks.append(draw_step(step, x, y + LINE * visit.row, pitch, first, 0))
     low = y + LINE * max(v.row for v in shown)
     if len(shown) < len(visits):
-        text = f"and {count_of(len(visits) - len(shown), 'more server')}"
+        text = f"and {pluralize(len(visits) - len(shown), 'more server')}"
         marks.append(label("trace/servers", FIRST - 5, low + 58, text, "t12 ink2"))
         low += 22
     return marks, low
@@ -85,7 +85,7 @@ def _steps(message: Message, visit: Part, compact: bool) -> None:
         if compact and len(clients) > 2 and is_delivery(hop):
             if hop is clients[0][1]:
                 names = ", ".join(short_name(h.client, 20) for _, h in clients[:8])
-                text = f"→ {amount(len(clients))} clients"
+                text = f"→ {format_int(len(clients))} clients"
                 visit.steps.append(
                     Step(f"hop/{message.id}/{i}", "flight", text, "", hop.t, True, f"To {names}.")
                 )

@@ -6,7 +6,7 @@ from typing import Literal
 
 import msgspec
 
-from natslab._util.text import command, count_of
+from natslab._util.text import command, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point, around, straight
 from natslab.drawing.pen import Pen, rect
@@ -113,7 +113,7 @@ def _box_words(state: State, shown: Shown) -> str:
         if state.servers[server] not in UP:
             return f"{server} is {state.servers[server]}"
         return f"nats-server {server}"
-    return f"in at {server}" if server else count_of(len(state.servers), "server")
+    return f"in at {server}" if server else pluralize(len(state.servers), "server")
 
 
 def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
@@ -121,8 +121,8 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_names(state, shown))
-    pubs_title = count_of(n, "publisher") if n else "no publisher yet"
-    subs_title = count_of(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
+    pubs_title = pluralize(n, "publisher") if n else "no publisher yet"
+    subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
     if state.foreign:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
@@ -133,7 +133,7 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
         verb = "is" if shown.hidden == 1 else "are"
         services = any(s.open and s.subject.startswith("$SRV.") for s in state.subs.values())
         kind = ("other", "others") if services else ("inbox", "inboxes")
-        text = f"{count_of(shown.hidden, *kind)} {verb} not drawn"
+        text = f"{pluralize(shown.hidden, *kind)} {verb} not drawn"
         marks.label("head/hidden", at.text, plan.bottom + 12, text, "t11 ink3", room=at.right - at.text)
     counted = state.published or any(v.sub.received for v in shown.verdicts)
     if counted and shown.verdicts and at is not SLIM:
@@ -242,7 +242,7 @@ def _pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> G
         base = 6.0 if node.text == "*" else 4.5
         pen.label("text", w / 2, base, fit(node.text, w - 10, "t12 mono"), ink + " middle")
     pattern = plain(".".join(node.prefix))
-    title, details = f"{pattern}: {count_of(sub_count, 'subscription')} from here on.", {"pattern": pattern}
+    title, details = f"{pattern}: {pluralize(sub_count, 'subscription')} from here on.", {"pattern": pattern}
     return pen.group(
         title, x=node.left, y=node.y, state={**details, "subscriptions": sub_count}, light=linked
     )
@@ -331,19 +331,19 @@ def _publishers(
             subject = message.published_as if message is not None and active else publisher.subject
             title, second = plain(name), fit(subject, plan.at.pub - 33, "t11 mono")
             tooltip = (
-                f"{title} published {count_of(publisher.count, 'message')}, the last to {plain(subject)}."
+                f"{title} published {pluralize(publisher.count, 'message')}, the last to {plain(subject)}."
             )
             if state.foreign:
                 tooltip = f"{title}: its last traced message went to {plain(subject)}."
             elif name not in state.publishers and name in state.sent:
                 second = "only counted"
-                sent = count_of(state.sent[name], "message")
+                sent = pluralize(state.sent[name], "message")
                 tooltip = f"{title} is no client of this lab: its server counted {sent} from it."
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
             title, second = f"×{len(others)} more", ""
-            sent = count_of(sum(p.count for p in others), "traced message" if state.foreign else "message")
-            tooltip = f"{count_of(len(others), 'more publisher')}: {sent}."
+            sent = pluralize(sum(p.count for p in others), "traced message" if state.foreign else "message")
+            tooltip = f"{pluralize(len(others), 'more publisher')}: {sent}."
         pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, active))
         title = fit(title, plan.at.pub - 33, "t14 w6", 3)
         pen.label("name", 0, -4, title, "t14 w6" if active or not has_message else "t14 ink3")
@@ -422,7 +422,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
             classes = "fill edge stored" if filled else classes
             pen.rect(key, x - 8.25, -8.25, 16.5, 16.5, classes, 3, width=1.5)
         patterns = ", ".join(stream.subjects)
-        tally = count_of(stream.messages, "message")
+        tally = pluralize(stream.messages, "message")
         title = fit(name, 100 if narrow else max_width - text_width(tally, "t11"), "t14 w6")
         runs = [(title, "t14 w6" if got else "t14 ink3")]
         runs = runs if narrow else beside(runs, [(tally, "t11 ink3")])
@@ -439,7 +439,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
                 y=round(y, 2),
                 marks=pen.marks,
                 title=f"The stream {plain(name)} keeps a copy of {plain(patterns) or 'what it captures'}: "
-                f"{count_of(stream.messages, 'message')}.",
+                f"{pluralize(stream.messages, 'message')}.",
                 state={"stream": name, "messages": stream.messages},
                 light=[f"way/store/{name}"],
             )

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point, straight
 from natslab.drawing.pen import Pen, path, rect
@@ -61,15 +61,15 @@ def rows_of(plan: Plan, shown: Shown, layers: Layers) -> None:
         y = plan.rest_y
         points = [*plan.into(y, bool(hits)), (at.port, y)]
         layers.way("way/sub/more", points, bool(hits))
-        total = amount(sum(v.sub.received for v in plan.rest))
-        runs: list[Run] = [(f"×{amount(len(plan.rest))} more", "t13 w6" if hits else "t13 ink3")]
+        total = format_int(sum(v.sub.received for v in plan.rest))
+        runs: list[Run] = [(f"×{format_int(len(plan.rest))} more", "t13 w6" if hits else "t13 ink3")]
         if hits and at is not SLIM:
-            runs = beside(runs, [(f"{amount(len(hits))} reached", "t11 ink2")])
+            runs = beside(runs, [(f"{format_int(len(hits))} reached", "t11 ink2")])
         pen = Pen("sub/more")
         pen.add(_port(pen.key, bool(hits)))
         pen.label("name", at.text - at.port, 4.5, runs)
         pen.label("count", at.right - at.port, 4.5, total, "t11 num ink3 end")
-        title = f"{count_of(len(plan.rest), 'more subscription')} with other patterns."
+        title = f"{pluralize(len(plan.rest), 'more subscription')} with other patterns."
         layers.things.append(pen.group(title, x=at.port, y=y, light=["way/sub/more"]))
 
 
@@ -160,7 +160,7 @@ def _head(leaf: Leaf, at: Places, name: str, has_message: bool) -> Group:
         runs = beside(pattern, _reason(miss, left) if miss else [])
         pen.label("subject", at.text, leaf.top + 14, runs)
     lead = f"The queue group {plain(leaf.queue)} asks" if leaf.queue else "These subscriptions ask"
-    title = f"{lead} for {plain(leaf.pattern)}: {count_of(leaf.size, 'subscription')}."
+    title = f"{lead} for {plain(leaf.pattern)}: {pluralize(leaf.size, 'subscription')}."
     return Group(key=f"{leaf.key}/head", marks=pen.marks, title=title, light=leaf.lights)
 
 
@@ -188,7 +188,7 @@ def _row(leaf: Leaf, at: Places, v: Verdict, has_message: bool) -> Group:
 
 def _tally(v: Verdict, has_message: bool) -> str:
     """Return a subscription's received count as text; "" if it is 0 and no message is shown."""
-    return amount(v.sub.received) if has_message or v.sub.received else ""
+    return format_int(v.sub.received) if has_message or v.sub.received else ""
 
 
 def _line(
@@ -198,8 +198,11 @@ def _line(
     if v is None:
         got = any(m.got for m in leaf.more)
         key = f"{leaf.key}/more"
-        name, count = f"×{amount(len(leaf.more))} more", amount(sum(m.sub.received for m in leaf.more))
-        title = f"{count_of(len(leaf.more), 'more subscription')} to {plain(leaf.pattern)}."
+        name, count = (
+            f"×{format_int(len(leaf.more))} more",
+            format_int(sum(m.sub.received for m in leaf.more)),
+        )
+        title = f"{pluralize(len(leaf.more), 'more subscription')} to {plain(leaf.pattern)}."
         details: dict[str, Any] = {"count": len(leaf.more)}
     else:
         got, key, name, count = v.got, v.sub.key, v.sub.client, _tally(v, has_message)
@@ -243,7 +246,7 @@ def _told(v: Verdict, has_message: bool) -> str:
     lead = f"{plain(v.sub.client)} asked for {plain(v.sub.subject)}"
     if v.sub.queue:
         lead += f" in the queue group {plain(v.sub.queue)}"
-    so_far = f"{count_of(v.sub.received, 'message')} so far."
+    so_far = f"{pluralize(v.sub.received, 'message')} so far."
     if not has_message:
         return f"{lead}; {so_far}"
     if v.got:

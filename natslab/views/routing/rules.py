@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from natslab._util.text import amount, listed
+from natslab._util.text import format_int, join_names
 from natslab.drawing.text import short_name
 from natslab.tape.event import Hop
 from natslab.views.routing.state import Message, State, branch_of, with_rest
@@ -60,9 +60,9 @@ class Rule:
     def words(self) -> str:
         """A sentence with each destination's count, e.g. "Of 10 traced: 8 to a and 2 lost." """
         parts = [
-            f"{amount(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'lost'}" for b in self.branches
+            f"{format_int(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'lost'}" for b in self.branches
         ]
-        return f"Of {amount(self.total)} traced: {listed(parts)}."
+        return f"Of {format_int(self.total)} traced: {join_names(parts)}."
 
 
 def configured(state: State) -> dict[str, list[tuple[str, int]]]:

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
 from natslab.views._contract import ViewState
@@ -134,7 +134,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     @property
     def captured(self) -> list[str]:
         """The sorted names of the streams that stored it, or would have in a dry run."""
-        return sorted((h.stream for h in self.hops if h.step == "store" and not h.error), key=natural)
+        return sorted((h.stream for h in self.hops if h.step == "store" and not h.error), key=natural_key)
 
     @property
     def stored_in(self) -> list[str]:

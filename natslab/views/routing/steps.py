@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from natslab._util.text import amount
+from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Group
 from natslab.drawing.text import fit, plain, text_width
@@ -79,7 +79,7 @@ def _micro(seconds: float, first: bool) -> str:
     us = max(0, round(seconds * 1e6))
     if first:
         return "0 µs"
-    return f"+{amount(us)} µs" if us < 10_000 else f"+{amount(us // 1000)} ms"
+    return f"+{format_int(us)} µs" if us < 10_000 else f"+{format_int(us // 1000)} ms"
 
 
 def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: float) -> Group:

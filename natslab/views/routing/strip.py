@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import placed
@@ -38,7 +38,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         verdict = "agrees with the matcher, where it went"
     elif differs:
         verdict = (
-            f"differs from the matcher: {fit(listed(sorted(set(differs))), min(240, right - 330), 't12')}"
+            f"differs from the matcher: {fit(join_names(sorted(set(differs))), min(240, right - 330), 't12')}"
         )
     else:
         verdict = "agrees with the matcher"
@@ -53,7 +53,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
     end = x + runs_width(runs)
 
     if servers > 1:
-        summary = f"{count_of(message.deliveries, 'delivery', 'deliveries')}, {count_of(servers, 'server')}"
+        summary = f"{pluralize(message.deliveries, 'delivery', 'deliveries')}, {pluralize(servers, 'server')}"
         if end + 14 + text_width(summary, "t11") <= right:
             pen.label("deliveries", end + 14, y, summary, "t11 ink3")
         journey, low = journey_of(message, y + 34, right)
@@ -90,7 +90,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         if last and hidden > 0:
             at = 30 + pitch * len(part)
             pen.circle("more/dot", at, ly, 5.5, "edge flight base-ground", 2)
-            pen.label("more", at - 5, ly + 22, f"×{amount(hidden)} more", "t12 ink2")
+            pen.label("more", at - 5, ly + 22, f"×{format_int(hidden)} more", "t12 ink2")
     return pen.marks, base + 66 * (len(lines) - 1) + 60
 
 
@@ -105,7 +105,7 @@ def _bracket(
     if len(indices) < 2:
         return
     x0, x1 = 25 + pitch * indices[0], min(right, 25 + pitch * indices[-1] + min(pitch - 12, 96))
-    text = count_of(count, "delivery", "deliveries")
+    text = pluralize(count, "delivery", "deliveries")
     half = text_width(text, "t11") / 2
     x = max((x0 + x1) / 2, free + 12 + half)
     if x + half > x1:
@@ -120,10 +120,12 @@ def _counted(state: State, shown: Shown, max_width: float) -> str:
     """Return a one-line summary of who published and received the shown burst, about `max_width` long."""
     burst = shown.burst
     assert burst is not None
-    publishers = listed([plain(p) for p in sorted(burst.publishers)][:3]) if burst.publishers else "nobody"
+    publishers = (
+        join_names([plain(p) for p in sorted(burst.publishers)][:3]) if burst.publishers else "nobody"
+    )
     got = sorted((v for v in shown.verdicts if v.got), key=lambda v: (-v.sub.burst, v.sub.client))
-    text = f"{amount(burst.count)} published by {publishers}"
-    parts = [f"{amount(v.sub.burst)} received by {plain(v.sub.client)}" for v in got]
+    text = f"{format_int(burst.count)} published by {publishers}"
+    parts = [f"{format_int(v.sub.burst)} received by {plain(v.sub.client)}" for v in got]
     kept = 0
     for part in parts:
         if text_width(f"{text}; {part}, and more", "t12") > max_width:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.layout import straight
 from natslab.drawing.pen import Pen, rect
@@ -61,12 +61,12 @@ def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark]
         pen.add(glyphs.port(f"{pen.key}/in", at.box, entry))
         if at is FULL:
             pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
-            pen.label("total", 24, entry + 14, f"{amount(rule.total)} traced", "t11 ink3")
+            pen.label("total", 24, entry + 14, f"{format_int(rule.total)} traced", "t11 ink3")
         shares = "; ".join(f"{plain(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES])
         heads.add(pen.group(f"The mapping of {plain(rule.source)}. {shares}.", y=y))
         y += height + 12
     if hidden := len(configured(state)) - len(rules):
-        heads.label("more", at.box + 12, y + 6, f"and {count_of(hidden, 'more mapping')}", "t11 ink3")
+        heads.label("more", at.box + 12, y + 6, f"and {pluralize(hidden, 'more mapping')}", "t11 ink3")
         y += 20
     floor = rect("rules/box", at.box, top, at.out - at.box, y - top, "edge hair base-floor", 12)
     return [floor, *heads.marks], y
@@ -134,7 +134,7 @@ def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) 
     if branch.seen:
         pen.rect(f"{key}/bar", at.bar, y - 8, max(2, scale * branch.seen), 16, f"fill {_look(branch)[0]}", 3)
     size = "t16" if rule.total < 10_000 else "t11"
-    pen.label(f"{key}/seen", at.right, y + 5, amount(branch.seen), f"{size} w6 num end")
+    pen.label(f"{key}/seen", at.right, y + 5, format_int(branch.seen), f"{size} w6 num end")
 
 
 def _origins(source: list[str], token: str) -> list[int]:

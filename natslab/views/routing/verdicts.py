@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
 from natslab.views.routing.state import LINKS, RECENT, Burst, Message, State, Subscription
@@ -125,7 +125,7 @@ def shown_of(state: State) -> Shown:
         )
         if burst is not None:
             if v.got:
-                v.note = f"+{amount(sub.burst)}"
+                v.note = f"+{format_int(sub.burst)}"
             elif not v.matched:
                 _why_not(v, subject)
             elif not sub.foreign and (account := state.account_of(sub)):
@@ -253,7 +253,7 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
         if not v.sub.queue and complete and not crossed:
             if v.matched and not v.got and not v.why:
                 if 0 < v.sub.limit <= v.sub.received:
-                    v.why = [(f"had the {amount(v.sub.limit)} it asked for", "")]
+                    v.why = [(f"had the {format_int(v.sub.limit)} it asked for", "")]
                 elif began - v.sub.since < RACE:
                     v.why = [("subscribed at that moment", "")]
             v.differs = v.got if not v.matched else not v.got and not v.why
@@ -271,7 +271,7 @@ def _why_not(v: Verdict, subject: str) -> None:
             if token == ">":
                 v.why = [("wants more after ", ""), (given[-1], "mono")]
             else:
-                v.why = [(f"wants {count_of(len(pattern), 'token')}, got {len(given)}", "")]
+                v.why = [(f"wants {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
             v.short = [("too short", "")]
             return
         if token not in ("*", ">", given[i]):
@@ -280,5 +280,5 @@ def _why_not(v: Verdict, subject: str) -> None:
             v.short = [("wants ", ""), (token, "mono")]
             return
     v.fail = len(pattern) - 1
-    v.why = [(f"wants {count_of(len(pattern), 'token')}, got {len(given)}", "")]
+    v.why = [(f"wants {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
     v.short = [("too long", "")]

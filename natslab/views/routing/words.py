@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from natslab._util.text import amount, command, count_of, in_words, listed, natural
+from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import fit, plain, short_name, text_width
 from natslab.tape.subject import example, matches
 from natslab.views._contract import Table
@@ -38,9 +38,9 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
         return [("There is no server yet.", "")]
     if shown.message is None and shown.burst is None:
         n = len(shown.verdicts)
-        about = f" to {fit(listed(list(state.of)), 240, 't16')}" if state.of else ""
+        about = f" to {fit(join_names(list(state.of)), 240, 't16')}" if state.of else ""
         external = [short_name(name, 24) for name in state.sent]
-        senders = listed([*external[:2], "others"] if len(external) > 3 else external)
+        senders = join_names([*external[:2], "others"] if len(external) > 3 else external)
         if not n and external:
             if about:
                 return [(f"Nobody subscribes yet, and no client of this lab published{about}.", "")]
@@ -52,9 +52,9 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
             # Of two subscriptions, both may have got the same message.
             several = sum(v.sub.received > 0 for v in shown.verdicts) > 1
             quantity = (
-                f"{count_of(received, 'copy', 'copies')} of messages"
+                f"{pluralize(received, 'copy', 'copies')} of messages"
                 if several
-                else count_of(received, "message")
+                else pluralize(received, "message")
             )
             if state.now - state.rush <= GAP:
                 # Receivers report at once, but a lab publisher only when it is done.
@@ -62,13 +62,13 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
             return [(f"{quantity} came from clients this lab does not see.", "")]
         waits = "subscription waits" if n == 1 else "subscriptions wait"
         if external:
-            return [(f"No client of this lab published{about} yet: {amount(n)} {waits}.", "")]
-        return [(f"Nothing was published{about} yet: {amount(n)} {waits}.", "")]
+            return [(f"No client of this lab published{about} yet: {format_int(n)} {waits}.", "")]
+        return [(f"Nothing was published{about} yet: {format_int(n)} {waits}.", "")]
     if shown.burst is not None:
         burst = shown.burst
         if burst.count == 1:
             return _reached(shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
-        runs = [(f"{count_of(burst.count, 'message')} to ", "")]
+        runs = [(f"{pluralize(burst.count, 'message')} to ", "")]
         if len(burst.subjects) == 1:
             runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
         else:
@@ -103,9 +103,9 @@ def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
                 subject,
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
-        return [subject, (f" {verb} none of {count_of(shown.there, 'subscription')}.", "")]
+        return [subject, (f" {verb} none of {pluralize(shown.there, 'subscription')}.", "")]
     qualifier = "at least " if unknown else ""
-    head = f" {verb} {qualifier}{amount(shown.reached)} of {count_of(shown.there, 'subscription')}: "
+    head = f" {verb} {qualifier}{format_int(shown.reached)} of {pluralize(shown.there, 'subscription')}: "
     available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
     names = _names(shown)
     kept = len(names)
@@ -119,8 +119,8 @@ def _some(names: list[str], kept: int) -> str:
     """Return the first `kept` names as a list in prose, ending in e.g. "three more" if there are others."""
     omitted = len(names) - kept
     if not omitted:
-        return listed(names)
-    return listed([*names[:kept], f"{in_words(omitted)} more" if omitted <= 12 else "others"])
+        return join_names(names)
+    return join_names([*names[:kept], f"{spell_number(omitted)} more" if omitted <= 12 else "others"])
 
 
 def note_of(state: State, shown: Shown) -> list[Run]:
@@ -131,7 +131,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
         f"{n} is {s}" for n, s in sorted(state.servers.items()) if s not in ("up", "starting", "lame duck")
     ]
     if down:
-        pieces.append([(f"{listed(down)} now.", "")])
+        pieces.append([(f"{join_names(down)} now.", "")])
     if not state.servers and not state.subs and not state.published:
         pieces.append([("Start one: ", ""), ("%natslab up", "mono")])
     elif message is None and shown.burst is None:
@@ -163,13 +163,13 @@ def note_of(state: State, shown: Shown) -> list[Run]:
                 for name, info in state.streams.items()
                 if any(matches(p, subject) for p in info.subjects for subject in shown.burst.subjects)
             )
-            text = f"{listed([short_name(name, 24) for name in capturing[:3]])} stored none of it yet."
+            text = f"{join_names([short_name(name, 24) for name in capturing[:3]])} stored none of it yet."
             pieces.append([("No client received any of it.", "")])
             if capturing and not shown.burst.refused:
                 pieces.insert(0, [(f"A stream takes it: {text}", "")])
         if shown.unknown:
             clients = [plain(name) for name in shown.unknown]
-            text = listed(clients) if len(clients) < 4 else "clients that are not the lab's"
+            text = join_names(clients) if len(clients) < 4 else "clients that are not the lab's"
             it = "it" if shown.burst.count == 1 else "any"
             pieces.insert(0, [(f"It is not known whether {text} got {it}.", "")])
     elif message is not None:
@@ -192,18 +192,18 @@ def _stored(burst: Burst) -> str:
     """Return which streams stored the burst, with counts if not all of it was stored; "" if none did."""
     stored = burst.stored
     if sum(stored.values()) >= burst.count:
-        return f"Stored in {plain(listed(list(stored)))}"
-    counts = listed([f"{name} stored {amount(n)}" for name, n in stored.items()])
-    return f"{plain(counts)} of {amount(burst.count)}" if stored else ""
+        return f"Stored in {plain(join_names(list(stored)))}"
+    counts = join_names([f"{name} stored {format_int(n)}" for name, n in stored.items()])
+    return f"{plain(counts)} of {format_int(burst.count)}" if stored else ""
 
 
 def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     """Return the note's candidate sentences on a traced message as lists of runs, most important first."""
     pieces: list[list[Run]] = []
     stored = [plain(s) for s in message.captured]
-    copy = f"a copy is stored in {listed(stored)}" if stored else ""
+    copy = f"a copy is stored in {join_names(stored)}" if stored else ""
     if message.dry and copy:
-        copy = f"a copy would be stored in {listed(stored)}"
+        copy = f"a copy would be stored in {join_names(stored)}"
     if message.outcome == "refused":
         return [[(f"In its words: {plain(message.error)}", "")]]
     shares = [[(r.words, "")] for r in rules_of(state, message) if r.met and r.weighted and r.total > 1]
@@ -215,7 +215,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         ]
     if shown.differs:
         clients = sorted({plain(v.sub.client) for v in shown.differs})
-        pieces.append([(f"Δ The server's trace and the matcher differ: {listed(clients[:4])}.", "")])
+        pieces.append([(f"Δ The server's trace and the matcher differ: {join_names(clients[:4])}.", "")])
     if message.dry:
         pieces.append([("A dry run: nothing was delivered or stored.", "")])
     isolated = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
@@ -259,7 +259,7 @@ def way_of(state: State, shown: Shown, message: Message) -> str:
         return ""
     first = message.hops[0].place
     start = f"It came in at {short_name(first, 24)}"
-    missed = listed([short_name(name, 24) for name in shown.missed[:3]]) if shown.missed else ""
+    missed = join_names([short_name(name, 24) for name in shown.missed[:3]]) if shown.missed else ""
     end = f"; {missed} did not get it." if missed else "."
     onward = [h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error]
     if not onward:
@@ -268,15 +268,15 @@ def way_of(state: State, shown: Shown, message: Message) -> str:
     for place in dict.fromkeys(h.place for h in onward):
         legs = []
         for via in dict.fromkeys(h.via for h in onward if h.place == place):
-            targets = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural)
+            targets = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural_key)
             names = [short_name(name, 24) for name in targets]
             extra = [f"{len(names) - 4} more"] if len(names) > 4 else []
-            legs.append(f"by {via} to {listed([*names[:4], *extra])}")
+            legs.append(f"by {via} to {join_names([*names[:4], *extra])}")
         begin = " and went " if place == first else f"; from {short_name(place, 24)} "
-        parts.append(f"{begin}{listed(legs)}")
+        parts.append(f"{begin}{join_names(legs)}")
     sentence = f"{start}{''.join(parts)}{end}"
     if text_width(sentence, "t13") > 852:
-        return f"{start} and went on to {count_of(len(onward), 'server')}{end}"
+        return f"{start} and went on to {pluralize(len(onward), 'server')}{end}"
     return sentence
 
 
@@ -307,37 +307,44 @@ def table(state: State) -> Table:
                 v.sub.subject,
                 v.sub.queue,
                 v.word if has_message else "",
-                amount(v.sub.received),
+                format_int(v.sub.received),
                 v.reason,
             ]
         )
         keys.append(plan.keys[v.sub.key])
     rest = ordered[TABLE:]
     if rest:
-        share = f"{amount(sum(v.got for v in rest))} of {amount(len(rest))}" if has_message else ""
+        share = f"{format_int(sum(v.got for v in rest))} of {format_int(len(rest))}" if has_message else ""
         rows.append(
-            [f"{amount(len(rest))} more", "", "", share, amount(sum(v.sub.received for v in rest)), ""]
+            [
+                f"{format_int(len(rest))} more",
+                "",
+                "",
+                share,
+                format_int(sum(v.sub.received for v in rest)),
+                "",
+            ]
         )
         keys.append(plan.keys[rest[0].sub.key])
     note = "".join(t for t, _ in note_of(state, shown))
     qualifier = "at least " if shown.unknown else ""
-    reached = f"{qualifier}{amount(shown.reached)} of {amount(shown.there)}" if rows else ""
+    reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.there)}" if rows else ""
     if shown.unknown and not shown.reached:
         reached = "not known"
     if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):
         reached = ""  # there is no message to inspect
     if shown.burst is not None:
-        subjects = count_of(len(shown.burst.subjects), "subject")
-        note = f"{count_of(shown.burst.count, 'message')} to {subjects}. {note}"
+        subjects = pluralize(len(shown.burst.subjects), "subject")
+        note = f"{pluralize(shown.burst.count, 'message')} to {subjects}. {note}"
     if rows or has_message:
-        total = amount(sum(v.sub.received for v in shown.verdicts))
+        total = format_int(sum(v.sub.received for v in shown.verdicts))
         subject = shown.subject or (shown.message.published_as if shown.message else "")
         rows.append(["all", subject, "", reached, total, note if has_message else ""])
         keys.append(shown.key)
     for rule in rules_of(state, shown.message):
         for branch in rule.branches:
             mapping = f"{rule.source} ⇒ {branch.to or 'lost'}"
-            rows.append(["(mapping)", mapping, "", "", amount(branch.seen), rule.share(branch)])
+            rows.append(["(mapping)", mapping, "", "", format_int(branch.seen), rule.share(branch)])
             keys.append(rule.key)
     if state.foreign:
         counted = chart_of(state).table()

@@ -6,7 +6,7 @@ from itertools import pairwise
 from statistics import median
 from typing import NamedTuple
 
-from natslab._util.text import count_of, lasting
+from natslab._util.text import format_elapsed, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit, short_name
@@ -54,7 +54,7 @@ def draw(state: State) -> Scene:
         scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{words.written(column.field, column.most)}"
         pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
     end = TOP + ROW * len(shown)
-    span = f"Each chart spans {lasting(columns[0].span)}; below it stands its newest value."
+    span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."
     pen.label("span", 24, end + 14, span, "t11 ink3")
     scene.marks += pen.marks
     for i, name in enumerate(shown):
@@ -89,7 +89,7 @@ def _row(state: State, name: str, columns: list[_Column]) -> Pen:
     status = [] if state.answers(name) else [(f"  {state.servers[name]}", "t12 ink2")]
     pen.label("name", 24, 20, [(fit(name, state.width - 370, "t13 w6"), "t13 w6"), *status])
     if count := state.series[name][-1].slow_consumers:
-        slow = f"{count_of(count, 'slow consumer')} since its start"
+        slow = f"{pluralize(count, 'slow consumer')} since its start"
         pen.label("slow", state.width - 24, 20, slow, "t11 ink2 end")
     for column in columns:
         _chart(pen, state, name, column)

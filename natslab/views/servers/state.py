@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.tape.event import Event, Server, Snap
 from natslab.tape.measurements import STEP, Reading, keep
 from natslab.views._contract import ViewState, fold_common
@@ -28,7 +28,7 @@ class State(ViewState, kw_only=True):
             problem = not self.answers(name) or self.slow(name) or self.restarts(name)
             return not problem, self.series[name][0].in_msgs - self.series[name][-1].in_msgs
 
-        return sorted(sorted(self.series, key=urgency_key)[:SHOWN], key=natural)
+        return sorted(sorted(self.series, key=urgency_key)[:SHOWN], key=natural_key)
 
     def answers(self, name: str) -> bool:
         """Return whether a server is up, so that its newest reading is current."""

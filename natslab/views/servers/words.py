@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of, size
+from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.servers.state import SHOWN, State
@@ -19,7 +19,9 @@ FIELDS = {
 
 def written(field: str, value: float) -> str:
     """Return a VARZ field's value as text: a percentage for cpu, a size for mem, else a whole number."""
-    return f"{value:.0f} %" if field == "cpu" else (size if field == "mem" else amount)(round(value))
+    return (
+        f"{value:.0f} %" if field == "cpu" else (format_size if field == "mem" else format_int)(round(value))
+    )
 
 
 def newest(state: State, name: str, field: str) -> str:
@@ -60,7 +62,7 @@ def _sentence(state: State) -> str:
             return f"{short_name(name)} is {state.servers[name]}: its lines end with its last report."
     name = max(shown, key=lambda name: _slow(state, name))
     if count := _slow(state, name):
-        return f"{short_name(name)} counted {count_of(count, 'slow consumer')} in this time."
+        return f"{short_name(name)} counted {pluralize(count, 'slow consumer')} in this time."
     for name in shown:
         if state.restarts(name):
             return f"{short_name(name)} has restarted, and its counters began anew."
@@ -68,7 +70,7 @@ def _sentence(state: State) -> str:
         return "Rates come with the next report."
     name = max(shown, key=lambda name: _peak(state, name))
     qualifier = " the most:" if len(shown) > 1 else ""
-    return f"{short_name(name)} took in{qualifier} up to {count_of(_peak(state, name), 'message')} a second."
+    return f"{short_name(name)} took in{qualifier} up to {pluralize(_peak(state, name), 'message')} a second."
 
 
 def table(state: State) -> Table:
@@ -79,7 +81,7 @@ def table(state: State) -> Table:
             name,
             state.servers[name],
             *(newest(state, name, field) for field in FIELDS),
-            *map(amount, (_peak(state, name), _slow(state, name), len(state.restarts(name)))),
+            *map(format_int, (_peak(state, name), _slow(state, name), len(state.restarts(name)))),
         ]
         for name in shown
     ]

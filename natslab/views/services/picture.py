@@ -6,7 +6,7 @@ import math
 from itertools import groupby
 from typing import NamedTuple
 
-from natslab._util.text import amount, command, waited
+from natslab._util.text import command, format_int, format_wait
 from natslab.drawing.glyphs import legend_sign, port
 from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
@@ -130,7 +130,7 @@ def _head(pen: Pen, block: Block, y: float, height: float) -> None:
         x = block.x(10.0**power)
         pen.path(f"{n}/grid{power}", f"M{px(x)} {px(y)}V{px(y + height)}", "edge hair")
         if x >= next_x:
-            pen.label(f"{n}/tick{power}", x, y - 9, waited(10 ** (power + 9)), "t11 ink3 middle")
+            pen.label(f"{n}/tick{power}", x, y - 9, format_wait(10 ** (power + 9)), "t11 ink3 middle")
             next_x = x + 48
 
 
@@ -201,7 +201,7 @@ def _cell(instance: Instance, block: Block, y: float) -> Group:
         icon_x = round(x + ERRORS - 9 - text_width(errors, "t12 w6"))
         pen.add(*legend_sign("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
-        pen.label("open", x + ERRORS, 19, f"{amount(endpoint.unanswered)} unanswered", "t11 ink2 end")
+        pen.label("open", x + ERRORS, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
     _answers(pen, endpoint, block, "stored" if instance.gone else "done")
     stats = ", ".join(filter(None, [words.counts([endpoint]), words.latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""

@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
@@ -78,7 +78,7 @@ class State(ViewState, kw_only=True):
         """The instances of each service, sorted by version and name."""
         by_service: dict[str, list[Instance]] = {}
         for instance in sorted(
-            self.instances.values(), key=lambda i: (i.service, natural(i.version), natural(i.name))
+            self.instances.values(), key=lambda i: (i.service, natural_key(i.version), natural_key(i.name))
         ):
             by_service.setdefault(instance.service, []).append(instance)
         return by_service

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from statistics import median
 
-from natslab._util.text import amount, count_of, waited
+from natslab._util.text import format_int, format_wait, pluralize
 from natslab.drawing.text import fitting, note_of, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.services.state import Endpoint, Hull, Instance, State, endpoints, hulls
@@ -16,7 +16,7 @@ ENOUGH, NOTICED = 10, 0.002  # versions are compared only above these: requests,
 def latency(endpoint: Endpoint) -> str:
     """Return an endpoint's latency, e.g. "median 3.1 ms" or "mean 3.1 ms"; "" if it is unknown."""
     kind = "median" if endpoint.answers else "mean"
-    return f"{kind} {waited(round(endpoint.latency * 1e9))}" if endpoint.latency else ""
+    return f"{kind} {format_wait(round(endpoint.latency * 1e9))}" if endpoint.latency else ""
 
 
 def _sums(stats: list[Endpoint]) -> tuple[int, int, int]:
@@ -27,13 +27,13 @@ def _sums(stats: list[Endpoint]) -> tuple[int, int, int]:
 def counts(stats: list[Endpoint]) -> str:
     """Return the endpoints' total requests and errors, e.g. "13 requests, 1 error"."""
     requests, errors, _ = _sums(stats)
-    return f"{count_of(requests, 'request')}, {count_of(errors, 'error') if errors else 'no errors'}"
+    return f"{pluralize(requests, 'request')}, {pluralize(errors, 'error') if errors else 'no errors'}"
 
 
 def _running(instances: list[Instance]) -> str:
     """Return how many instances are running, e.g. "3 instances" or "2 of 3 instances"."""
     alive = sum(not instance.gone for instance in instances)
-    return ("" if alive == len(instances) else f"{alive} of ") + count_of(len(instances), "instance")
+    return ("" if alive == len(instances) else f"{alive} of ") + pluralize(len(instances), "instance")
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -116,7 +116,7 @@ def more(services: list[Hull]) -> str:
         len({s for instance in hull.rows for s in instance.endpoints} - {*hull.subjects}) for hull in services
     )
     parts = [
-        count_of(n, f"more {noun}") for n, noun in ((instances, "instance"), (subjects, "endpoint")) if n
+        pluralize(n, f"more {noun}") for n, noun in ((instances, "instance"), (subjects, "endpoint")) if n
     ]
     return f"and {', '.join(parts)}" if parts else ""
 
@@ -137,7 +137,7 @@ def table(state: State) -> Table:
             result.rows += rows.values()
             result.keys += rows
     if instances := [instance for hull in services for instance in hull.instances]:
-        cells = [count_of(len(services), "service"), _running(instances)]
+        cells = [pluralize(len(services), "service"), _running(instances)]
         result.rows.append([*cells, *[""] * 4, *_figures(endpoints(instances)), "", ""])
         result.keys.append("all")
         result.apart.append("all")
@@ -146,5 +146,5 @@ def table(state: State) -> Table:
 
 def _figures(stats: list[Endpoint]) -> list[str]:
     """Return the total requests, errors and unanswered requests as table cells; "" where unknown."""
-    requests, errors, unanswered = map(amount, _sums(stats)) if stats else ("", "", "")
+    requests, errors, unanswered = map(format_int, _sums(stats)) if stats else ("", "", "")
     return [requests, errors, unanswered if any(e.sid for e in stats) else ""]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of, size
+from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import fitting, note_of, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.slow.state import Lane, State, shown
@@ -10,7 +10,7 @@ from natslab.views.slow.state import Lane, State, shown
 
 def measure(lane: Lane, level: int) -> str:
     """Return a level as text: a byte size for a server's buffer, otherwise e.g. "12 messages"."""
-    return size(level) if lane.where == "server" else count_of(level, "message")
+    return format_size(level) if lane.where == "server" else pluralize(level, "message")
 
 
 def by_size(lane: Lane) -> bool:
@@ -22,10 +22,10 @@ def by_size(lane: Lane) -> bool:
 def ceiling(lane: Lane) -> tuple[str, str]:
     """Return the setting name of a lane's effective limit, e.g. "max_pending", and its value as text."""
     if by_size(lane):
-        return "pending_bytes_limit", size(lane.size_limit)
+        return "pending_bytes_limit", format_size(lane.size_limit)
     if lane.where == "server":
-        return "max_pending", size(lane.limit) if lane.limit else "not known"
-    return "max_msgs" if lane.where == "stream" else "pending_msgs_limit", amount(
+        return "max_pending", format_size(lane.limit) if lane.limit else "not known"
+    return "max_msgs" if lane.where == "stream" else "pending_msgs_limit", format_int(
         lane.limit
     ) if lane.limit else "none"
 
@@ -36,7 +36,7 @@ def fate(lane: Lane) -> str:
     if lane.cut:
         return f"{name} was cut off"
     if lane.lost:
-        return f"{name} dropped {count_of(lane.lost, 'message')}"
+        return f"{name} dropped {pluralize(lane.lost, 'message')}"
     if not lane.waiting:
         return f"{name} has caught up"
     return f"{name} is gone" if lane.ended else f"{name} is {measure(lane, lane.waiting)} behind"
@@ -47,33 +47,37 @@ def server_says(lane: Lane) -> str:
     if lane.where == "library":
         return "delivered: it knows no more"
     if lane.where == "stream":
-        return f"{amount(lane.unacked)} ack pending, {amount(lane.waiting)} to come"
-    return lane.cut or ("no such connection" if lane.ended else f"{size(lane.waiting)} pending")
+        return f"{format_int(lane.unacked)} ack pending, {format_int(lane.waiting)} to come"
+    return lane.cut or ("no such connection" if lane.ended else f"{format_size(lane.waiting)} pending")
 
 
 def figures(lane: Lane) -> list[tuple[str, str, str]]:
     """Return a lane's four figures as (colour class, label, value); the first is drawn large."""
     if lane.where == "library":
         return [
-            ("", f"lost, of {amount(lane.sent)}", amount(lane.lost)),
-            ("done", "went to the handler", amount(lane.taken)),
-            ("dead", "left when it ended", amount(lane.waiting))
+            ("", f"lost, of {format_int(lane.sent)}", format_int(lane.lost)),
+            ("done", "went to the handler", format_int(lane.taken)),
+            ("dead", "left when it ended", format_int(lane.waiting))
             if lane.ended and lane.waiting
-            else ("flight", "wait in the library", amount(lane.waiting)),
-            ("dead", "found no room", amount(lane.dropped)),
+            else ("flight", "wait in the library", format_int(lane.waiting)),
+            ("dead", "found no room", format_int(lane.dropped)),
         ]
     if lane.where == "stream":
         return [
-            ("", "to come", amount(lane.waiting)),
-            ("stored", "waited at most", amount(lane.peak)),
-            ("flight", "in hand, not acked", amount(lane.unacked)),
-            ("", "deliveries", amount(lane.sent)),
+            ("", "to come", format_int(lane.waiting)),
+            ("stored", "waited at most", format_int(lane.peak)),
+            ("flight", "in hand, not acked", format_int(lane.unacked)),
+            ("", "deliveries", format_int(lane.sent)),
         ]
     return [
-        ("", "cut off with" if lane.cut else "last seen" if lane.ended else "pending", size(lane.waiting)),
-        ("flight", "waited at most", size(lane.peak)),
-        ("", "messages for it", amount(lane.sent)),
-        ("", "publisher stalls", amount(lane.stalls)),
+        (
+            "",
+            "cut off with" if lane.cut else "last seen" if lane.ended else "pending",
+            format_size(lane.waiting),
+        ),
+        ("flight", "waited at most", format_size(lane.peak)),
+        ("", "messages for it", format_int(lane.sent)),
+        ("", "publisher stalls", format_int(lane.stalls)),
     ]
 
 
@@ -123,7 +127,7 @@ def table(state: State) -> Table:
             measure(lane, lane.peak),
             " ".join(ceiling(lane)),
         ]
-        lost = amount(lane.lost) if lane.where == "library" else ""
+        lost = format_int(lane.lost) if lane.where == "library" else ""
         result.rows.append([lane.reader, lane.reads, lane.where, *levels, lost, server_says(lane)])
         result.keys.append(lane.key)
     if more(state):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from natslab._util.text import amount, command, count_of
+from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import short_name, text_width
@@ -65,7 +65,7 @@ class Row:
     def story(self, slot: Slot, remaining: float) -> str:
         """Return a stored message's tooltip; `remaining` is seconds until it expires, negative if never."""
         sender = f" from {short_name(slot.client)}" if slot.client else ""
-        size = count_of(slot.size, "byte")
+        size = pluralize(slot.size, "byte")
         text = f": “{slot.text}”" if slot.text not in ("", size) else ""
         parts = [f"Message {slot.seq}, {short_name(slot.subject, 80)}{sender}, {size}{text}."]
         if remaining >= 0:
@@ -106,8 +106,8 @@ class Row:
         why = fate_of(self.stream, column.last) if len(reasons) < 2 else "for several reasons"
         x0, y0, span = 0.5 - box / 2, 0.5 - height / 2, low - y
         pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.LEFT)
-        pen.label("n", 0, 4, f"×{amount(n)}", "t11 ink3 middle", room=box)
-        title = f"{amount(column.first)} to {amount(column.last)} are gone: {why}."
+        pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", room=box)
+        title = f"{format_int(column.first)} to {format_int(column.last)} are gone: {why}."
         return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
 
     def histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
@@ -123,8 +123,8 @@ class Row:
                 height = max(2.0, 24 * n / max(peak, 4))
                 x = column.x - column.w / 2 + i * step
                 pen.rect(f"{i}", x + 0.5, y - height, step - 1, height, "line fill", 1)
-        n, span = sum(counts), f"{amount(column.first)} to {amount(column.last)}"
-        title = f"{count_of(n, 'message')} of {span}, not drawn singly."
+        n, span = sum(counts), f"{format_int(column.first)} to {format_int(column.last)}"
+        title = f"{pluralize(n, 'message')} of {span}, not drawn singly."
         return [pen.group(title, state={"messages": n})] if pen.marks else []
 
     # --- consumers ---------------------------------------------------------------------------
@@ -291,7 +291,7 @@ def reader_rows(
             marks.append(row.cursor(reader, y, name_x, name_width, status_x))
         y += 22 + row.down
     if len(readers) > READERS:
-        text = f"and {count_of(len(readers) - READERS, 'more consumer')}"
+        text = f"and {pluralize(len(readers) - READERS, 'more consumer')}"
         marks.append(label(f"reader/{stream.name}", name_x, y + 4, text, "t12 ink3"))
         y += 22
     return marks, y

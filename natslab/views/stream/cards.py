@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of, listed
+from natslab._util.text import command, format_int, join_names, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Mark
 from natslab.drawing.text import fit, short_name, text_width
@@ -72,7 +72,7 @@ class Cards:
         self.height = y - 6
         hidden = len(self.state.shown) - len(self.shown)
         if hidden > 0:
-            names = listed([short_name(s.name, 20) for s in self.state.shown[CARDS : CARDS + 6]])
+            names = join_names([short_name(s.name, 20) for s in self.state.shown[CARDS : CARDS + 6]])
             text = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
             max_width = self.state.width - 2 * LABEL
             marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", room=max_width))
@@ -88,7 +88,7 @@ class Cards:
         pen.label("name", x + 19.5, y + 29.5, [(name, "t14 w6"), (f"   {kind}", "t14 ink3")])
         pen.label("how", x + 19.5, y + 50.5, self.how(stream), "t12 ink2", room=w - 40)
         if stream.exists:
-            total = f"{amount(stream.messages)} of {amount(stream.came)}" if stream.came else "empty"
+            total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
         title = f"{short_name(stream.name, 40)}: {limits_in_words(stream)}; {size_of(stream)}."
         details = {"messages": stream.messages, "bytes": stream.bytes}
@@ -114,7 +114,7 @@ class Cards:
                 marks.append(row.gap(c, centre, centre))
             else:
                 pen = Pen(f"rest/{stream.name}/{c.first}")
-                span = f"{amount(c.first)} to {amount(c.last)}"
+                span = f"{format_int(c.first)} to {format_int(c.last)}"
                 bars = row.histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
                 pen.label("words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", room=c.w + 10)
                 marks += [pen.group(f"{span} are not drawn singly."), *bars]
@@ -177,9 +177,9 @@ class Cards:
             ]
             right = "; ".join(clauses)
         elif stream.limits.retention == "interest" and stream.slots and stream.readers:
-            right = f"{count_of(stream.messages, 'message')} with a tab left"
+            right = f"{pluralize(stream.messages, 'message')} with a tab left"
         elif stream.missing > 0 and stream.by_events:
-            right = f"{count_of(stream.missing, 'message')} only counted"
+            right = f"{pluralize(stream.missing, 'message')} only counted"
         return left, right
 
 

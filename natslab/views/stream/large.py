@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of, quoted
+from natslab._util.text import command, format_int, pluralize, quoted
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import RECENTLY, WIDTH, Action, Flight, Mark
 from natslab.drawing.text import fit, short_name, text_width
@@ -50,14 +50,14 @@ class Large:
         limits = stream.limits
         self.blades = [("max_age", time_of(limits.age))] if limits.age else []
         if limits.discard == "old":
-            self.blades += [("max_msgs", amount(limits.msgs))] if limits.msgs else []
+            self.blades += [("max_msgs", format_int(limits.msgs))] if limits.msgs else []
             self.blades += [("max_bytes", bytes_of(limits.bytes))] if limits.bytes else []
         self.gated = limits.discard == "new" and bool(limits.msgs or limits.bytes or limits.per_subject)
         # Subjects are untrusted text of any length; their labels take the width they need from the columns.
         names = [*self.named, f"{len(self.rest)} more"]
         max_count = max([0, *stream.subjects.values()])
         needed = max([text_width(fit(s, self.at.name, "mono t12"), "mono t12") for s in names])
-        needed = max(needed, text_width(count_of(max_count, "message"), "t11"))
+        needed = max(needed, text_width(pluralize(max_count, "message"), "t11"))
         self.x0 = max(120.0, min(LABEL + self.at.name + 4, LABEL + needed + 14))
         if limits.per_subject and limits.per_subject <= 10:
             size = text_width(f"{limits.per_subject} of {limits.per_subject}", "t11 w6")
@@ -107,7 +107,7 @@ class Large:
         """Return the stream's mark: its per-subject limit or retention, discard policy and purge action."""
         stream, limits = self.stream, self.stream.limits
         pen = Pen(f"stream/{stream.name}")
-        each = f"{amount(limits.per_subject)} per subject" if limits.per_subject else ""
+        each = f"{format_int(limits.per_subject)} per subject" if limits.per_subject else ""
         pen.label("per", LABEL, 142, each or KINDS.get(limits.retention, ""), "t11 ink3")
         if runs := self.discards():
             pen.label("discard", self.discard_end(), 142, runs)
@@ -157,17 +157,17 @@ class Large:
             pen.label("name", LABEL, y - 1, caption, classes, room=max_width)
             pen.path("board", f"M{self.x0 - 4:.2f} {y + 17.5:g}H{right:g}", "edge line")
             if limit and is_named:
-                text = f"{amount(n)} of {amount(limit)}"
+                text = f"{format_int(n)} of {format_int(limit)}"
                 pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= limit else "ink2"))
-                x = LABEL + text_width(f"{amount(limit)} of {amount(limit)}", "t11 w6") + 8
+                x = LABEL + text_width(f"{format_int(limit)} of {format_int(limit)}", "t11 w6") + 8
                 if limit <= int((self.x0 - 8 - x) / 7):
                     pen.add(*glyphs.pips(f"{key}/pip", x, y + 6.5, n, limit))
                 elif self.x0 - 12 - x > 16:
                     pen.add(*glyphs.bar(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
             else:
-                pen.label("size", LABEL, y + 15, count_of(n, "message"), "t11 num ink2")
-            title = f"{short_name(subject, 80) if is_named else caption}: {count_of(n, 'message')}"
-            title += f", {amount(limit)} fit on its shelf." if limit and is_named else "."
+                pen.label("size", LABEL, y + 15, pluralize(n, "message"), "t11 num ink2")
+            title = f"{short_name(subject, 80) if is_named else caption}: {pluralize(n, 'message')}"
+            title += f", {format_int(limit)} fit on its shelf." if limit and is_named else "."
             line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
             actions = [Action(line, f"Purge {short_name(subject, 24)}")] if is_named and subject else []
             marks.append(pen.group(title, state={"messages": n}, actions=actions))
@@ -242,9 +242,11 @@ class Large:
     def undrawn(self, column: Column) -> list[Mark]:
         """Return the marks of a collapsed column: a "not drawn" label, and a histogram on each shelf."""
         pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.hidden(column)
-        text = f"{amount(column.first)} to {amount(column.last)} not drawn"
+        text = f"{format_int(column.first)} to {format_int(column.last)} not drawn"
         pen.label("words", column.x, 160, text, "t11 ink3 middle")
-        marks: list[Mark] = [pen.group(f"{text}: {count_of(hidden, 'message')}.", state={"messages": hidden})]
+        marks: list[Mark] = [
+            pen.group(f"{text}: {pluralize(hidden, 'message')}.", state={"messages": hidden})
+        ]
         for subject in self.named:
             y = self.shelf(subject) + 17.5
             marks += self.row.histogram(column, y, {subject}, f"{pen.key}/{subject}")
@@ -297,7 +299,7 @@ class Large:
             pen, flag = Pen(f"blade/{stream.name}/{limit}"), limit.replace("_", "-")
             end = max(belt.blades[0] - 9, LABEL + text_width(f"{limit} {value}", "t12"))
             if not i and stream.messages:  # "first" must fit beside it
-                end = min(end, self.at.right - text_width(f"first {amount(stream.first)}", "t12 w6") - 10)
+                end = min(end, self.at.right - text_width(f"first {format_int(stream.first)}", "t12 w6") - 10)
             pen.path("wedge", f"M{x - 3:.2f} {TOP:g}H{x + 3:.2f}L{x + 0.4:.2f} {self.bottom:g}Z", "ink fill")
             pen.label("words", end, y + 16 * i, [(f"{limit} ", "t12 ink2 end"), (value, "t12 num w6")])
             title = f"{limit} {value} cuts here, the oldest first."
@@ -306,7 +308,7 @@ class Large:
         if self.gated:
             marks.add(self.gate())
         if stream.messages:
-            first, last = amount(stream.first), amount(stream.last)
+            first, last = format_int(stream.first), format_int(stream.last)
             size = text_width(f"first {first}", "t12 w6")
             x = min(belt.left, self.at.right - size)
             marks.label(f"first/{stream.name}", x, y, [("first ", "t12 ink2"), (first, "t12 num w6")])
@@ -315,7 +317,7 @@ class Large:
             if stream.first != stream.last and end <= self.at.right + 13:
                 marks.label(f"last/{stream.name}", end, y, [("last ", "t12 ink2 end"), (last, "t12 num w6")])
         elif stream.came:
-            following = amount(stream.last + 1)
+            following = format_int(stream.last + 1)
             if belt.left + text_width(f"next {following}", "t12 w6") < self.at.right:
                 runs = [("next ", "t12 ink2"), (following, "t12 num w6")]
                 marks.label(f"last/{stream.name}", belt.left, y, runs)
@@ -363,7 +365,7 @@ class Large:
             x, line = (self.x0 + 4, y + ASIDE) if narrow else (self.at.sign, y)
             if answer.what == "stored":
                 pen.add(*glyphs.hand(key, "acked", x, line, 1, 8))
-                name, detail = f"stored as {amount(answer.seq)}", self.stored(answer)
+                name, detail = f"stored as {format_int(answer.seq)}", self.stored(answer)
                 fresh = self.state.mode == "live" and answer.t >= self.state.now - RECENTLY
                 shut = self.gated and not self.stream.lets_in(answer.subject)  # closed since
                 if (
@@ -374,10 +376,10 @@ class Large:
                     pen.path("way", arrow, "edge ink none", 1.25, arrow=True)
             elif answer.what == "duplicate":
                 pen.add(glyphs.twin(f"{key}/sign", x, line, 5, 5.2, 2))
-                name, detail = f"duplicate of {amount(answer.seq)}", "same Nats-Msg-Id"
+                name, detail = f"duplicate of {format_int(answer.seq)}", "same Nats-Msg-Id"
             else:
                 pen.add(*glyphs.cross(key, x, line))
-                name = "refused" if answer.count == 1 else f"refused {amount(answer.count)} times"
+                name = "refused" if answer.count == 1 else f"refused {format_int(answer.count)} times"
                 detail = f"error {answer.code}, {limit_of(answer)}"
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
@@ -394,7 +396,7 @@ class Large:
         """Return a remark on a stored message: what it displaced, why it is gone, who sent it, or ""."""
         displaced = [g.seq for g in self.stream.gone[-20:] if made_room(self.stream, g) == answer.seq]
         if displaced:
-            return f"{amount(displaced[-1])} made room"
+            return f"{format_int(displaced[-1])} made room"
         if answer.seq not in self.stream.slots:
             fate = fate_of(self.stream, answer.seq)
             return "gone" if fate == "gone" else f"gone: {fate}"
@@ -439,9 +441,11 @@ class Large:
         rows: list[tuple[str, str, str, float, str]] = []
         n = stream.messages
         if limits.msgs:
-            rows.append(("messages", amount(n), f" of {amount(limits.msgs)}", n / limits.msgs, "max-msgs"))
+            rows.append(
+                ("messages", format_int(n), f" of {format_int(limits.msgs)}", n / limits.msgs, "max-msgs")
+            )
         else:
-            rows.append(("messages", amount(n), "", -1, "max-msgs"))
+            rows.append(("messages", format_int(n), "", -1, "max-msgs"))
         if limits.bytes:
             used, max_bytes = bytes_of(stream.bytes).split(), bytes_of(limits.bytes).split()
             size = used[0] if used[1] == max_bytes[1] else " ".join(used)
@@ -453,7 +457,13 @@ class Large:
         if limits.consumers:
             k, max_consumers = len(stream.readers), limits.consumers
             rows.append(
-                ("consumers", amount(k), f" of {amount(max_consumers)}", k / max_consumers, "max-consumers")
+                (
+                    "consumers",
+                    format_int(k),
+                    f" of {format_int(max_consumers)}",
+                    k / max_consumers,
+                    "max-consumers",
+                )
             )
         marks: list[Mark] = []
         for name, value, suffix, share, flag in rows:
@@ -470,7 +480,7 @@ class Large:
         if stream.differs and self.state.now > max(stream.reported, stream.changed) + 1:
             pen, x = Pen(f"differs/{stream.name}"), self.at.notes
             pen.path("sign", f"M{x + 5:g} {y - 9:g}L{x + 10:g} {y:g}H{x:g}Z", "dead edge none", 1.5)
-            pen.label("words", x + 16, y, f"the slots say {amount(stream.counted)}", "t12 ink2")
+            pen.label("words", x + 16, y, f"the slots say {format_int(stream.counted)}", "t12 ink2")
             marks.append(pen.group("The server's count and the messages seen one by one disagree."))
             y += 20
         return marks, y - 12

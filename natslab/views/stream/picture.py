@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command
+from natslab._util.text import command, format_int
 from natslab.drawing.scene import Action, Legend, Scene
 from natslab.views._contract import Table, blank
 from natslab.views.stream.cards import Cards
@@ -46,13 +46,13 @@ def table(state: State) -> Table:
         cards = Cards(state)
         cards.everything()
         if len(shown) > 1:
-            total = amount(sum(s.messages for s in shown))
+            total = format_int(sum(s.messages for s in shown))
             rows.append(("streams", ["all", f"{len(shown)} streams", "", f"{total} messages", ""]))
         for stream in shown[:CARDS]:
             rows += table_rows(stream, cards.columns.get(stream.name, []), False)
         if len(shown) > CARDS:
             rest = shown[CARDS:]
-            total = amount(sum(s.messages for s in rest))
+            total = format_int(sum(s.messages for s in rest))
             rows.append(("more/streams", [f"{len(rest)} more", "", "", f"{total} messages", ""]))
     return table_of(rows)
 

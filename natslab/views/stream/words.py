@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.text import amount, count_of, in_words, listed
+from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import SENTENCE, brief, note_of, plain, short_name
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.stream.plan import READERS, SHELVES, Column, shelves_of
@@ -76,7 +76,7 @@ def headline_of(state: State) -> str:
         return sentence
     stream = shown[0]
     due = next_to_fall(stream)
-    if due is None or not sentence.endswith(f"message {amount(due.seq)} falls off."):
+    if due is None or not sentence.endswith(f"message {format_int(due.seq)} falls off."):
         return sentence
     timed = f"{sentence[:-1]} in {time_of(max(0.0, stream.expires(due) - state.now))}."
     return timed if len(timed) <= SENTENCE else sentence
@@ -108,7 +108,7 @@ def _nothing(state: State) -> tuple[str, Iterator[str]]:
         return unheard(state), iter(["Streams appear here when one is up."])
     name = state.of[0] if state.of else "ORDERS"
     if state.of:
-        return f"There is no stream called {listed([short_name(o, 24) for o in state.of])}.", iter(
+        return f"There is no stream called {join_names([short_name(o, 24) for o in state.of])}.", iter(
             [f"Make one: {new_stream(name)}"]
         )
     return "No stream yet: nothing that is published is kept.", iter([f"Make one: {new_stream(name)}"])
@@ -119,7 +119,9 @@ def _one(stream: Stream) -> str:
     name, n, total = name_of(stream), stream.messages, stream.came
     if not total:
         kept = (
-            listed([short_name(s, 24) for s in stream.limits.subjects[:3]]) if stream.limits.subjects else ""
+            join_names([short_name(s, 24) for s in stream.limits.subjects[:3]])
+            if stream.limits.subjects
+            else ""
         )
         return f"{name} is empty: it waits for {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
@@ -131,26 +133,26 @@ def _one(stream: Stream) -> str:
             return f"{name} is empty: {_all(k)} {_gone(why, k)}."
         return brief(
             f"{name} is empty: {_list(gone)}.",
-            f"{name} is empty: {count_of(total, 'message')} came and went.",
+            f"{name} is empty: {pluralize(total, 'message')} came and went.",
         )
     if not gone:
         if stream.limits.retention == "workqueue":
-            return f"{name} holds {count_of(n, 'job')}; none is acked yet."
+            return f"{name} holds {pluralize(n, 'job')}; none is acked yet."
         if stream.limits.retention == "interest":
             if any(r.settled(seq) for r in stream.readers.values() for seq in stream.slots):
                 return f"{name} keeps {_all(n)}: every consumer must be done with a message first."
             return f"{name} keeps {_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
         return f"{name} keeps {_all(n)} that came." if n > 1 else f"{name} keeps the one message that came."
-    start = f"{name} keeps {amount(n)} of {amount(total)}"
+    start = f"{name} keeps {format_int(n)} of {format_int(total)}"
     return brief(
         f"{start}: {_list(gone)}.",
-        f"{start}: {count_of(total - n, 'message')} went for {in_words(len(gone))} reasons.",
+        f"{start}: {pluralize(total - n, 'message')} went for {spell_number(len(gone))} reasons.",
     )
 
 
 def _all(n: int) -> str:
     """Return "all 5 messages", "both messages" or "its message", depending on `n`."""
-    return f"all {amount(n)} messages" if n > 2 else "both messages" if n == 2 else "its message"
+    return f"all {format_int(n)} messages" if n > 2 else "both messages" if n == 2 else "its message"
 
 
 def _gone(why: str, n: int) -> str:
@@ -167,7 +169,7 @@ def _list(gone: dict[str, int]) -> str:
     """Return removal counts by reason as text, e.g. "4 fell to max_msgs, 2 deleted"."""
     phrases = {why: LONG.get(why, short_name(why, 20)) for why in gone}
     return ", ".join(
-        f"{amount(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
+        f"{format_int(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
         for why, k in gone.items()
     )
 
@@ -175,7 +177,7 @@ def _list(gone: dict[str, int]) -> str:
 def _full(stream: Stream) -> str:
     """Return the headline for a full stream with discard "new": its size, what it refuses, and until when."""
     name = name_of(stream)
-    size = f"{amount(stream.messages)} of {amount(stream.limits.msgs)}"
+    size = f"{format_int(stream.messages)} of {format_int(stream.limits.msgs)}"
     if stream.full == "max_bytes":
         size = f"{bytes_of(stream.bytes)} of {bytes_of(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
@@ -184,16 +186,16 @@ def _full(stream: Stream) -> str:
     if not stream.limits.per_subject and stream.refused == 0:
         refusal = "refuses what comes next"
     due = next_to_fall(stream)
-    until = f" until message {amount(due.seq)} falls off" if due is not None else " until a message goes"
+    until = f" until message {format_int(due.seq)} falls off" if due is not None else " until a message goes"
     start = f"{name} is full, {size}: it {refusal}"
     return brief(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
 
 
 def _several(streams: list[Stream]) -> str:
     """Return the headline for several streams: each one's message count, or the total if that is too long."""
-    parts = [f"{name_of(s, 14)} keeps {amount(s.messages)} of {amount(s.came)}" if s.exists
+    parts = [f"{name_of(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
              else f"{name_of(s, 14)} {ended(s)}" for s in streams]  # fmt: skip
-    total = f"{len(streams)} streams keep {count_of(sum(s.messages for s in streams), 'message')}."
+    total = f"{len(streams)} streams keep {pluralize(sum(s.messages for s in streams), 'message')}."
     return brief(f"{', '.join(parts)}.", total)
 
 
@@ -226,7 +228,7 @@ def _origin(stream: Stream) -> Iterator[str]:
     if stream.limits.mirror:
         yield f"{name_of(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
-        yield f"{name_of(stream)} copies from {listed([short_name(s) for s in stream.limits.sources[:4]])}."
+        yield f"{name_of(stream)} copies from {join_names([short_name(s) for s in stream.limits.sources[:4]])}."
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
@@ -242,28 +244,28 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
             continue
         subject = short_name(gone.subject, 24)
         if stream.full and limits.discard == "new":
-            detail = f"message {amount(successor)} came, message {amount(gone.seq)} made room"
+            detail = f"message {format_int(successor)} came, message {format_int(gone.seq)} made room"
             yield f"{subject} still gets in, because its own shelf is full: {detail}."
         else:
-            lead = f"A shelf of {amount(limits.per_subject)} keeps its newest"
-            arrival = f"message {amount(successor)} came to {subject}"
-            yield f"{lead}: {arrival}, message {amount(gone.seq)} made room."
+            lead = f"A shelf of {format_int(limits.per_subject)} keeps its newest"
+            arrival = f"message {format_int(successor)} came to {subject}"
+            yield f"{lead}: {arrival}, message {format_int(gone.seq)} made room."
     gap, duplicate, refused = newest_of(stream)
     if duplicate is not None:
-        yield f"A second message with the id of {amount(duplicate.seq)} was not stored."
+        yield f"A second message with the id of {format_int(duplicate.seq)} was not stored."
     if refused is not None and not (stream.full and limits.discard == "new"):
         yield f"{short_name(refused.subject, 30)} was refused: {limit_of(refused)}, error {refused.code}."
     yield from _policy(stream)
     if gap is not None:
-        yield f"{amount(gap.seq)} was deleted: no message gets that number again."
+        yield f"{format_int(gap.seq)} was deleted: no message gets that number again."
     if stream.by_events:
         cause = "Kept in memory" if limits.storage == "memory" else "Its files cannot be read along"
         yield f"{cause}: its slots are reconstructed from events."
     if stream.by_events and stream.missing > 0:
         are = "is" if stream.missing == 1 else "are"
-        yield f"{count_of(stream.missing, 'message')} came unseen, and {are} only counted."
+        yield f"{pluralize(stream.missing, 'message')} came unseen, and {are} only counted."
     if stream.came and not stream.messages:
-        yield f"The next message gets {amount(stream.last + 1)}: no sequence is given twice."
+        yield f"The next message gets {format_int(stream.last + 1)}: no sequence is given twice."
     if stream.full and limits.discard == "old" and limits.retention == "limits":
         yield "It is full: each new message pushes the oldest out."
     if not stream.came and limits.mirror:
@@ -272,7 +274,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
         yield "Publish there with -J, and the server answers when the message is stored."
     elif limits.retention == "limits" and stream.readers:
         n = len(stream.readers)
-        yield f"{in_words(n).capitalize()} cursor{'s' if n > 1 else ''} over it: reading takes nothing away."
+        yield f"{spell_number(n).capitalize()} cursor{'s' if n > 1 else ''} over it: reading takes nothing away."
     elif limits.retention == "limits" and not stream.reasons:
         yield "It keeps them whether or not anybody reads."
 
@@ -288,7 +290,7 @@ def newest_of(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None
 def _policy(stream: Stream) -> Iterator[str]:
     """Yield a sentence on what a work queue or interest stream's messages wait for; none for limits."""
     limits, readers = stream.limits, list(stream.readers.values())
-    names = listed([short_name(r.name) for r in readers[:4]]) if readers else ""
+    names = join_names([short_name(r.name) for r in readers[:4]]) if readers else ""
     if limits.retention == "workqueue":
         if not readers and stream.messages:
             yield "A work queue keeps its jobs until a consumer acks them; it has none."
@@ -316,15 +318,19 @@ def queue_of(stream: Stream) -> str:
         (unmatched, f"for a consumer that takes {'its subject' if unmatched == 1 else 'their subjects'}"),
     ]
     parts = [(n, awaited) for n, awaited in counts if n > 0]
-    text = ", ".join(f"{amount(n)} {awaited}" for n, awaited in parts[1:])
+    text = ", ".join(f"{format_int(n)} {awaited}" for n, awaited in parts[1:])
     if parts:
         n, awaited = parts[0]
-        start = f"{count_of(n, 'job')} {'waits' if n == 1 else 'wait'} {awaited}"
+        start = f"{pluralize(n, 'job')} {'waits' if n == 1 else 'wait'} {awaited}"
         text = f"{start}, {text}" if text else start
     if not exhausted:
         return text
     predicate = f"{'was' if exhausted == 1 else 'were'} given up"
-    return f"{text}, {amount(exhausted)} {predicate}" if text else f"{count_of(exhausted, 'job')} {predicate}"
+    return (
+        f"{text}, {format_int(exhausted)} {predicate}"
+        if text
+        else f"{pluralize(exhausted, 'job')} {predicate}"
+    )
 
 
 def waits(stream: Stream, slot: Slot) -> bool:
@@ -357,9 +363,9 @@ def next_to_fall(stream: Stream) -> Slot | None:
 def size_of(stream: Stream) -> str:
     """Return a stream's size against its limits, e.g. "16 of 16 messages, 9.8 KiB of 32 KiB"."""
     limits = stream.limits
-    messages = count_of(stream.messages, "message")
+    messages = pluralize(stream.messages, "message")
     if limits.msgs:
-        messages = f"{amount(stream.messages)} of {count_of(limits.msgs, 'message')}"
+        messages = f"{format_int(stream.messages)} of {pluralize(limits.msgs, 'message')}"
     size = bytes_of(stream.bytes)
     return f"{messages}, {size} of {bytes_of(limits.bytes)}" if limits.bytes else f"{messages}, {size}"
 
@@ -368,24 +374,26 @@ def limits_in_words(stream: Stream) -> str:
     """Return a stream's retention, limits and origins as text, e.g. "limits, max_msgs 5, discard old"."""
     limits = stream.limits
     parts = [KINDS.get(limits.retention, limits.retention)]
-    parts += [f"max_msgs {amount(limits.msgs)}"] if limits.msgs else []
+    parts += [f"max_msgs {format_int(limits.msgs)}"] if limits.msgs else []
     parts += [f"max_bytes {bytes_of(limits.bytes)}"] if limits.bytes else []
     parts += [f"max_age {time_of(limits.age)}"] if limits.age else []
-    parts += [f"{amount(limits.per_subject)} per subject"] if limits.per_subject else []
+    parts += [f"{format_int(limits.per_subject)} per subject"] if limits.per_subject else []
     if limits.msgs or limits.bytes or limits.per_subject:
         parts.append(f"discard {limits.discard}" + (" per subject" if limits.per_subject_too else ""))
     parts += [f"mirror of {short_name(limits.mirror)}"] if limits.mirror else []
-    parts += [f"copies from {listed([short_name(s) for s in limits.sources])}"] if limits.sources else []
+    parts += [f"copies from {join_names([short_name(s) for s in limits.sources])}"] if limits.sources else []
     return ", ".join(parts)
 
 
 def answer_of(answer: Answer) -> str:
     """Return a publish result as text: "stored as 5", "duplicate of 5" or "refused: error …"."""
     if answer.what == "refused":
-        times = f" {amount(answer.count)} times" if answer.count > 1 else ""
+        times = f" {format_int(answer.count)} times" if answer.count > 1 else ""
         return f"refused{times}: error {answer.code}, {limit_of(answer)}"
     return (
-        f"stored as {amount(answer.seq)}" if answer.what == "stored" else f"duplicate of {amount(answer.seq)}"
+        f"stored as {format_int(answer.seq)}"
+        if answer.what == "stored"
+        else f"duplicate of {format_int(answer.seq)}"
     )
 
 
@@ -397,21 +405,21 @@ def fate_of(stream: Stream, seq: int) -> str:
     successor = made_room(stream, gone)
     prefix = "≈ " if gone.guessed and gone.why else ""
     if successor:
-        return f"{prefix}made room for {amount(successor)}"
+        return f"{prefix}made room for {format_int(successor)}"
     if gone.why.startswith("new "):
-        size = bytes_of(gone.limit) if gone.why == "new max_bytes" else amount(gone.limit)
+        size = bytes_of(gone.limit) if gone.why == "new max_bytes" else format_int(gone.limit)
         return f"{prefix}over the new limit" + (f" of {size}" if gone.limit else "")
     return prefix + (WHOLE.get(gone.why, gone.why) or "gone")
 
 
 def reader_of(reader: Reader, short: bool = False) -> str:
     """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor."""
-    parts = [f"at {amount(reader.delivered)}"]
+    parts = [f"at {format_int(reader.delivered)}"]
     if reader.ack != "none":
-        parts += [] if short else [f"acked to {amount(reader.floor)}"]
+        parts += [] if short else [f"acked to {format_int(reader.floor)}"]
         if reader.out:
-            parts.append(f"{amount(reader.out)} unacked")
-    parts.append(f"{amount(reader.due)} to come")
+            parts.append(f"{format_int(reader.out)} unacked")
+    parts.append(f"{format_int(reader.due)} to come")
     return ", ".join(parts) + (", paused" if reader.paused else "")
 
 
@@ -448,23 +456,27 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
             [name, "stream", "", "gone" if stream.lost else "deleted", ended(stream) if stream.lost else ""],
         )
         return
-    why = ", ".join(f"{amount(n)} {LONG.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0)
+    why = ", ".join(
+        f"{format_int(n)} {LONG.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0
+    )
     totals = (
-        f"{amount(stream.came)} came, {amount(stream.came - stream.messages)} went; " if stream.came else ""
+        f"{format_int(stream.came)} came, {format_int(stream.came - stream.messages)} went; "
+        if stream.came
+        else ""
     )
     deleted, duplicate, refused = newest_of(stream)
     due = next_to_fall(stream)
-    why += f"; {amount(due.seq)} falls off next" if due is not None else ""
-    why += f"; newest deleted {amount(deleted.seq)}" if deleted is not None else ""
+    why += f"; {format_int(due.seq)} falls off next" if due is not None else ""
+    why += f"; newest deleted {format_int(deleted.seq)}" if deleted is not None else ""
     why += f"; {answer_of(duplicate)}" if duplicate is not None else ""
     why += f"; {answer_of(refused)}" if refused is not None else ""
-    ends = f"next {amount(stream.last + 1)}; "
+    ends = f"next {format_int(stream.last + 1)}; "
     if stream.messages:
-        ends = f"first {amount(stream.first)}, last {amount(stream.last)}; "
+        ends = f"first {format_int(stream.first)}, last {format_int(stream.last)}; "
     if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
         why += f"; {queue_of(stream)}"
     why = why.removeprefix("; ")
-    mismatch = f"; the slots say {amount(stream.counted)}" if stream.differs else ""
+    mismatch = f"; the slots say {format_int(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
         name, limits_in_words(stream), ", ".join(plain(s) for s in stream.limits.subjects),
         size_of(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
@@ -474,13 +486,13 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         for subject in named:
             answer = stream.answers.get(subject)
             n = stream.subjects.get(subject, 0)
-            limit = f" of {amount(stream.limits.per_subject)}" if stream.limits.per_subject else ""
+            limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", plain(subject), f"{amount(n)}{limit}", answer_of(answer) if answer else "",
+                name, "shelf", plain(subject), f"{format_int(n)}{limit}", answer_of(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
-            yield f"shelf/{stream.name}", [name, "shelf", f"{len(rest)} more subjects", amount(n), ""]
+            yield f"shelf/{stream.name}", [name, "shelf", f"{len(rest)} more subjects", format_int(n), ""]
     gone = {g.seq: g for g in stream.gone if g.seq == g.last}
     for c in columns:
         if c.kind == "slot" and c.first in stream.slots:
@@ -494,7 +506,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
                 [name, str(c.first), plain(subject), "gone", fate_of(stream, c.first)],
             )
         else:
-            span = f"{amount(c.first)} to {amount(c.last)}"
+            span = f"{format_int(c.first)} to {format_int(c.last)}"
             state = ["not drawn", ""] if c.kind == "rest" else ["gone", fate_of(stream, c.last)]
             yield f"{c.kind}/{stream.name}/{c.first}", [name, span, "", *state]
     for reader in list(stream.readers.values())[:READERS]:

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.tape.event import Conn, Event, Hop, Leader, Link, Quorum, Server, Snap, Store
 from natslab.tape.overview import Overview
 from natslab.views._contract import fold_common
@@ -253,7 +253,7 @@ def _links(state: State, event: Snap) -> None:
         if wire is None:
             if len(state.wires) >= WIRES:
                 continue
-            a, b = sorted((server, peer), key=natural)
+            a, b = sorted((server, peer), key=natural_key)
             wire = state.wires[f"{a}>{b}"] = Wire(a=a, b=b, type=kind, since=event.t)
         wire.said[server] = True
         sent, received = (sum(_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
@@ -265,7 +265,7 @@ def _links(state: State, event: Snap) -> None:
             subjects = {str(s) for link in links for s in link.get("subjects") or []}
             wire.subjects[server] = sorted(s for s in subjects if not s.startswith(MACHINERY))[:SUBJECTS]
             wire.account = str(links[0].get("account") or wire.account)
-    state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural)
+    state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural_key)
     for wire in state.wires.values():
         far_end = wire.b if wire.a == server else wire.a
         if wire.type == kind and server in (wire.a, wire.b) and far_end not in by_peer:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of, interval
+from natslab._util.text import format_int, format_interval, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import plain, text_width
@@ -50,7 +50,7 @@ def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent:
         walls.marks.append(wall(f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL, _ends(a, b)))
     title = f"Gateways between {plain(a.group.name)} and {plain(b.group.name)}: {_said(wires)}."
     if rates is not None:
-        from_, back = (count_of(round(r), "message") for r in rates)
+        from_, back = (pluralize(round(r), "message") for r in rates)
         title += f" {from_} per second from {plain(a.group.name)}, {back} back."
     return Group(
         key=key,
@@ -69,9 +69,9 @@ def _said(wires: list[Wire]) -> str:
         return f"{len(blocked)} of {len(wires)} {word_of(blocked)}"
     slow = next((w for w in wires if w.state == "delayed"), None)
     if slow is not None:
-        return f"+{interval(slow.delay)} each way"
+        return f"+{format_interval(slow.delay)} each way"
     connected = sum(w.there for w in wires)
-    return count_of(connected, "connection") if connected else "no connection"
+    return pluralize(connected, "connection") if connected else "no connection"
 
 
 def _ends(a: Box, b: Box) -> tuple[str, str]:
@@ -103,7 +103,7 @@ def _lines(
         if all_blocked and word_of(wires) == "cut":
             pen.add(lost(f"{key}/cross{i}", x - 10, y))
         if per_second is not None and round(per_second) > 0:
-            text = f"← {amount(round(per_second))}" if i else f"{amount(round(per_second))} →"
+            text = f"← {format_int(round(per_second))}" if i else f"{format_int(round(per_second))} →"
             baseline = y + 19 if i else y - 11
             pen.label(f"rate{i}", x, baseline, text, "t12 w6 num middle")
     pen.label("word", x, a.title, "gateways", "t12 middle")
@@ -118,7 +118,7 @@ def _below(key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: s
     curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
     text = word_of(wires) if all(w.blocked for w in wires) else _said(wires)
     if rates is not None and round(sum(rates)) > 0:
-        text = f"{amount(round(rates[0]))} →, ← {amount(round(rates[1]))}"
+        text = f"{format_int(round(rates[0]))} →, ← {format_int(round(rates[1]))}"
     x, low = curve.at(0.5)
     return [
         path(f"{key}/way", curve.path(), classes, max(2.0, width_of(rates)), dash=dash),

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.dot import quoted
 from natslab.views.topology.labels import standing
 from natslab.views.topology.seen import Seen, rate, seen
@@ -17,7 +17,7 @@ def dot(state: State) -> str:
         lines.append(f"  subgraph cluster_{i} {{ label={quoted(group.name)};")
         for node in group.nodes:
             clients = len(topo.clients(node.name))
-            label = [node.name, count_of(clients, "client")] if clients else [node.name]
+            label = [node.name, pluralize(clients, "client")] if clients else [node.name]
             style = "" if node.live else ", style=dashed"
             lines.append(f"    {quoted(node.name)} [label={quoted(*label)}{style}];")
         lines.append("  }")
@@ -29,7 +29,7 @@ def _edge(topo: Seen, i: int) -> str:
     """Return the DOT line for link number `i`, labelled with its fault or its message rate."""
     wire = topo.wires[i]
     rates = rate(topo, wire)
-    text = standing(wire) if wire.state != "open" else amount(round(sum(rates))) if rates else ""
+    text = standing(wire) if wire.state != "open" else format_int(round(sum(rates))) if rates else ""
     style = (
         "dashed"
         if wire.type == "leafnode" or wire.blocked or not wire.there

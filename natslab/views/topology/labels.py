@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab._util.text import count_of, interval, listed
+from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import plain, short_name
 from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group, in_reach, voters
@@ -17,7 +17,7 @@ def named(names: list[str], limit: int = 4) -> str:
     """Return names as a phrase, with those beyond `limit` counted, e.g. "n1, n2 and 3 more"."""
     shown = [short_name(n, 20) for n in names[:limit]]
     omitted = len(names) - len(shown)
-    return listed([*shown, f"{omitted} more"] if omitted > 0 else shown)
+    return join_names([*shown, f"{omitted} more"] if omitted > 0 else shown)
 
 
 def inside(group: Group, name: str) -> str:
@@ -52,7 +52,7 @@ def notes_of(topo: Seen, group: Group) -> list[str]:
         return (
             ["hub"] if any(g.leaf for g in topo.groups) else [f"version {plain(version)}"] if version else []
         )
-    notes = [count_of(len(group.nodes), "server")]
+    notes = [pluralize(len(group.nodes), "server")]
     if not group.leaf and not topo.state.of and any(w.type == "gateway" and w.blocked for w in topo.wires):
         votes = in_reach(group, [g for g in topo.groups if not g.leaf], topo.wires)
         count = voters(group.domain, topo.groups)
@@ -73,7 +73,7 @@ def notes_of(topo: Seen, group: Group) -> list[str]:
 def standing(wire: Wire) -> str:
     """Return a link's state: "open", "not connected", "cut", "held" or e.g. "delayed 200 ms"."""
     if wire.state == "delayed":
-        return f"delayed {interval(wire.delay)}"
+        return f"delayed {format_interval(wire.delay)}"
     if wire.blocked:
         return wire.state
     return "open" if wire.there else "not connected"
@@ -81,8 +81,8 @@ def standing(wire: Wire) -> str:
 
 def totals(topo: Seen) -> str:
     """Return the number of servers and of connected links per type, e.g. "3 servers, 3 routes"."""
-    counts = [count_of(len(topo.nodes), "server")]
+    counts = [pluralize(len(topo.nodes), "server")]
     for type_, noun in LINKS.items():
         if any(w.type == type_ for w in topo.wires):
-            counts.append(count_of(sum(w.there and w.type == type_ for w in topo.wires), noun))
+            counts.append(pluralize(sum(w.there and w.type == type_ for w in topo.wires), noun))
     return ", ".join(counts)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from natslab._util.text import command, count_of
+from natslab._util.text import command, pluralize
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text, walk
 from natslab.drawing.text import fit, short_name, text_width
@@ -85,14 +85,14 @@ def _runs(topo: Seen, sentence: list[tuple[str, str]]) -> list[tuple[str, str]]:
 def _heads(topo: Seen) -> list[Mark]:
     """Return the client and server counts that label the rows, or one totals line if space is short."""
     count = topo.count
-    clients_text, summary = count_of(count, "client"), totals(topo)
+    clients_text, summary = pluralize(count, "client"), totals(topo)
     title = f"{clients_text[0].upper()}{clients_text[1:]} of the learner's account."
     title += " The lab's own two connections are not drawn."
     if topo.state.foreign:
         title = f"{clients_text} that these logins see; natslab's own are not drawn."
     if not topo.plan.labels:
         return [label("total/", LABELS, topo.plan.bottom + 16, _whole(topo), "t11 ink3", title=title)]
-    servers, y = count_of(len(topo.nodes), "server"), topo.plan.boxes[0].axis + 4
+    servers, y = pluralize(len(topo.nodes), "server"), topo.plan.boxes[0].axis + 4
     return [
         label("clients/", LABELS, CLIENTS, clients_text if count else "no client", "t11 ink3", title=title),
         label("total/", LABELS, y, servers, "t11 ink3", title=f"{summary}."),
@@ -129,7 +129,7 @@ def _foot(topo: Seen, links: list[Mark]) -> list[Text]:
 def _whole(topo: Seen) -> str:
     """Return the totals of servers, links and clients as one line, shortened to fit the footer."""
     max_width = min(520.0, topo.plan.right - LABELS - text_width(RATE[-1], "t11") - 20)
-    return fit(f"{totals(topo)}; {count_of(topo.count, 'client')}", max_width, "t11")
+    return fit(f"{totals(topo)}; {pluralize(topo.count, 'client')}", max_width, "t11")
 
 
 def _flights(topo: Seen) -> list[Flight]:

@@ -6,7 +6,7 @@ from itertools import pairwise
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.views.topology.curve import Curve, Elbow
@@ -173,9 +173,9 @@ def _drawn(state: State, group: Group) -> list[Node]:
     if not group.cluster or not alive:
         return alive
     removed = [n for n in state.nodes.values() if n.state == "removed" and n.cluster == group.name]
-    last = natural(alive[-1].name)
-    kept = [n for n in removed if natural(n.name) < last]
-    return sorted([*alive, *kept], key=lambda n: natural(n.name))[:CORE]
+    last = natural_key(alive[-1].name)
+    kept = [n for n in removed if natural_key(n.name) < last]
+    return sorted([*alive, *kept], key=lambda n: natural_key(n.name))[:CORE]
 
 
 def _pad(pitch: float) -> float:

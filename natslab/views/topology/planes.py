@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, count_of
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import placed
@@ -48,7 +48,7 @@ def _plane(topo: Seen, name: str, y: float) -> Mark:
         count += len(members)
         if members and box.row == 0:
             pen.add(*_dots(f"{pen.key}/{box.group.name}", box, len(members), y + HIGH / 2))
-    title = f"Account {plain(name)}: {count_of(count, 'client')}. What its clients publish stays in it."
+    title = f"Account {plain(name)}: {pluralize(count, 'client')}. What its clients publish stays in it."
     return pen.group(title, state={"clients": count})
 
 
@@ -59,7 +59,7 @@ def _dots(key: str, box: Box, count: int, y: float) -> list[Mark]:
     pen = Pen(key)
     for i in range(shown):
         pen.circle(f"{i}", x + DOTS * i, y, DOT, "fill ink2")
-    pen.label("n", x + DOTS * (shown - 1) + 9, y + 4, amount(count), "t11 ink2 num")
+    pen.label("n", x + DOTS * (shown - 1) + 9, y + 4, format_int(count), "t11 ink2 num")
     return pen.marks
 
 

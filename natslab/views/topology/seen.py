@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.drawing.text import plain
 from natslab.views.topology.plan import Plan, plan_of
 from natslab.views.topology.sides import Group, between, groups_of, shown_of
@@ -25,7 +25,7 @@ class Seen(msgspec.Struct):
         """Return the clients of a server sorted by label; the result is cached."""
         if server not in self.sorted_clients:
             connected = [c for c in self.state.clients.values() if c.place == server]
-            self.sorted_clients[server] = sorted(connected, key=lambda c: natural(c.label))
+            self.sorted_clients[server] = sorted(connected, key=lambda c: natural_key(c.label))
         return self.sorted_clients[server]
 
     def leads(self, group: Group) -> str:
@@ -81,7 +81,7 @@ def accounts_of(state: State) -> list[str]:
     """Return the sorted names of the user's accounts, or [] if there are fewer than two."""
     names = set(state.accounts) | {c.account for c in state.clients.values()}
     names -= {*OWN, ""}
-    return sorted(names, key=natural) if len(names) > 1 else []
+    return sorted(names, key=natural_key) if len(names) > 1 else []
 
 
 def rate(topo: Seen, *wires: Wire) -> tuple[float, float] | None:

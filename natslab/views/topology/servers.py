@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import amount, command, count_of
+from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Mark, Path
 from natslab.drawing.shapes import cross, placed
@@ -68,7 +68,7 @@ def server(topo: Seen, box: Box, node: Node) -> Mark:
         title += " and leads the meta group: it decides what streams there are"
     if node.says and node.says != node.cluster:
         title += f". It says that its cluster is {plain(node.says)}"
-    client_text = count_of(len(clients), "client") if clients else "No client"
+    client_text = pluralize(len(clients), "client") if clients else "No client"
     details = {"state": node.state, "clients": len(clients)}
     if node.version:
         details["version"] = node.version
@@ -185,7 +185,7 @@ def _dots(server_: str, members: list[Client], x: float, baseline: float, max_wi
     per_row = ACROSS if max_width >= 56 else ACROSS - 1
     shown = members if len(members) <= ACROSS * per_row else members[:per_row]
     per_row = min(per_row, len(shown))
-    number = amount(len(members))
+    number = format_int(len(members))
     # In a narrow space, centre the dots and the number together.
     label_width = text_width(number, "t11") + 9 if max_width < 84 else 0.0
     left = x - (label_width + (per_row - 1) * DOTS) / 2
@@ -196,7 +196,7 @@ def _dots(server_: str, members: list[Client], x: float, baseline: float, max_wi
     names = ", ".join(short_name(c.label, 20) for c in members[:8]) + (", …" if len(members) > 8 else "")
     pen = Pen(f"clients/{server_}")
     pen.label("n", left + DOTS * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
-    return [*marks, pen.group(f"{count_of(len(members), 'client')} of {plain(server_)}: {names}.")]
+    return [*marks, pen.group(f"{pluralize(len(members), 'client')} of {plain(server_)}: {names}.")]
 
 
 def _client(client: Client, x: float, y: float, text: str = "", *, above: bool = False) -> Mark:

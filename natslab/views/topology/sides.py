@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from natslab._util.text import natural
+from natslab._util.text import natural_key
 from natslab.views.topology.state import Node, State, Wire
 
 
@@ -39,8 +39,8 @@ def shown_of(state: State) -> tuple[list[Node], list[Wire]]:
         wires = [w for w in wires if {w.a, w.b} & named or (w.a in in_groups and w.b in in_groups)]
         kept = in_groups | named | {n for w in wires for n in (w.a, w.b)}
         nodes = {n: node for n, node in nodes.items() if n in kept}
-    return sorted(nodes.values(), key=lambda n: natural(n.name)), sorted(
-        wires, key=lambda w: (natural(w.a), natural(w.b))
+    return sorted(nodes.values(), key=lambda n: natural_key(n.name)), sorted(
+        wires, key=lambda w: (natural_key(w.a), natural_key(w.b))
     )
 
 
@@ -57,7 +57,7 @@ def groups_of(nodes: list[Node], wires: list[Wire]) -> list[Group]:
     dialing, dialed = {home[w.a] for w in dials}, {home[w.b] for w in dials}
     for key, group in groups.items():
         group.leaf = key in dialing - dialed
-    return sorted(groups.values(), key=lambda g: (g.leaf, natural(g.name)))
+    return sorted(groups.values(), key=lambda g: (g.leaf, natural_key(g.name)))
 
 
 def _cluster(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
@@ -84,8 +84,8 @@ def parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
                 remaining.remove(current)
                 part.append(current)
                 todo += neighbours[current]
-        components.append(sorted(part, key=natural))
-    return sorted(components, key=lambda p: (-len(p), natural(p[0])))
+        components.append(sorted(part, key=natural_key))
+    return sorted(components, key=lambda p: (-len(p), natural_key(p[0])))
 
 
 def sides_of(group: Group, wires: list[Wire]) -> list[list[str]]:

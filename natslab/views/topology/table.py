@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.text import amount, count_of, listed
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import plain
 from natslab.views._contract import Table
 from natslab.views.topology.labels import named, standing, totals
@@ -30,21 +30,21 @@ def table(state: State) -> Table:
 
     for box in topo.plan.boxes:
         for node in box.nodes:
-            clients = amount(len(topo.clients(node.name))) if node.state != "removed" else ""
+            clients = format_int(len(topo.clients(node.name))) if node.state != "removed" else ""
             notes = "; ".join(_facts(topo, box.group, node))
             add_row(f"srv/{node.name}", node.name, _kind(box.group), node.state, clients, "", notes)
     for a, b, wires in bundles(topo):
         connected = sum(w.there for w in wires)
         name, pace = f"{a.name} – {b.name}", _pace(topo, *wires)
-        note = count_of(connected, "connection")
+        note = pluralize(connected, "connection")
         add_row(f"gw/{a.name}>{b.name}", name, "gateways", _stands(wires), "", pace, note)
     for wire in singles(topo):
         add_row(wire.key, f"{wire.a} – {wire.b}", wire.type, standing(wire), "", _pace(topo, wire),
             ", ".join(_notes(state, wire)))  # fmt: skip
     for name in accounts_of(state):
         count = sum(c.account == name for c in state.clients.values())
-        add_row(f"acct/{name}", name, "account", "", amount(count), "", _imports(state, name))
-    add_row("total/", "all", "", "", amount(topo.count), "", ", ".join(_all(topo)))
+        add_row(f"acct/{name}", name, "account", "", format_int(count), "", _imports(state, name))
+    add_row("total/", "all", "", "", format_int(topo.count), "", ", ".join(_all(topo)))
     return result
 
 
@@ -72,7 +72,7 @@ def _facts(topo: Seen, group: Group, node: Node) -> Iterator[str]:
     if node.says and node.says != node.cluster:
         yield f"says cluster {node.says}"
     if node.leafnodes:
-        yield count_of(node.leafnodes, "leafnode connection")
+        yield pluralize(node.leafnodes, "leafnode connection")
     if node.domain:
         yield f"domain {node.domain}"
     names = [c.label for c in topo.clients(node.name)]
@@ -85,11 +85,11 @@ def _notes(state: State, wire: Wire) -> Iterator[str]:
     subjects = up_of(wire)
     if subjects:
         prefix = f"{len(subjects)} subjects like " if len(subjects) > 4 else ""
-        yield f"{prefix}{listed(subjects[:4])} to {wire.b}"
+        yield f"{prefix}{join_names(subjects[:4])} to {wire.b}"
     if 2 < len(subjects) < 5:
-        yield count_of(len(subjects), "subject")
+        yield pluralize(len(subjects), "subject")
     if waiting(state, wire) > 0:
-        yield f"{amount(waiting(state, wire))} stored since"
+        yield f"{format_int(waiting(state, wire))} stored since"
     if wire.why:
         yield wire.why
 
@@ -99,7 +99,7 @@ def _pace(topo: Seen, *wires: Wire) -> str:
     rates = rate(topo, *wires)
     if rates is None:
         return ""
-    forward, back = (amount(round(r)) for r in rates)
+    forward, back = (format_int(round(r)) for r in rates)
     return f"{forward} →, {back} ←"
 
 
@@ -115,7 +115,7 @@ def _all(topo: Seen) -> Iterator[str]:
     yield totals(topo)
     hidden = [n.name for n in topo.nodes if n.name not in topo.plan.places]
     if hidden:
-        yield f"{count_of(len(hidden), 'server')} not drawn: {listed(hidden)}"
+        yield f"{pluralize(len(hidden), 'server')} not drawn: {join_names(hidden)}"
         yield " ".join(words_of(topo))
     clusters = [g for g in topo.groups if g.cluster]
     blocked = [w for w in topo.wires if w.blocked]
@@ -126,7 +126,7 @@ def _all(topo: Seen) -> Iterator[str]:
     for group in clusters:
         sides = sides_of(group, topo.wires)
         if len(sides) > 1:
-            sizes = listed([str(len(s)) for s in sides])
+            sizes = join_names([str(len(s)) for s in sides])
             yield f"{group.name} in {len(sides)} parts: {sizes} of {voters(group.domain, topo.groups)}"
         elif any(w.type == "gateway" for w in blocked):
             votes = in_reach(group, [g for g in topo.groups if not g.leaf], topo.wires)
@@ -143,10 +143,10 @@ def _all(topo: Seen) -> Iterator[str]:
     if routes_known and connected < size * (size - 1) // 2:
         yield f"{connected} of {size * (size - 1) // 2} routes"
     if blocked:
-        yield f"{count_of(len(blocked), 'wire')} {word_of(blocked)}"
+        yield f"{pluralize(len(blocked), 'wire')} {word_of(blocked)}"
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
-        yield f"{count_of(lost, 'client')} without a server"
+        yield f"{pluralize(lost, 'client')} without a server"
     slow = [w for w in topo.wires if w.state == "delayed"]
     if len(slow) > 1:
         yield f"{len(slow)} wires delayed"

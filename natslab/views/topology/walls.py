@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import pairwise
 
-from natslab._util.text import command, lasting, listed
+from natslab._util.text import command, format_elapsed, join_names
 from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.text import short_name, text_width
@@ -23,7 +23,7 @@ def since(now: float, wires: list[Wire]) -> str:
     age = now - max((w.since for w in wires), default=now)
     if age < 0.95:
         return "just now"
-    return f"{lasting(age)} ago" if word_of(wires) == "cut" else f"for {lasting(age)}"
+    return f"{format_elapsed(age)} ago" if word_of(wires) == "cut" else f"for {format_elapsed(age)}"
 
 
 def wall(
@@ -40,7 +40,7 @@ def wall(
     `ends` names the two clusters if `wires` are all the links between them.
     """
     status = word_of(wires)
-    names = listed([f"{short_name(w.a, 20)} and {short_name(w.b, 20)}" for w in wires[:3]])
+    names = join_names([f"{short_name(w.a, 20)} and {short_name(w.b, 20)}" for w in wires[:3]])
     suffix = f", and {len(wires) - 3} more" if len(wires) > 3 else ""
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y[0]:g}V{y[1]:g}", "wall", 3)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from natslab._util.text import amount, command, count_of, interval, listed
+from natslab._util.text import command, format_int, format_interval, join_names, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.shapes import cross
@@ -110,9 +110,9 @@ def _number(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[
     """Return a label with a link's delay or messages per second; [] if it is idle or does not fit."""
     text = ""
     if rates is not None and sum(rates) >= 0.5:
-        text = amount(round(sum(rates)))
+        text = format_int(round(sum(rates)))
     if wire.state == "delayed":
-        text = f"+{interval(wire.delay)}"
+        text = f"+{format_interval(wire.delay)}"
     box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
     (x0, y0), (x1, y1) = curve.ends
     x, y = curve.at(0.5)
@@ -193,7 +193,7 @@ def _wrapped(subjects: list[str], arrow: str, max_width: float, max_lines: int) 
 def _stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
     """Return the marks in a leafnode's panel for `count` messages stored since its link was blocked."""
     y, slots = leaf.title - 19, min(2, count)
-    number, suffix = amount(count), " stored"
+    number, suffix = format_int(count), " stored"
     width = text_width(number, "t12 w6") + text_width(suffix, "t11")
     if 13 * slots + 4 + width > leaf.w - 26:
         slots, suffix = 0, ""
@@ -216,13 +216,13 @@ def _title(wire: Wire, rates: Rates) -> str:
         text += f" {a} dials {b}, and never the other way."
     if rates is not None:
         text += (
-            f" {count_of(round(rates[0]), 'message')} per second from {a}, {amount(round(rates[1]))} back,"
+            f" {pluralize(round(rates[0]), 'message')} per second from {a}, {format_int(round(rates[1]))} back,"
             " the servers' own included."
         )
     if up_of(wire):
-        text += f" {b} asks {a} for {listed(up_of(wire)[:6])}."
+        text += f" {b} asks {a} for {join_names(up_of(wire)[:6])}."
     if down_of(wire):
-        text += f" {a} asks {b} for {listed(down_of(wire)[:6])}."
+        text += f" {a} asks {b} for {join_names(down_of(wire)[:6])}."
     if wire.why:
         text += f" {plain(wire.why)}."
     return text
@@ -232,7 +232,7 @@ def _facts(wire: Wire, rates: Rates) -> dict[str, object]:
     """Return a link's state, rates and account as a dict for the inspector."""
     details: dict[str, object] = {"state": standing(wire)}
     if rates is not None:
-        details["per second"] = f"{amount(round(rates[0]))} there, {amount(round(rates[1]))} back"
+        details["per second"] = f"{format_int(round(rates[0]))} there, {format_int(round(rates[1]))} back"
     if wire.account:
         details["account"] = plain(wire.account)
     return details

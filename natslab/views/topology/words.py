@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from natslab._util.text import count_of, in_words, interval, listed, natural
+from natslab._util.text import format_interval, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name, shorten, text_width
 from natslab.views._contract import unheard
 from natslab.views.topology.labels import named, versions
@@ -57,10 +57,10 @@ def _reported(topo: Seen) -> Said:
     if not topo.nodes:
         return "No server has reported.", "What this login may see: %natslab view overview"
     clusters = [group.name for group in topo.groups if group.cluster]
-    text = count_of(len(topo.nodes), "server")
+    text = pluralize(len(topo.nodes), "server")
     text += f" in {named(clusters, 3)}" if len(clusters) == len(topo.groups) else ""
     text += (
-        f"; {count_of(topo.count, 'client is', 'clients are')} seen."
+        f"; {pluralize(topo.count, 'client is', 'clients are')} seen."
         if topo.count
         else "; no client is seen."
     )
@@ -69,8 +69,8 @@ def _reported(topo: Seen) -> Said:
     note = "Links between servers are not known."
     if state.has_varz:
         kinds = Counter(wire.type for wire in topo.wires)
-        links = [count_of(kinds[kind], noun) for kind, noun in _LINK_NOUNS.items() if kinds[kind]]
-        note = f"The servers report {listed(links)}." if links else "The servers report no link."
+        links = [pluralize(kinds[kind], noun) for kind, noun in _LINK_NOUNS.items() if kinds[kind]]
+        note = f"The servers report {join_names(links)}." if links else "The servers report no link."
     drawn = {name for wire in topo.wires if wire.type == "leafnode" for name in (wire.a, wire.b)}
     if hubs := [node.name for node in topo.nodes if node.leafnodes and node.name not in drawn]:
         note += f" Leafnode connections: at {named(hubs)}."
@@ -82,7 +82,7 @@ def _reported(topo: Seen) -> Said:
 def there_are(state: State) -> str:
     """Return a hint that lists the existing clusters and single servers; "" if there are none."""
     available = {n.cluster or n.name for n in state.nodes.values() if n.state != "removed"}
-    names = named(sorted(available, key=natural), 6) if available else ""
+    names = named(sorted(available, key=natural_key), 6) if available else ""
     return f"There {'is' if len(available) == 1 else 'are'} {names}." if names else ""
 
 
@@ -121,12 +121,12 @@ def _findings(topo: Seen) -> Iterator[Said]:
     slow = [w for w in topo.wires if w.state == "delayed"]
     if slow:
         pair = f"between {short_name(slow[0].a, 20)} and {short_name(slow[0].b, 20)}"
-        suffix = f" and on {count_of(len(slow) - 1, 'more wire')}" if len(slow) > 1 else ""
+        suffix = f" and on {pluralize(len(slow) - 1, 'more wire')}" if len(slow) > 1 else ""
         note = "That much each way: an answer comes twice as late."
-        yield f"What passes {pair}{suffix} takes {interval(slow[0].delay)} longer.", note
+        yield f"What passes {pair}{suffix} takes {format_interval(slow[0].delay)} longer.", note
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
-        yield f"{count_of(lost, 'client')} {'looks' if lost == 1 else 'look'} for another server.", ""
+        yield f"{pluralize(lost, 'client')} {'looks' if lost == 1 else 'look'} for another server.", ""
     if (mixed := versions(topo.nodes))[1:]:
         yield f"The servers run versions {named(mixed)}.", "Use a new feature only when all of them have it."
 
@@ -146,7 +146,7 @@ def _fallen(topo: Seen, group: Group, covered: set[str]) -> Iterator[Said]:
     small, large = sides[-1], sides[0]
     text = f"{named(small)} {_are(small)} cut off from {named(large)}."
     if len(sides) > 2:
-        parts = listed([named(side, 3) for side in sides[:4]])
+        parts = join_names([named(side, 3) for side in sides[:4]])
         text = f"{short_name(group.name, 20)} is in {len(sides)} parts: {parts}."
         if len(text) > SENTENCE:
             text = f"{short_name(group.name, 20)} is in {len(sides)} parts."
@@ -166,7 +166,7 @@ def _fallen(topo: Seen, group: Group, covered: set[str]) -> Iterator[Said]:
 def _strays(topo: Seen) -> Iterator[Said]:
     """Yield a headline and note for each group that reports a different cluster name than configured."""
     for group in topo.groups:
-        expected = sorted({n.cluster for n in group.nodes if n.cluster != group.name}, key=natural)
+        expected = sorted({n.cluster for n in group.nodes if n.cluster != group.name}, key=natural_key)
         if not group.cluster or not expected:
             continue
         names, verb = named(group.names), "says" if len(group.nodes) == 1 else "say"
@@ -175,7 +175,7 @@ def _strays(topo: Seen) -> Iterator[Said]:
         note = "Only servers that give one name of their cluster make routes: look into %natslab conf"
         pronoun = "it is" if len(group.nodes) == 1 else "they are"
         yield (
-            f"{names} {verb} that {pronoun} in {where}: there are {in_words(count)} clusters.",
+            f"{names} {verb} that {pronoun} in {where}: there are {spell_number(count)} clusters.",
             f"{note} {short_name(group.names[0], 20)}",
         )
 
@@ -237,7 +237,7 @@ def _tethers(topo: Seen, covered: set[str]) -> Iterator[Said]:
         leaf_name, hub_name, lost = short_name(leaf.name, 20), short_name(hub.name, 20), up_of(blocked[0])
         detail = ""
         if 0 < len(lost) < 3:
-            names = listed([short_name(subject, 24) for subject in lost])
+            names = join_names([short_name(subject, 24) for subject in lost])
             detail = f": {names} no longer {'reaches' if len(lost) == 1 else 'reach'} {hub_name}"
         elif lost:
             detail = f": {len(lost)} subjects, like {short_name(lost[0], 20)}, no longer reach {hub_name}"
@@ -247,7 +247,7 @@ def _tethers(topo: Seen, covered: set[str]) -> Iterator[Said]:
         count = waiting(topo.state, blocked[0])
         note = "Its clients still hear each other."
         if leaf.domain and leaf.domain != hub.domain:
-            since = f": {count_of(count, 'message')} since then" if count > 0 else ""
+            since = f": {pluralize(count, 'message')} since then" if count > 0 else ""
             note = f"Its own JetStream goes on storing{since}."
         yield text if len(text) <= SENTENCE else f"{leaf_name} is cut off from {hub_name}.", note
 
@@ -349,11 +349,11 @@ def _calm(topo: Seen) -> Said:
         return _mesh(topo, clusters[0])
     name, count = short_name(topo.nodes[0].name, 20), topo.count
     if len(topo.nodes) > 1:
-        return f"{count_of(len(topo.nodes), 'server')} that do not know each other{_clients(topo)}.", ""
+        return f"{pluralize(len(topo.nodes), 'server')} that do not know each other{_clients(topo)}.", ""
     if not count:
         return f"One server, {name}, and no client yet.", "Connect one: %nats sub 'orders.>' --as billing"
     note = "Clients never talk to each other: everything goes through the server."
-    return f"One server, {name}, with {count_of(count, 'client')}.", note
+    return f"One server, {name}, with {pluralize(count, 'client')}.", note
 
 
 def _mesh(topo: Seen, group: Group) -> Said:
@@ -376,7 +376,7 @@ def _mesh(topo: Seen, group: Group) -> Said:
 def _clients(topo: Seen) -> str:
     """Return the headline's ending: "; 2 clients are connected" or "; no client yet"."""
     count = topo.count
-    return f"; {count_of(count, 'client is', 'clients are')} connected" if count else "; no client yet"
+    return f"; {pluralize(count, 'client is', 'clients are')} connected" if count else "; no client yet"
 
 
 def _why(topo: Seen) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import count_of
+from natslab._util.text import pluralize
 from natslab.drawing.text import fit, fitting, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.trust.state import Account, State
@@ -81,7 +81,7 @@ def left_out(state: State) -> str:
         len(state.branches()) - len(shown),
         len(state.rows()) - sum(len(rows) for _, rows in shown),
     )
-    parts = [count_of(n, noun) for n, noun in ((accounts, "account"), (users, "user")) if n]
+    parts = [pluralize(n, noun) for n, noun in ((accounts, "account"), (users, "user")) if n]
     return f"{' and '.join(parts)} not shown" if parts else ""
 
 

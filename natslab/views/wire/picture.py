@@ -6,7 +6,7 @@ import re
 import textwrap
 
 from natslab._util.redaction import MASK
-from natslab._util.text import size
+from natslab._util.text import format_size
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.shapes import placed
@@ -71,7 +71,7 @@ def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
     pen.path(f"{name}/way", placed(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
     times = [(f" ×{row.count}", "t11 ink3")] if row.count > 1 else []
     pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
-    pen.label(f"{name}/size", width - 24, y + 16, size(row.size), "t11 ink3 num end")
+    pen.label(f"{name}/size", width - 24, y + 16, format_size(row.size), "t11 ink3 num end")
     left, box_width, y = (176, 630, y) if wide else (24, width - 48, y + 23)
     lines = _lines(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 3)
     height = LINE * max(1, len(lines)) + 8
