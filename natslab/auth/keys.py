@@ -21,25 +21,25 @@ KINDS = {
     "operator": 14 << 3, "account": 0, "user": 20 << 3, "server": 13 << 3, "cluster": 2 << 3,
     "curve": 23 << 3,
 }  # fmt: skip
-_SEED = 18 << 3
-_SEALED = b"xkv1"
-_NONCE = 24
-_WORD = re.compile(r"\b[A-Z2-7]{56,58}\b")
+_SEED_PREFIX = 18 << 3
+_SEALED_PREFIX = b"xkv1"
+_NONCE_SIZE = 24
+_KEY_PATTERN = re.compile(r"\b[A-Z2-7]{56,58}\b")
 
 
-def fresh(kind: str) -> str:
+def generate_seed(kind: str) -> str:
     """Return a new random seed for a key of that kind (see KINDS)."""
     prefix = KINDS[kind]
-    return _encoded(bytes([_SEED | prefix >> 5, (prefix & 31) << 3]) + secrets.token_bytes(32))
+    return _encode(bytes([_SEED_PREFIX | prefix >> 5, (prefix & 31) << 3]) + secrets.token_bytes(32))
 
 
 def kind_of(key: str) -> str:
     """Return the kind of a public key or seed, such as "user"; "" if it is neither."""
     try:
-        raw = _decoded(key)
+        raw = _decode(key)
     except CommandError:
         return ""
-    prefix = (raw[0] & 7) << 5 | raw[1] >> 3 if raw[0] & 248 == _SEED else raw[0]
+    prefix = (raw[0] & 7) << 5 | raw[1] >> 3 if raw[0] & 248 == _SEED_PREFIX else raw[0]
     return next((kind for kind, value in KINDS.items() if value == prefix), "")
 
 
@@ -53,16 +53,16 @@ def is_public(key: str, kind: str) -> bool:
     return len(key) == 56 and kind_of(key) == kind
 
 
-def public(seed: str) -> str:
+def public_key(seed: str) -> str:
     """Return the public key of a seed. Raises CommandError if it is not a seed."""
-    kind, raw = _parts(seed)
+    kind, raw = _parse_seed(seed)
     key = PrivateKey(raw).public_key if kind == "curve" else SigningKey(raw).verify_key
-    return _encoded(bytes([KINDS[kind]]) + bytes(key))
+    return _encode(bytes([KINDS[kind]]) + bytes(key))
 
 
-def found_in(text: str, source: str) -> str:
+def find_key(text: str, source: str) -> str:
     """Return the first seed or public key in `text`. Raises CommandError, naming `source`, if none."""
-    for candidate in _WORD.findall(text):
+    for candidate in _KEY_PATTERN.findall(text):
         if kind_of(candidate):
             return str(candidate)
     raise CommandError(f"{source} holds no nkey.", "Make one: %nats auth nkey gen user --output user.nk")
@@ -70,15 +70,15 @@ def found_in(text: str, source: str) -> str:
 
 def sign(seed: str, data: bytes) -> bytes:
     """Return the ed25519 signature of `data`. Raises CommandError for a curve key or an invalid seed."""
-    kind, raw = _parts(seed)
+    kind, raw = _parse_seed(seed)
     if kind == "curve":
         raise CommandError("A curve key encrypts and cannot sign.", "Use another kind of key.")
     return SigningKey(raw).sign(data).signature
 
 
-def verified(key: str, data: bytes, signature: bytes) -> bool:
+def verify(key: str, data: bytes, signature: bytes) -> bool:
     """Return whether `signature` is a valid signature of `data` by `key`, a public key or a seed."""
-    raw = _decoded(public(key) if is_seed(key) else key)[1:]
+    raw = _decode(public_key(key) if is_seed(key) else key)[1:]
     try:
         VerifyKey(raw).verify(data, signature)
     except (BadSignatureError, ValueError):
@@ -91,17 +91,17 @@ def seal(seed: str, data: bytes, recipient: str) -> bytes:
 
     Raises CommandError for other kinds of keys.
     """
-    nonce = secrets.token_bytes(_NONCE)
-    return _SEALED + nonce + _box(seed, recipient).encrypt(data, nonce).ciphertext
+    nonce = secrets.token_bytes(_NONCE_SIZE)
+    return _SEALED_PREFIX + nonce + _make_box(seed, recipient).encrypt(data, nonce).ciphertext
 
 
 def unseal(seed: str, data: bytes, sender: str) -> bytes:
     """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
-    if not data.startswith(_SEALED):
+    if not data.startswith(_SEALED_PREFIX):
         raise CommandError("That is not sealed with nkeys.", "Was it written with --no-b64? Say so here too.")
-    start = len(_SEALED) + _NONCE
+    start = len(_SEALED_PREFIX) + _NONCE_SIZE
     try:
-        return _box(seed, sender).decrypt(data[start:], data[len(_SEALED) : start])
+        return _make_box(seed, sender).decrypt(data[start:], data[len(_SEALED_PREFIX) : start])
     except (CryptoError, ValueError):
         raise CommandError(
             "It cannot be opened with these keys.",
@@ -109,31 +109,31 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
         ) from None
 
 
-def _box(seed: str, peer: str) -> Box:
+def _make_box(seed: str, peer: str) -> Box:
     """Return the NaCl Box for a curve seed and the peer's public curve key. Raises CommandError."""
-    kind, raw = _parts(seed)
+    kind, raw = _parse_seed(seed)
     if kind != "curve" or kind_of(peer) != "curve" or is_seed(peer):
         raise CommandError(
             "Encrypting takes curve keys: a seed (SX…) and the public key of the other side (X…).",
             "Make one: %nats auth nkey gen curve --public",
         )
-    return Box(PrivateKey(raw), PublicKey(_decoded(peer)[1:]))
+    return Box(PrivateKey(raw), PublicKey(_decode(peer)[1:]))
 
 
-def _parts(seed: str) -> tuple[str, bytes]:
+def _parse_seed(seed: str) -> tuple[str, bytes]:
     """Return a seed's (kind, 32 raw bytes). Raises CommandError if it is not a seed."""
     if not is_seed(seed):
         raise CommandError("That is no nkey seed.", "A seed has 58 letters and begins with S.")
-    return kind_of(seed), _decoded(seed)[2:]
+    return kind_of(seed), _decode(seed)[2:]
 
 
-def _encoded(raw: bytes) -> str:
+def _encode(raw: bytes) -> str:
     """Return `raw` and its CRC-16 as base32 without padding."""
     checked = raw + binascii.crc_hqx(raw, 0).to_bytes(2, "little")
     return base64.b32encode(checked).decode().rstrip("=")
 
 
-def _decoded(key: str) -> bytes:
+def _decode(key: str) -> bytes:
     """Return an nkey's prefix and key bytes, without the checksum. Raises CommandError if it is invalid."""
     try:
         raw = base64.b32decode(key + "=" * (-len(key) % 8))

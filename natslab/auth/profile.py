@@ -15,25 +15,25 @@ from natslab._util.xdg import xdg_home
 from natslab.auth import store
 from natslab.errors import ClientError, CommandError
 
-T = TypeVar("T", bound=store.Holder)
+T = TypeVar("T", bound=store.Entity)
 
 
 def service_urls(uri: str) -> str:
     """Return the operator's service URLs, comma-separated. Raises ClientError."""
-    with _naming(uri):
-        return ",".join(_operator(uri).nats.get("operator_service_urls") or [])
+    with _as_client_error(uri):
+        return ",".join(_find_operator(uri).nats.get("operator_service_urls") or [])
 
 
 def credentials(uri: str) -> str:
     """Return the text of the user's credentials file. Raises ClientError."""
-    with _naming(uri):
+    with _as_client_error(uri):
         names, options = _parse(uri)
         if len(names) != 3 or not all(names):
             raise CommandError("It does not name a user.", "Write nsc://OPERATOR/ACCOUNT/USER")
-        operator = _operator(uri)
+        operator = _find_operator(uri)
         account = _find(operator.accounts(), names[1], "account")
         user = _find(account.users(), names[2], "user")
-        folder = options.get("keystore") or os.environ.get("NKEYS_PATH") or store.root() / "keys"
+        folder = options.get("keystore") or os.environ.get("NKEYS_PATH") or store.default_home() / "keys"
         keystore = Path(os.path.expanduser(folder))
         try:
             return store.credentials_text(user.token, store.read_seed(user.subject, keystore))
@@ -45,7 +45,7 @@ def credentials(uri: str) -> str:
 
 
 @contextlib.contextmanager
-def _naming(uri: str) -> Iterator[None]:
+def _as_client_error(uri: str) -> Iterator[None]:
     """Re-raise a CommandError from the block as a ClientError that names `uri`."""
     try:
         yield
@@ -60,7 +60,7 @@ def _parse(uri: str) -> tuple[list[str], dict[str, str]]:
     return [unquote(name) for name in path.rstrip("/").split("/")], options
 
 
-def _operator(uri: str) -> store.Operator:
+def _find_operator(uri: str) -> store.Operator:
     """Load the operator that an nsc:// URI names. Raises CommandError if there is none."""
     names, options = _parse(uri)
     stores = Path(os.path.expanduser(options.get("store") or _configured_stores()))
@@ -74,7 +74,7 @@ def _configured_stores() -> str:
         folder = read_json(Path(os.environ.get("NSC_HOME") or config) / "nsc.json", MB).get("store_root")
         if folder and isinstance(folder, str):
             return folder
-    return str(store.root() / "stores")
+    return str(store.default_home() / "stores")
 
 
 def _find(entities: Sequence[T], name: str, kind: str) -> T:

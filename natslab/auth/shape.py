@@ -45,22 +45,22 @@ _SHAPES = {
 }
 
 
-def problem(claims: dict[str, Any], kind: str) -> str:
+def find_problem(claims: dict[str, Any], kind: str) -> str:
     """Return a clause that says why these are not valid claims of that `kind`; "" if they are.
 
     `kind` is "operator", "account" or "user".
     """
-    if path := _mismatch(claims, _SHAPES[kind], "claims"):
+    if path := _find_mismatch(claims, _SHAPES[kind], "claims"):
         return f"{path.removeprefix('claims.')[:200]!r} is missing or has the wrong type"
     if not keys.is_public(claims["sub"], kind):
         return f"its subject is no {kind} key"
     return ""
 
 
-def _mismatch(value: Any, shape: Any, path: str) -> str:
+def _find_mismatch(value: Any, shape: Any, path: str) -> str:
     """Return the path of the first value that does not fit `shape`; "" if all do."""
     if isinstance(shape, tuple):
-        return path if all(_mismatch(value, option, path) for option in shape) else ""
+        return path if all(_find_mismatch(value, option, path) for option in shape) else ""
     if isinstance(shape, type):
         return "" if type(value) is shape else path
     if type(value) is not type(shape):
@@ -75,4 +75,4 @@ def _mismatch(value: Any, shape: Any, path: str) -> str:
             for key, inner in shape.items()
             if value.get(name := key.rstrip("!")) is not None or key.endswith("!")
         ]
-    return next(filter(None, (_mismatch(*child) for child in children)), "")
+    return next(filter(None, (_find_mismatch(*child) for child in children)), "")

@@ -25,14 +25,14 @@ from natslab.errors import CommandError
 MAX_JWT_SIZE = 1 * MB  # as in the jwt library
 
 
-def root() -> Path:
+def default_home() -> Path:
     """Return nsc's data folder, the default `home` in this module."""
     return xdg_home("DATA") / "nats" / "nsc"
 
 
-def seed(public: str, home: Path | None = None) -> str:
+def load_seed(public: str, home: Path | None = None) -> str:
     """Return the seed of a public key. Raises CommandError if it is missing or damaged."""
-    return read_seed(public, (home or root()) / "keys")
+    return read_seed(public, (home or default_home()) / "keys")
 
 
 def read_seed(public: str, keystore: Path) -> str:
@@ -41,8 +41,8 @@ def read_seed(public: str, keystore: Path) -> str:
     if not os.path.exists(path):
         raise CommandError(f"The seed of {public} is not on this machine.", f"It would lie in {path}.")
     try:
-        content = keys.found_in(decode_text(read_bytes(path, MB)), "")
-        if keys.public(content) == public:
+        content = keys.find_key(decode_text(read_bytes(path, MB)), "")
+        if keys.public_key(content) == public:
             return content
     except (OSError, ValueError, CommandError):
         pass
@@ -51,10 +51,10 @@ def read_seed(public: str, keystore: Path) -> str:
     )
 
 
-def keep(new_seed: str, home: Path | None = None) -> str:
+def save_seed(new_seed: str, home: Path | None = None) -> str:
     """Write a seed to the keystore in `home`, and return its public key."""
     writing.write_files(_seed_files([new_seed], home))
-    return keys.public(new_seed)
+    return keys.public_key(new_seed)
 
 
 def _key_path(public: str) -> Path:
@@ -64,10 +64,10 @@ def _key_path(public: str) -> Path:
 
 def _seed_files(seeds: Iterable[str], home: Path | None) -> dict[Path, str]:
     """Return path -> seed for storing these seeds in the keystore of `home`."""
-    return {(home or root()) / "keys" / _key_path(keys.public(value)): value for value in seeds}
+    return {(home or default_home()) / "keys" / _key_path(keys.public_key(value)): value for value in seeds}
 
 
-def label(name: str) -> str:
+def store_metadata(name: str) -> str:
     """Return the JSON text of the `.nsc` file in an operator's folder."""
     return json.dumps({"managed": False, "name": name, "kind": "operator", "version": "1"})
 
@@ -83,7 +83,7 @@ def parse(token: str, kind: str, source: object) -> claims.Claims:
         content = claims.read(token)
     except CommandError as error:
         raise CommandError(f"{source} cannot be used. {error.what}", error.hint) from None
-    if problem := shape.problem(content, kind):
+    if problem := shape.find_problem(content, kind):
         raise CommandError(f"{source} is not a valid {kind} JWT: {problem}.", "Restore it from a backup.")
     return content
 
@@ -104,7 +104,7 @@ def credentials_text(token: str, user_seed: str) -> str:
 T = TypeVar("T", bound="Holder")
 
 
-class Holder:
+class Entity:
     """An operator, account or user with its claims. `nats` is the NATS-specific part of the claims."""
 
     kind = ""
@@ -163,9 +163,9 @@ class Holder:
 
     def new_key(self, kind: str) -> str:
         """Generate a key pair and return its public key; `save` stores the seed."""
-        new_seed = keys.fresh(kind)
-        self._new_seeds[keys.public(new_seed)] = new_seed
-        return keys.public(new_seed)
+        new_seed = keys.generate_seed(kind)
+        self._new_seeds[keys.public_key(new_seed)] = new_seed
+        return keys.public_key(new_seed)
 
     def issuer(self) -> str:
         """Return the public key that signed the claims."""
@@ -175,9 +175,9 @@ class Holder:
         """Return the public keys that may sign this entity, best first. Raises CommandError if none."""
         raise NotImplementedError
 
-    def _seed(self, public: str) -> str:
+    def _find_seed(self, public: str) -> str:
         """Return the seed of a public key, from the unsaved ones or the keystore. Raises CommandError."""
-        return self._new_seeds.get(public) or seed(public, self.home)
+        return self._new_seeds.get(public) or load_seed(public, self.home)
 
     def _signing_seed(self) -> str:
         """Return the seed of the best signer on this machine, warning if it differs from the current issuer.
@@ -187,7 +187,7 @@ class Holder:
         errors = []
         for public in self._signers():
             try:
-                chosen = self._seed(public)
+                chosen = self._find_seed(public)
             except CommandError as error:
                 errors.append(error)
                 continue
@@ -202,11 +202,11 @@ class Holder:
 
         Existing problems only cause a warning, so that they can be repaired.
         """
-        problems = Counter(validation.problems(self.claims, self.kind))
+        problems = Counter(validation.find_problems(self.claims, self.kind))
         if not problems:
             return
         try:
-            existing = Counter(validation.problems(claims.read(self.token), self.kind))
+            existing = Counter(validation.find_problems(claims.read(self.token), self.kind))
         except CommandError:
             existing = Counter()
         if new := problems - existing:
@@ -221,7 +221,7 @@ class Holder:
     def _sign(self, issued: int | None = None) -> str:
         """Validate and sign the claims, and return the JWT without storing it. Raises CommandError."""
         self._validate()
-        token = claims.signed(self.claims, self._signing_seed(), issued)
+        token = claims.sign(self.claims, self._signing_seed(), issued)
         if len(token) > MAX_JWT_SIZE:
             raise CommandError(f"The JWT of {self.name} would be larger than 1 MB.", "Put less into it.")
         return token
@@ -240,7 +240,7 @@ class Holder:
             writing.write_files({self.path: token, **extra_files})
         self._new_seeds.clear()
 
-    def tagged(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
+    def update_tags(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
         """Add and remove tags in the claims, without saving. New tags are put in lower case."""
         if not add and not remove:
             return
@@ -250,7 +250,7 @@ class Holder:
             self.nats["tags"] = kept
 
 
-def checked(name: str, kind: str) -> str:
+def check_name(name: str, kind: str) -> str:
     """Return `name` if it is usable as a file name, else raise CommandError. `kind` is for the message."""
     if (
         not name.strip()
@@ -264,7 +264,7 @@ def checked(name: str, kind: str) -> str:
     return name
 
 
-class Operator(Holder):
+class Operator(Entity):
     """An operator, which signs accounts."""
 
     kind = "operator"
@@ -273,22 +273,22 @@ class Operator(Holder):
     @staticmethod
     def paths(home: Path | None = None) -> dict[str, Path]:
         """Return the JWT files of all operators by name, including damaged ones."""
-        return _jwts_in_folders((home or root()) / "stores")
+        return _jwts_in_folders((home or default_home()) / "stores")
 
     @classmethod
     def all(cls, home: Path | None = None) -> list[Operator]:
         """Return the operators in `home`, skipping damaged ones with a warning."""
-        return cls.in_folder((home or root()) / "stores")
+        return cls.in_folder((home or default_home()) / "stores")
 
     @classmethod
     def in_folder(cls, stores: Path) -> list[Operator]:
         """Return the operators in the folder `stores`, skipping damaged ones with a warning."""
-        return _readable(_jwts_in_folders(stores), cls)
+        return _load_all(_jwts_in_folders(stores), cls)
 
     @classmethod
     def draft(cls, name: str, home: Path | None = None) -> Operator:
         """Return a new operator that `create` has yet to store. Raises CommandError for a taken name."""
-        operator = cls(_free_folder(name, home) / f"{name}.jwt", claims.operator(name, ""))
+        operator = cls(_new_operator_folder(name, home) / f"{name}.jwt", claims.new_operator(name, ""))
         operator.claims["sub"] = operator.new_key("operator")
         return operator
 
@@ -316,8 +316,8 @@ class Operator(Holder):
 
         `files` are relative to the operator's folder. Raises CommandError.
         """
-        folder = _free_folder(name, home)
-        operator_files = {Path(f"{name}.jwt"): token, Path(".nsc"): label(name)}
+        folder = _new_operator_folder(name, home)
+        operator_files = {Path(f"{name}.jwt"): token, Path(".nsc"): store_metadata(name)}
         writing.create_folder(folder, {**files, **operator_files}, _seed_files(seeds, home))
         return cls(folder / f"{name}.jwt")
 
@@ -341,7 +341,7 @@ class Operator(Holder):
 
     def accounts(self) -> list[Account]:
         """Return the operator's accounts sorted by name, skipping damaged ones with a warning."""
-        return _readable(self.account_paths(), lambda path: Account(path, operator=self))
+        return _load_all(self.account_paths(), lambda path: Account(path, operator=self))
 
     def account(self, name: str) -> Account:
         """Return the account with this name or public key. Raises CommandError if missing or damaged."""
@@ -353,7 +353,7 @@ class Operator(Holder):
 
         Raises CommandError for a name that is taken, or a key that servers would not trust.
         """
-        path = self.path.parent / "accounts" / checked(name, "an account") / f"{name}.jwt"
+        path = self.path.parent / "accounts" / check_name(name, "an account") / f"{name}.jwt"
         if os.path.exists(path):
             raise CommandError(f"There is an account {name} already.", "Take another name.")
         if key and key not in self.trusted_keys:
@@ -361,7 +361,7 @@ class Operator(Holder):
                 f"The operator {self.name} has no signing key {key[:60]!r}.",
                 "See: %nats auth operator keys ls",
             )
-        account = Account(path, claims.account(name, ""), operator=self)
+        account = Account(path, claims.new_account(name, ""), operator=self)
         account.claims["sub"] = account.new_key("account")
         account._required_signer = key
         if self.strict:  # without one it could have no users
@@ -375,7 +375,7 @@ class Operator(Holder):
         return account
 
 
-class Account(Holder):
+class Account(Entity):
     """An account, which signs users that share one subject namespace."""
 
     kind = "account"
@@ -386,9 +386,9 @@ class Account(Holder):
         super().__init__(path, content)
         self.operator = operator
 
-    def _seed(self, public: str) -> str:
+    def _find_seed(self, public: str) -> str:
         """Return the seed of a public key, also from the operator's unsaved seeds. Raises CommandError."""
-        return self.operator._new_seeds.get(public) or super()._seed(public)
+        return self.operator._new_seeds.get(public) or super()._find_seed(public)
 
     def _signers(self) -> list[str]:
         """Return the required signer, or the operator's trusted keys with the current issuer first.
@@ -433,7 +433,7 @@ class Account(Holder):
 
     def users(self) -> list[User]:
         """Return the account's users sorted by name, skipping damaged ones with a warning."""
-        return _readable(self._user_paths(), lambda path: User(path, account=self))
+        return _load_all(self._user_paths(), lambda path: User(path, account=self))
 
     def user(self, name: str) -> User:
         """Return the user with this name or public key. Raises CommandError if it is missing or damaged."""
@@ -445,7 +445,7 @@ class Account(Holder):
 
         Raises CommandError for a name that is taken, or a key that servers would not trust.
         """
-        path = self.path.parent / "users" / f"{checked(name, 'a user')}.jwt"
+        path = self.path.parent / "users" / f"{check_name(name, 'a user')}.jwt"
         if os.path.exists(path):
             raise CommandError(f"There is a user {name} already.", "Take another name.")
         if role == self.subject and self.operator.strict:
@@ -454,14 +454,14 @@ class Account(Holder):
                 f"See: {command('%nats auth account keys ls', self.name)}",
             )
         scoped = bool(role) and role not in (self.subject, *self.plain_keys)
-        user = User(path, claims.user(name, "", scoped=scoped), account=self)
+        user = User(path, claims.new_user(name, "", scoped=scoped), account=self)
         user.claims["sub"] = user.new_key("user")
         if role:
             user.claims["iss"] = user._required_signer = self.role(role)["key"] if scoped else role
         return user
 
 
-class User(Holder):
+class User(Entity):
     """A user of an account: a client's identity."""
 
     kind = "user"
@@ -505,7 +505,7 @@ class User(Holder):
 
     def _sign(self, issued: int | None = None) -> str:
         """Update `issuer_account`, warn if the user was revoked, and return the newly signed JWT."""
-        if keys.public(self._signing_seed()) != self.account.subject:
+        if keys.public_key(self._signing_seed()) != self.account.subject:
             self.nats["issuer_account"] = self.account.subject
         elif self.claims.get("iss") != self.account.subject:
             self.nats.pop("issuer_account", None)
@@ -521,7 +521,7 @@ class User(Holder):
     def save_with_credentials(self, path: Path) -> None:
         """Sign and store the user, and write its credentials file to `path`; if that fails, store nothing."""
         token = self._sign()
-        self._store(token, {path: credentials_text(token, self._seed(self.subject))})
+        self._store(token, {path: credentials_text(token, self._find_seed(self.subject))})
 
     def credentials(self, valid_for: float = 0.0) -> str:
         """Return the text of the user's credentials file.
@@ -532,7 +532,7 @@ class User(Holder):
         if valid_for:
             expiring = {**self.claims, "nats": dict(self.nats), "exp": int(time.time() + valid_for)}
             token = User(self.path, expiring, account=self.account)._sign()
-        return credentials_text(token, self._seed(self.subject))
+        return credentials_text(token, self._find_seed(self.subject))
 
     def remove(self) -> None:
         """Delete the user's JWT file and its seed."""
@@ -540,9 +540,9 @@ class User(Holder):
         (self.home / "keys" / _key_path(self.subject)).unlink(missing_ok=True)
 
 
-def _free_folder(name: str, home: Path | None) -> Path:
+def _new_operator_folder(name: str, home: Path | None) -> Path:
     """Return the folder for a new operator, without creating it. Raises CommandError if it is in use."""
-    folder = (home or root()) / "stores" / checked(name, "an operator")
+    folder = (home or default_home()) / "stores" / check_name(name, "an operator")
     if os.path.exists(folder) and (not folder.is_dir() or any(folder.iterdir())):
         raise CommandError(
             f"There is an operator {name} already.", "Take another name, or remove its folder."
@@ -557,7 +557,7 @@ def _jwts_in_folders(parent: Path) -> dict[str, Path]:
     return {name: path for name, path in paths.items() if os.path.isfile(path)}
 
 
-def _readable(paths: dict[str, Path], load: Callable[[Path], T]) -> list[T]:
+def _load_all(paths: dict[str, Path], load: Callable[[Path], T]) -> list[T]:
     """Return `load(path)` for each path, skipping with a warning those that raise CommandError."""
     entities = []
     for path in paths.values():
@@ -575,7 +575,7 @@ def _lookup(paths: dict[str, Path], name: str, load: Callable[[Path], T], missin
     """
     if name in paths:
         return load(paths[name])
-    for entity in _readable(paths, load):
+    for entity in _load_all(paths, load):
         if entity.subject == name:
             return entity
     raise CommandError(f"{missing} {name[:60]}.", available_hint(paths))

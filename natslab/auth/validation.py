@@ -26,32 +26,34 @@ _TIME = re.compile(r"([01]?[0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.,][0-9]+)?")
 Problems = Iterator[str]
 
 
-def problems(content: Claims, kind: str) -> list[str]:
+def find_problems(content: Claims, kind: str) -> list[str]:
     """Return one clause for each rule that the claims of an operator, account or user break."""
-    if malformed := shape.problem(content, kind):
+    if malformed := shape.find_problem(content, kind):
         return [malformed]
     if kind == "account":
-        return list(_account(content["nats"], content["sub"]))
-    return list(_operator(content["nats"]) if kind == "operator" else _user(content["nats"]))
+        return list(_account_problems(content["nats"], content["sub"]))
+    return list(
+        _operator_problems(content["nats"]) if kind == "operator" else _user_problems(content["nats"])
+    )
 
 
-def _operator(operator: Claims) -> Problems:
+def _operator_problems(operator: Claims) -> Problems:
     """Yield a clause for each invalid URL, key or version in an operator's `nats` claims."""
-    if (url := operator.get("account_server_url")) and not _url(url)[0]:
+    if (url := operator.get("account_server_url")) and not _parse_url(url)[0]:
         yield f"the account server {url!r} is not a URL with a scheme"
     for url in filter(None, operator.get("operator_service_urls") or []):
-        scheme, _, extra = _url(url)
+        scheme, _, extra = _parse_url(url)
         if scheme not in ("nats", "tls", "ws", "wss"):
             yield f"the service URL {url!r} does not begin with nats://, tls://, ws:// or wss://"
         elif extra:
             yield f"the service URL {url!r} has credentials or a path"
-    yield from _keys(operator.get("signing_keys") or [], "operator")
-    yield from _keys(filter(None, [operator.get("system_account")]), "account")
+    yield from _key_problems(operator.get("signing_keys") or [], "operator")
+    yield from _key_problems(filter(None, [operator.get("system_account")]), "account")
     if (version := operator.get("assert_server_version")) and not re.fullmatch(r"\d+\.\d+\.\d+", version):
         yield f"the asserted server version {version!r} is not of the form 2.10.0"
 
 
-def _url(text: str) -> tuple[str, str, bool]:
+def _parse_url(text: str) -> tuple[str, str, bool]:
     """Return scheme, host and whether there are credentials or a path; all empty for a malformed URL."""
     try:
         parts = urlsplit(text)
@@ -63,14 +65,14 @@ def _url(text: str) -> tuple[str, str, bool]:
     return parts.scheme, parts.hostname or "", "@" in parts.netloc or bool(parts.path)
 
 
-def _keys(values: Iterable[str], kind: str) -> Problems:
+def _key_problems(values: Iterable[str], kind: str) -> Problems:
     """Yield a clause for each value that is not a public key of that kind."""
     return (f"{key[:60]!r} is not a public {kind} key" for key in values if not keys.is_public(key, kind))
 
 
-def _user(user: Claims) -> Problems:
+def _user_problems(user: Claims) -> Problems:
     """Yield a clause for each invalid permission, network, time or issuer in a user's `nats` claims."""
-    yield from _permissions(user)
+    yield from _permission_problems(user)
     networks = user.get("src") or []
     for network in networks.split(",") if isinstance(networks, str) else networks:
         if not _is_cidr(network.strip()):
@@ -80,7 +82,7 @@ def _user(user: Claims) -> Problems:
             yield f"the {edge} of a time range is not of the form 15:04:05"
     if (zone := user.get("times_location")) and zone != "Local" and not _is_time_zone(zone):
         yield f"{zone!r} is not an IANA time zone such as Europe/Rome"
-    yield from _keys(filter(None, [user.get("issuer_account")]), "account")
+    yield from _key_problems(filter(None, [user.get("issuer_account")]), "account")
 
 
 def _is_cidr(text: str) -> bool:
@@ -102,7 +104,7 @@ def _is_time_zone(name: str) -> bool:
     return True
 
 
-def _permissions(permissions: Claims) -> Problems:
+def _permission_problems(permissions: Claims) -> Problems:
     """Yield a clause for each invalid entry in the pub and sub allow and deny lists."""
     for direction, rule in itertools.product(("pub", "sub"), ("allow", "deny")):
         for entry in (permissions.get(direction) or {}).get(rule) or []:
@@ -110,10 +112,10 @@ def _permissions(permissions: Claims) -> Problems:
             if len(parts) > (2 if direction == "sub" else 1):
                 yield f"the permission {entry!r} has too many spaces"
             else:
-                yield from itertools.chain.from_iterable(map(_subject, parts))
+                yield from itertools.chain.from_iterable(map(_subject_problems, parts))
 
 
-def _subject(subject: str, *, wildcards: bool = True) -> Problems:
+def _subject_problems(subject: str, *, wildcards: bool = True) -> Problems:
     """Yield a clause if a subject has a space or empty token, and one if it has forbidden wildcards."""
     if " " in subject or "" in subject.split("."):
         yield f"the subject {subject!r} has a space or an empty token"
@@ -145,39 +147,39 @@ def _overlaps(subjects: list[str]) -> Iterator[tuple[str, str]]:
         yield from ((outer, inner) for inner in counts if inner != outer and _contains(outer, inner))
 
 
-def _account(account: Claims, public_key: str) -> Problems:
+def _account_problems(account: Claims, public_key: str) -> Problems:
     """Yield a clause for each rule that the `nats` claims of the account `public_key` break."""
     exports, imports = account.get("exports") or [], account.get("imports") or []
     for export in exports:
-        yield from _export(export)
+        yield from _export_problems(export)
     for kind in ("service", "stream"):
         for outer, inner in _overlaps([entry["subject"] for entry in exports if entry["type"] == kind]):
             yield f"the {kind} export {inner!r} lies within the export {outer!r}"
     services: dict[str, list[str]] = {}
     for entry in imports:
-        yield from _import(entry, public_key)
+        yield from _import_problems(entry, public_key)
         if entry["type"] == "service":
             local = entry.get("to") or _without_references(entry.get("local_subject") or "")
             services.setdefault(entry["account"], []).append(local or entry["subject"])
     for subjects in services.values():
         for outer, inner in _overlaps(subjects):
             yield f"the service import {inner!r} lies within the import {outer!r} from the same account"
-    yield from _limits(account.get("limits") or {}, exports, imports)
-    yield from _permissions(account.get("default_permissions") or {})
-    yield from _mappings(account.get("mappings") or {})
-    yield from _callout(account.get("authorization") or {})
+    yield from _limit_problems(account.get("limits") or {}, exports, imports)
+    yield from _permission_problems(account.get("default_permissions") or {})
+    yield from _mapping_problems(account.get("mappings") or {})
+    yield from _callout_problems(account.get("authorization") or {})
     if (trace := account.get("trace")) is not None:
-        yield from _subject(trace.get("dest") or "", wildcards=False)
+        yield from _subject_problems(trace.get("dest") or "", wildcards=False)
         if not 0 <= (trace.get("sampling") or 0) <= 100:
             yield "the sampling of traces is not between 1 and 100"
     signing = account.get("signing_keys") or []
-    yield from _keys((key if isinstance(key, str) else key["key"] for key in signing), "account")
-    yield from _info(account)
+    yield from _key_problems((key if isinstance(key, str) else key["key"] for key in signing), "account")
+    yield from _info_problems(account)
     if account.get("cluster_traffic") not in (None, "", "system", "owner"):
         yield "its cluster traffic is neither system nor owner"
 
 
-def _limits(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Problems:
+def _limit_problems(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Problems:
     """Yield a clause for each inconsistent JetStream limit, and each export or import beyond the limits."""
     if tiers := limits.get("tiered_limits"):
         if any(map(limits.get, JETSTREAM_LIMITS)):
@@ -194,11 +196,11 @@ def _limits(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Pro
             yield f"the export {subject!r} has a wildcard, which its limits do not allow"
 
 
-def _export(export: Claims) -> Problems:
+def _export_problems(export: Claims) -> Problems:
     """Yield a clause for each rule that an export breaks."""
     subject, kind = export["subject"], export["type"]
-    yield from _subject(subject)
-    yield from _info(export)
+    yield from _subject_problems(subject)
+    yield from _info_problems(export)
     if kind == "stream":
         for field in ("response_type", "response_threshold", "allow_trace", "service_latency"):
             if export.get(field):
@@ -210,7 +212,7 @@ def _export(export: Claims) -> Problems:
     if (export.get("response_threshold") or 0) < 0:
         yield f"the export {subject!r} has a negative response threshold"
     if (latency := export.get("service_latency")) is not None:
-        yield from _subject(latency.get("results") or "", wildcards=False)
+        yield from _subject_problems(latency.get("results") or "", wildcards=False)
         if str(latency.get("sampling") or 0).lower() not in ("headers", *map(str, range(101))):
             yield f"the latency sampling of {subject!r} is not between 1 and 100"
     position = export.get("account_token_position")
@@ -218,10 +220,10 @@ def _export(export: Claims) -> Problems:
         yield f"token {position} of the export {subject!r} is not a *, as an account token has to be"
 
 
-def _import(entry: Claims, public_key: str) -> Problems:
+def _import_problems(entry: Claims, public_key: str) -> Problems:
     """Yield a clause for each rule that an import of the account `public_key` breaks."""
     subject, kind = entry["subject"], entry["type"]
-    yield from _subject(subject)
+    yield from _subject_problems(subject)
     if kind not in ("stream", "service"):
         yield f"the import {subject!r} is neither a stream nor a service"
     if not entry["account"]:
@@ -231,7 +233,7 @@ def _import(entry: Claims, public_key: str) -> Problems:
     if entry.get("share") and kind != "service":
         yield f"the stream import {subject!r} shares connection information, which only a service can"
     if local := entry.get("local_subject"):
-        yield from _renaming(subject, local)
+        yield from _local_subject_problems(subject, local)
         if entry.get("to"):
             yield f"the import {subject!r} has both a local subject and the older field `to`"
     if entry.get("token") and not _is_activated(entry, public_key):
@@ -243,9 +245,9 @@ def _without_references(subject: str) -> str:
     return ".".join("*" if _REFERENCE.fullmatch(token) else token for token in subject.split("."))
 
 
-def _renaming(subject: str, local: str) -> Problems:
+def _local_subject_problems(subject: str, local: str) -> Problems:
     """Yield a clause if an import's `local` subject is invalid or its wildcards do not match `subject`'s."""
-    yield from _subject(local)
+    yield from _subject_problems(local)
     remote_tokens, tokens = subject.split("."), local.split(".")
     stars = remote_tokens.count("*")
     references = [int(match[1]) for token in tokens if (match := _REFERENCE.fullmatch(token))]
@@ -277,13 +279,13 @@ def _is_activated(entry: Claims, public_key: str) -> bool:
     )
 
 
-def _mappings(mappings: Claims) -> Problems:
+def _mapping_problems(mappings: Claims) -> Problems:
     """Yield a clause for each invalid subject, negative weight or total above 100 % in the mappings."""
     for source, targets in mappings.items():
-        yield from _subject(source)
+        yield from _subject_problems(source)
         totals: Counter[str] = Counter()
         for target in targets:
-            yield from _subject(target["subject"])
+            yield from _subject_problems(target["subject"])
             totals[target.get("cluster") or ""] += target.get("weight") or 100
             if (target.get("weight") or 0) < 0:
                 yield f"the mapping of {source!r} has a negative weight"
@@ -292,20 +294,20 @@ def _mappings(mappings: Claims) -> Problems:
             yield f"the mapping of {source!r} leads to more than 100 % {where}"
 
 
-def _callout(callout: Claims) -> Problems:
+def _callout_problems(callout: Claims) -> Problems:
     """Yield a clause for each invalid key of an auth callout, and if it has accounts but no users."""
     users, accounts = callout.get("auth_users") or [], callout.get("allowed_accounts") or []
     if accounts and not users:
         yield "its auth callout has allowed accounts but no users"
-    yield from _keys(users, "user")
-    yield from _keys([] if accounts == ["*"] else accounts, "account")
-    yield from _keys(filter(None, [callout.get("xkey")]), "curve")
+    yield from _key_problems(users, "user")
+    yield from _key_problems([] if accounts == ["*"] else accounts, "account")
+    yield from _key_problems(filter(None, [callout.get("xkey")]), "curve")
 
 
-def _info(info: Claims) -> Problems:
+def _info_problems(info: Claims) -> Problems:
     """Yield a clause if a description or info URL is too long, or the URL lacks a scheme or host."""
     for field in ("description", "info_url"):
         if len((info.get(field) or "").encode(errors="replace")) > _MAX_INFO:
             yield f"a {field} is longer than {_MAX_INFO:,} bytes"
-    if (url := info.get("info_url")) and not all(_url(url)[:2]):
+    if (url := info.get("info_url")) and not all(_parse_url(url)[:2]):
         yield f"{url[:100]!r} is not a URL with a scheme and a host"

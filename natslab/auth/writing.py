@@ -36,7 +36,7 @@ def write_files(files: Files) -> None:
             with contextlib.suppress(OSError):  # removes only empty ones
                 folder.rmdir()
         if isinstance(error, OSError):
-            raise _unwritable(path, error) from None
+            raise _write_error(path, error) from None
         raise
 
 
@@ -69,14 +69,14 @@ def create_folder(folder: Path, files: Files, seeds: Files) -> None:
             write_files({staging / path: content for path, content in files.items()})
             staging.rename(folder)
     except OSError as error:
-        raise _unwritable(folder, error) from None
+        raise _write_error(folder, error) from None
     except CommandError as error:
         raise CommandError(error.what.replace(str(staging), str(folder)), error.hint) from None
     finally:
         shutil.rmtree(staging, ignore_errors=True)
 
 
-def _unwritable(path: Path, error: OSError) -> CommandError:
+def _write_error(path: Path, error: OSError) -> CommandError:
     """Return the CommandError for a failed write to `path`."""
     return CommandError(
         f"{path} cannot be written: {error.strerror}.", "Check the free space and who may write there."

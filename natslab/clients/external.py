@@ -57,7 +57,7 @@ class Credentials:
             signature = keys.sign(self.seed, nonce.encode())
             fields["sig"] = base64.urlsafe_b64encode(signature).decode().rstrip("=")
             if not self.jwt:
-                fields["nkey"] = keys.public(self.seed)
+                fields["nkey"] = keys.public_key(self.seed)
         return fields
 
 

@@ -44,9 +44,9 @@ def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
     if text := Path(file).read_text(encoding="utf-8") if file else login.get("nkeys_seed_str"):
         from natslab.auth import keys
 
-        seed = keys.found_in(text, "The login")
+        seed = keys.find_key(text, "The login")
         jwt = re.search(r"^eyJ\S+", text, re.MULTILINE)
-        sent |= {"jwt": jwt[0]} if jwt else {"nkey": keys.public(seed)}
+        sent |= {"jwt": jwt[0]} if jwt else {"nkey": keys.public_key(seed)}
         sent["sig"] = base64.urlsafe_b64encode(keys.sign(seed, nonce.encode())).decode().rstrip("=")
     return "CONNECT " + json.dumps({"name": name, "verbose": False, **sent})
 

@@ -18,7 +18,7 @@ from natslab.auth.logins.attempt import (
     Reason,
     Verdict,
 )
-from natslab.auth.logins.decision import UNANSWERED, UNREACHED
+from natslab.auth.logins.decision import TIMEOUT_LABELS, UNREACHED
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import overlay
@@ -29,7 +29,7 @@ from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 if TYPE_CHECKING:
-    from natslab.auth.logins.chain import Chain
+    from natslab.auth.logins.chain import TrustChain
 
 PACE = 0.5  # seconds between polls of a server's trusted users, while a view is open
 REMEMBERED = 200
@@ -117,13 +117,13 @@ class Logins:
         """Return the lab's name for a public key, or `identity` itself if it has none."""
         return self._fleet.names.name(identity)
 
-    def _chain(self, server: Server) -> Chain:
+    def _chain(self, server: Server) -> TrustChain:
         """Return the JWT trust chain (operator and accounts) of a server in operator mode."""
-        from natslab.auth.logins.chain import Chain
+        from natslab.auth.logins.chain import TrustChain
 
         assert server.config.trust
         assert self._fleet.operator
-        return Chain(server.config.trust.operator, server.folder / "accounts", self._fleet.operator.home)
+        return TrustChain(server.config.trust.operator, server.folder / "accounts", self._fleet.operator.home)
 
     def _attempted(self, server: str, attempt: Attempt, data: Data) -> None:
         """Add an "id" to `data`, remember a presented JWT, and append the Snap "login" if it changed.
@@ -134,7 +134,7 @@ class Logins:
         if attempt.method == "JWT":
             from natslab.auth.logins import chain
 
-            if user := chain.presented(attempt):
+            if user := chain.read_user_claims(attempt):
                 data["id"] = user["sub"]
                 self._presented[user["sub"]] = user
                 if len(self._presented) > REMEMBERED:
@@ -203,7 +203,7 @@ class Logins:
     def _configured(self, server: Server) -> Data:
         """Return {"users": [...]} for the users in a server's configuration or known to the auth callout."""
         users, maps = [], _maps(server)
-        for account, entry in configured.users(server.settings):
+        for account, entry in configured.iter_users(server.settings):
             name = self._name(configured.identity(entry))
             user = "" if name == entry.get("nkey") else name
             method = "certificate" if maps and "nkey" not in entry else configured.method(entry)
@@ -218,7 +218,7 @@ class Logins:
 
     def _signed(self, server: Server) -> Data:
         """Return the "operator", "accounts" and "users" of a server in operator mode, each with any fault."""
-        from natslab.auth.logins.chain import account_key, role
+        from natslab.auth.logins.chain import account_key, find_role
 
         chain = self._chain(server)
         stored = {user.subject: user.claims for owner in chain.signed.values() for user in owner.users()}
@@ -226,13 +226,13 @@ class Logins:
         for key, user in (stored | self._presented).items():
             account = chain.account(account_key(user)) or {}
             row = {"id": key, "user": user.get("name", ""), "method": "JWT", "issuer": account_key(user)}
-            row |= {"account": account.get("name", ""), "role": role(user, account).get("role", "")}
+            row |= {"account": account.get("name", ""), "role": find_role(user, account).get("role", "")}
             if user.get("exp"):
                 row["valid"] = [user.get(end, 0) - self._tape.started for end in ("iat", "exp")]
             users.append(row | _fault(chain.user_fault(user)))
         accounts = []
         for key in dict.fromkeys([*chain.signed, *(user["issuer"] for user in users)]):
-            pushed, signed = chain.kept(key), chain.signed.get(key)
+            pushed, signed = chain.pushed_account(key), chain.signed.get(key)
             name = (chain.account(key) or {}).get("name", "")
             stale = bool(pushed and signed and pushed["jti"] != signed.claims["jti"])
             row = {"id": key, "name": name, "kept": bool(pushed), "stale": stale, "own": name in (SYS, LAB)}
@@ -250,7 +250,7 @@ def _maps(server: Server, connection_type: str = "STANDARD") -> bool:
 def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
     """Return the verdict on a login attempt at a listener that maps certificates to users."""
     if attempt.answer.lower() != "authorization violation":
-        return Verdict(reason=refusal.limit(attempt))
+        return Verdict(reason=refusal.find_limit_fault(attempt))
     from natslab.auth.logins import mapped  # slow to import
 
     return mapped.judge(attempt, server.settings)
@@ -262,8 +262,8 @@ def _cause(attempt: Attempt, reason: Reason | None) -> Reason | None:
     A successful login always gives None.
     """
     if attempt.answer != TIMEOUT:
-        return (refusal.limit(attempt) or reason) if attempt.answer else None
-    if reason and reason.label in UNANSWERED:
+        return (refusal.find_limit_fault(attempt) or reason) if attempt.answer else None
+    if reason and reason.label in TIMEOUT_LABELS:
         return reason
     if reason is None or reason.label not in (NOT_PUSHED, UNKNOWN_ACCOUNT):
         return None

@@ -160,18 +160,18 @@ def test_no_secret_in_a_cell_nor_open_to_others(home: Path) -> None:
 
 @pytest.mark.parametrize("kind", keys.KINDS)
 def test_keys(kind: str) -> None:
-    seed = keys.fresh(kind)
-    assert keys.kind_of(seed) == keys.kind_of(keys.public(seed)) == kind
+    seed = keys.generate_seed(kind)
+    assert keys.kind_of(seed) == keys.kind_of(keys.public_key(seed)) == kind
     if kind == "curve":
-        other = keys.fresh("curve")
-        sealed = keys.seal(seed, b"hello", keys.public(other))
-        assert keys.unseal(other, sealed, keys.public(seed)) == b"hello"
+        other = keys.generate_seed("curve")
+        sealed = keys.seal(seed, b"hello", keys.public_key(other))
+        assert keys.unseal(other, sealed, keys.public_key(seed)) == b"hello"
         with pytest.raises(CommandError):
-            keys.unseal(other, sealed, keys.public(other))
+            keys.unseal(other, sealed, keys.public_key(other))
     else:
         signature = keys.sign(seed, b"hello")
-        assert keys.verified(keys.public(seed), b"hello", signature)
-        assert not keys.verified(keys.public(seed), b"hallo", signature)
+        assert keys.verify(keys.public_key(seed), b"hello", signature)
+        assert not keys.verify(keys.public_key(seed), b"hallo", signature)
 
 
 def test_signed_files(home: Path, snapshot) -> None:
@@ -230,7 +230,7 @@ def test_a_push_that_a_server_refuses_fails(server: str) -> None:
     go("auth account add INVALID --operator LAB")
     account = operator_of("LAB").account("INVALID")
     account.nats["cluster_traffic"] = "nonsense"
-    account.path.write_text(claims.signed(account.claims, store.seed(account.issuer())))
+    account.path.write_text(claims.sign(account.claims, store.load_seed(account.issuer())))
     result = go(f"auth account push INVALID --operator LAB --show {server} --creds admin.creds")
     assert result.exit_status == 1 and result.rows[0][1] != "updated"
     assert result.notes == [account.token]

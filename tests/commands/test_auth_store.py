@@ -102,7 +102,7 @@ def test_keys_are_shown_in_a_terminal_only():
         assert subject in result.terminal() and subject not in repr(result)
     generated = go("auth nkey gen x25519 --public")
     seed, public = generated.terminal().split()
-    assert (keys.kind_of(seed), keys.public(seed)) == ("curve", public) and seed not in repr(generated)
+    assert (keys.kind_of(seed), keys.public_key(seed)) == ("curve", public) and seed not in repr(generated)
 
 
 def test_an_account_is_signed_with_the_requested_key():
@@ -147,7 +147,7 @@ def test_a_change_of_signer_is_reported():
 
 
 def test_a_user_names_its_account_only_when_a_signing_key_signs_it():
-    plain = store.keep(keys.fresh("account"))
+    plain = store.save_seed(keys.generate_seed("account"))
     resign("TEAM", signing_keys=[plain])
     assert (
         go(f"auth user add ann TEAM --key {plain}").facts["nats"]["issuer_account"] == holder("TEAM").subject
@@ -279,14 +279,14 @@ def test_keys_of_the_wrong_kind_are_refused(snapshot):
 
 
 def test_importing_an_operator():
-    seed = keys.fresh("operator")
-    token = claims.signed(claims.operator("FAR", keys.public(seed)), seed)
+    seed = keys.generate_seed("operator")
+    token = claims.sign(claims.new_operator("FAR", keys.public_key(seed)), seed)
     Path("far.jwt").write_text(
         f"-----BEGIN NATS OPERATOR JWT-----\n{token}\n------END NATS OPERATOR JWT------\n"
     )
     Path("far.nk").write_text(seed)
     go("auth operator import far.jwt far.nk")
-    assert go("auth account add A --operator FAR").facts["iss"] == keys.public(seed)
+    assert go("auth account add A --operator FAR").facts["iss"] == keys.public_key(seed)
 
 
 def test_a_backup_warns_of_plain_and_missing_keys():
@@ -300,12 +300,12 @@ def test_a_backup_warns_of_plain_and_missing_keys():
 
 
 def test_a_restore_brings_back_the_seeds(tmp_path, monkeypatch):
-    seeds = sorted(path.name for path in store.root().rglob("*.nk"))
+    seeds = sorted(path.name for path in store.default_home().rglob("*.nk"))
     go("auth operator backup ACME backup.json")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "elsewhere"))
     assert go("auth operator ls").rows == []
     go("auth operator restore ACME backup.json")
-    assert sorted(path.name for path in store.root().rglob("*.nk")) == seeds
+    assert sorted(path.name for path in store.default_home().rglob("*.nk")) == seeds
 
 
 def test_selecting_an_operator_keeps_the_other_settings_of_the_cli():

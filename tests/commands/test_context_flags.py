@@ -13,7 +13,7 @@ from tests.kit.ports import closed_port
 from tests.kit.streams import go
 from tests.kit.wording import mentions, stable
 
-SEED = keys.fresh("user")
+SEED = keys.generate_seed("user")
 JWT = "eyJh.b.c"
 
 
@@ -126,7 +126,7 @@ def test_nsc_uris(tmp_path, monkeypatch):
     seed_file(joe.subject).unlink()
     with pytest.raises(ClientError, match=joe.subject):
         profile.credentials("nsc://ACME/TEAM/joe")
-    store.write(store.root() / "keys/creds/ACME/TEAM/joe.creds", expected)
+    store.write(store.default_home() / "keys/creds/ACME/TEAM/joe.creds", expected)
     assert profile.credentials("nsc://ACME/TEAM/joe") == expected
     Path("nats/context").mkdir()
     Path("nats/context/a.json").write_text(json.dumps({"nsc": "ACME/TEAM/joe"}))

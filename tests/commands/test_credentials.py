@@ -34,9 +34,9 @@ from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
 PASSWORD = "p@ss/w:rd,%41"
-SEED = keys.fresh("user")
+SEED = keys.generate_seed("user")
 USERS = f"""authorization {{users: [{{user: ann, password: "{PASSWORD}"}}, {{user: bob, password: pw}},
-    {{user: guest}}, {{nkey: {keys.public(SEED)}}}]}}"""
+    {{user: guest}}, {{nkey: {keys.public_key(SEED)}}}]}}"""
 
 
 @pytest.fixture(autouse=True)
@@ -144,7 +144,7 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     write_context(url=server.address, **context)
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    flags, user = flags.replace("ADDRESS", server.address), user.replace("NKEY", keys.public(SEED))
+    flags, user = flags.replace("ADDRESS", server.address), user.replace("NKEY", keys.public_key(SEED))
     assert user_seen(f"--context shop {flags}") == user
     monkeypatch.setenv("NATS_CONTEXT", "nats/context/shop.json")
     assert (
@@ -164,7 +164,7 @@ def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, d
     }[default]
     for name, value in {**variables, "SECRET": PASSWORD}.items():
         monkeypatch.setenv(name, value)
-    expected = {"user": "ann"} if "ann" in flags else {"nkey": keys.public(SEED)}
+    expected = {"user": "ann"} if "ann" in flags else {"nkey": keys.public_key(SEED)}
     assert nats_command.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
     assert json.loads(capsys.readouterr().out)["data"]["user"] in expected.values()
     go(f"natslab attach {flags}")
@@ -250,7 +250,7 @@ def test_a_saved_path_keeps_its_variable(server, monkeypatch):
     go(f"context add variable -s {server.address} --nkey '$HOME/user.nk'")
     go(f"context add literal -s {server.address} --nkey '$SYS.nk'")
     monkeypatch.chdir("nats")
-    assert user_seen("--context variable") == user_seen("--context literal") == keys.public(SEED)
+    assert user_seen("--context variable") == user_seen("--context literal") == keys.public_key(SEED)
 
 
 @pytest.mark.parametrize(
@@ -263,7 +263,10 @@ def test_a_saved_path_keeps_its_variable(server, monkeypatch):
         ({"ca": "env://HOME"}, "env:"),
         ({"token": "env://NOT_SET_ANYWHERE"}, "NOT_SET_ANYWHERE"),
         ({"nkey": "data:;base64,?"}, "damaged"),
-        ({"nkey": f"data:;base64,{base64.b64encode(keys.fresh('account').encode()).decode()}"}, "account"),
+        (
+            {"nkey": f"data:;base64,{base64.b64encode(keys.generate_seed('account').encode()).decode()}"},
+            "account",
+        ),
         ({"tls_first": "false"}, "tls_first"),
         ({"user_seed": SEED}, "--jwt"),
     ],

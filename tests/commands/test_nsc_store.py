@@ -24,7 +24,7 @@ from tests.kit.refusals import refused
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
 
-OTHER = keys.public(keys.fresh("account"))
+OTHER = keys.public_key(keys.generate_seed("account"))
 TIERS = {"R1": {"disk_storage": 77 << 20, "streams": -1}, "R3": {"mem_storage": 5 << 20, "future": 1}}
 
 
@@ -187,7 +187,7 @@ def test_default_permissions_apply_only_to_users_without_any():
 @pytest.mark.parametrize("strict", [False, True])
 def test_offline_identity_keys(strict):
     operator = holder("ACME")
-    plain = store.keep(keys.fresh("account"))
+    plain = store.save_seed(keys.generate_seed("account"))
     resign("ACME", strict_signing_key_usage=strict)
     resign("TEAM", signing_keys=[plain])
     go("auth account keys add TEAM sensor --pub-allow telemetry")
@@ -250,7 +250,7 @@ def test_an_invalid_account_can_be_repaired():
     resign("TEAM", exports=[{"subject": subject, "type": "stream"} for subject in ("a.>", "a.b", "a.c")])
     assert "a.c" in repr(go("auth account exports rm a.b TEAM -f"))
     go("auth account exports rm a.c TEAM -f")
-    assert validation.problems(holder("TEAM").claims, "account") == []
+    assert validation.find_problems(holder("TEAM").claims, "account") == []
 
 
 def random_account(rng, base):
@@ -300,17 +300,17 @@ def random_account(rng, base):
 def test_validation_agrees_with_the_server():
     rng, team = random.Random(7), holder("TEAM")
     accounts = [random_account(rng, team.claims) for _ in range(600)]
-    seed = store.seed(team.issuer())
+    seed = store.load_seed(team.issuer())
 
     async def push_all(address):
         async with await nats.connect(address, user_credentials="admin.creds") as client:
-            tokens = (claims.signed(account, seed).encode() for account in accounts)
+            tokens = (claims.sign(account, seed).encode() for account in accounts)
             return [json.loads((await client.request("$SYS.REQ.CLAIMS.UPDATE", t, 20)).data) for t in tokens]
 
     with trusting_server() as server:
         replies = run(push_all(server.address))
     for account, reply in zip(accounts, replies, strict=True):
-        problems = validation.problems(account, "account")
+        problems = validation.find_problems(account, "account")
         try:
             for source, targets in account["nats"].get("mappings", {}).items():
                 check_targets(source, [target["subject"] for target in targets])
@@ -359,14 +359,14 @@ def test_a_failed_write_leaves_the_old_state(monkeypatch, command, failure):
 def test_a_damaged_jwt_costs_only_itself(damage):
     go("auth account add BAD")
     bad = holder("BAD")
-    seed = store.seed(bad.issuer())
+    seed = store.load_seed(bad.issuer())
     deep = json.loads("[" * 200 + "]" * 200)
     content = {
         "empty": "",
         "binary": "\udcff",
         "cut": bad.token[:-9],
-        "deep": claims.signed({**bad.claims, "future": deep}, seed),
-        "wrong type": claims.signed({**bad.claims, "nats": {"exports": [5]}}, seed),
+        "deep": claims.sign({**bad.claims, "future": deep}, seed),
+        "wrong type": claims.sign({**bad.claims, "nats": {"exports": [5]}}, seed),
         "wrong kind": holder("joe").token,
     }[damage]
     bad.path.write_text(content, errors="surrogateescape")
@@ -390,6 +390,6 @@ def test_a_damaged_selected_operator_is_not_replaced_by_another():
 
 def test_a_key_file_with_another_seed_signs_nothing():
     path = seed_file(holder("TEAM").subject)
-    path.write_text(keys.fresh("account"))
+    path.write_text(keys.generate_seed("account"))
     assert path.name in refusal("auth user add ann TEAM").what
     go("auth account edit TEAM --connections 5")

@@ -84,20 +84,20 @@ def test_an_account_that_was_not_pushed_also_when_the_client_gives_up_first() ->
 
 def test_what_a_users_jwt_says() -> None:
     _, joe = team()
-    now, signer = int(time.time()), store.seed(joe.issuer(), joe.home)
+    now, signer = int(time.time()), store.load_seed(joe.issuer(), joe.home)
     start, end = (time.strftime("%H:%M:%S", time.gmtime(now + hours * 3600)) for hours in (1, 2))
 
     def login(top: dict[str, Any] | None = None, by: str = signer, seed: str = "", **nats: Any) -> str:
         said = joe.claims | (top or {}) | {"nats": joe.nats | nats}
-        token = claims.signed(said, by, said.get("nbf"))
-        return f"--jwt {token} --seed {seed or store.seed(joe.subject, joe.home)}"
+        token = claims.sign(said, by, said.get("nbf"))
+        return f"--jwt {token} --seed {seed or store.load_seed(joe.subject, joe.home)}"
 
     for reason, flags in {
         "expired": login({"exp": now - 5}),
         "not yet valid": login({"nbf": now + 3600}),
-        "wrong issuer": login(by=keys.fresh("account"), issuer_account=joe.issuer()),
-        "unknown account": login(by=keys.fresh("account")) + " --timeout 1500ms",
-        "wrong seed": login(seed=keys.fresh("user"), src=["127.0.0.0/8"]),
+        "wrong issuer": login(by=keys.generate_seed("account"), issuer_account=joe.issuer()),
+        "unknown account": login(by=keys.generate_seed("account")) + " --timeout 1500ms",
+        "wrong seed": login(seed=keys.generate_seed("user"), src=["127.0.0.0/8"]),
         "bad signature": login().replace(".ey", ".ez"),
         "source network": login(src=["10.0.0.0/8"]),
         "time of day": login(times=[{"start": start, "end": end}], times_location="UTC"),

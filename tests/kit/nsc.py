@@ -28,11 +28,11 @@ def resign(name, signer="", **nats_claims):
     """Change and sign claims without any check, as another tool might."""
     target = holder(name)
     target.nats.update(nats_claims)
-    target.path.write_text(claims.signed(target.claims, store.seed(signer or target.issuer())))
+    target.path.write_text(claims.sign(target.claims, store.load_seed(signer or target.issuer())))
 
 
 def seed_file(public):
-    return next(store.root().rglob(f"{public}.nk"))
+    return next(store.default_home().rglob(f"{public}.nk"))
 
 
 def files():

@@ -8,15 +8,15 @@ import pytest
 from natslab.auth import claims, keys, validation
 from tests.kit.wording import stable
 
-EXPORTER_SEED = keys.fresh("account")
-EXPORTER = keys.public(EXPORTER_SEED)
-SUBJECTS = {kind: keys.public(keys.fresh(kind)) for kind in ("operator", "account", "user")}
+EXPORTER_SEED = keys.generate_seed("account")
+EXPORTER = keys.public_key(EXPORTER_SEED)
+SUBJECTS = {kind: keys.public_key(keys.generate_seed(kind)) for kind in ("operator", "account", "user")}
 
 
 def problems(kind, fields):
     content = getattr(claims, kind)("x", SUBJECTS[kind])
     content["nats"] |= fields
-    return validation.problems(content, kind)
+    return validation.find_problems(content, kind)
 
 
 def limits(**changes):
@@ -32,7 +32,7 @@ def imported(**fields):
 
 
 def activation(to=SUBJECTS["account"], **details):
-    return claims.signed({"sub": to, "nats": {"kind": "stream", "subject": "a", **details}}, EXPORTER_SEED)
+    return claims.sign({"sub": to, "nats": {"kind": "stream", "subject": "a", **details}}, EXPORTER_SEED)
 
 
 #: Kind of claims, fields with one problem, and similar fields without any.
@@ -136,5 +136,5 @@ def test_a_rule_refuses_only_what_breaks_it(rule, snapshot):
 
 
 def test_the_subject_is_a_key_of_the_right_kind():
-    (problem,) = validation.problems(claims.user("x", EXPORTER), "user")
+    (problem,) = validation.find_problems(claims.new_user("x", EXPORTER), "user")
     assert "user" in problem

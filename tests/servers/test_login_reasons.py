@@ -18,9 +18,9 @@ USERS = {"authorization": {"users": [{"user": "ann", "password": "pw"}]}}
 
 
 def bearer_jwt(**fields):
-    content = claims.user("joe", keys.public(keys.fresh("user")))
+    content = claims.new_user("joe", keys.public_key(keys.generate_seed("user")))
     content["nats"] |= {"bearer_token": True, **fields.pop("nats", {})}
-    return claims.signed(content | fields, keys.fresh("account"))
+    return claims.sign(content | fields, keys.generate_seed("account"))
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_a_jwt_is_judged_by_itself_where_the_operator_is_unknown():
     assert reason(bearer_jwt(exp=now - 1)) == "expired"
     assert reason(bearer_jwt(nats={"src": "10.0.0.0/8"})) == "source network"
     assert reason(bearer_jwt(nats={"bearer_token": False})) == "wrong seed"
-    assert reason(claims.signed({"nats": {}}, keys.fresh("account"))) == "bad signature"
+    assert reason(claims.sign({"nats": {}}, keys.generate_seed("account"))) == "bad signature"
     early = chain.judge(Attempt({}, {"jwt": bearer_jwt(nbf=now + 600)}), None).reason
     assert mentions(early.why, 10) and mentions(early.fix, "nbf")
 

@@ -54,17 +54,17 @@ class Attempt:
             self.sent.get(key) == other.sent.get(key) for key in _METHODS
         )
 
-    def signed_by(self, public: str) -> bool:
+    def is_signed_by(self, public: str) -> bool:
         """Return whether the client signed the server's nonce with the seed of the public key `public`."""
         from natslab.auth import keys  # slow to import
 
         try:
             signature = base64.urlsafe_b64decode(self.sent.get("sig", "") + "==")
-            return keys.verified(public, self.info.get("nonce", "").encode(), signature)
+            return keys.verify(public, self.info.get("nonce", "").encode(), signature)
         except (ValueError, CommandError):
             return False
 
-    def wrong_type(self, allowed: list[str] | str | None) -> Reason | None:
+    def find_type_fault(self, allowed: list[str] | str | None) -> Reason | None:
         """Return a Reason if the `allowed` connection types exclude this connection's type; else None."""
         types = [name.upper() for name in ([allowed] if isinstance(allowed, str) else allowed or [])]
         if not types or self.connection_type in types:

@@ -17,12 +17,19 @@ from natslab.auth.logins.attempt import NOT_PUSHED, UNKNOWN_ACCOUNT, Attempt, Re
 from natslab.auth.store import Operator
 from natslab.errors import CommandError
 
-_LIMITS = (*claims.permissions(), "src", "times", "resp", "bearer_token", "allowed_connection_types")
-_ANEW = "Write new ones: %nats auth user credential FILE USER ACCOUNT"
-_FORGED = Reason("bad signature", "its JWT is none, or was changed after it was signed", _ANEW)
+_LIMIT_FIELDS = (
+    *claims.new_permissions(),
+    "src",
+    "times",
+    "resp",
+    "bearer_token",
+    "allowed_connection_types",
+)
+_REISSUE_HINT = "Write new ones: %nats auth user credential FILE USER ACCOUNT"
+_FORGED = Reason("bad signature", "its JWT is none, or was changed after it was signed", _REISSUE_HINT)
 
 
-class Chain:
+class TrustChain:
     """What a server currently trusts: the JWT of its `operator`, and the accounts in its `resolver` folder.
 
     `signed` has the accounts in the nsc folder `home`, which the server does not know until they are pushed.
@@ -35,7 +42,7 @@ class Chain:
             account.subject: account for owner in Operator.all(home) for account in owner.accounts()
         }
 
-    def kept(self, key: str) -> Claims | None:
+    def pushed_account(self, key: str) -> Claims | None:
         """Return an account's verified claims from the server's resolver; None if they are not there."""
         with contextlib.suppress(OSError, ValueError, CommandError):
             if keys.kind_of(key) == "account":
@@ -44,21 +51,21 @@ class Chain:
 
     def account(self, key: str) -> Claims | None:
         """Return an account's claims from the resolver, or else from the nsc folder; None if unknown."""
-        return self.kept(key) or (self.signed[key].claims if key in self.signed else None)
+        return self.pushed_account(key) or (self.signed[key].claims if key in self.signed else None)
 
     def account_fault(self, key: str) -> Reason | None:
         """Return why the server rejects an account (unknown, wrong issuer, not pushed, expired), or None."""
         account, trusted = self.account(key), self.operator["name"]
         if account is None:
             why = f"it is signed by an account that neither the server nor the operator {trusted} knows"
-            return Reason(UNKNOWN_ACCOUNT, why, f"Are these credentials of another lab? {_ANEW}")
+            return Reason(UNKNOWN_ACCOUNT, why, f"Are these credentials of another lab? {_REISSUE_HINT}")
         name = account.get("name", "")
         if account["iss"] not in _signers(self.operator):
             why = f"its account {name} is signed by a key that the server does not trust"
             add = command("%nats auth account add", name, flags=f"--operator {quoted(trusted)}")
             return Reason("wrong issuer", why, f"Let the operator {trusted} sign it: {add}")
-        if self.kept(key) is None:
-            return Reason(NOT_PUSHED, f"its account {name} is signed but was never pushed", _push(name))
+        if self.pushed_account(key) is None:
+            return Reason(NOT_PUSHED, f"its account {name} is signed but was never pushed", _push_hint(name))
         if 0 < account.get("exp", 0) <= time.time():
             edit = command("%nats auth account edit", name, flags="--expiry 1y")
             return Reason("expired", f"its account {name} has expired", f"Renew it, then push: {edit}")
@@ -67,7 +74,9 @@ class Chain:
     def user_fault(self, user: Claims) -> Reason | None:
         """Return the first reason why the server rejects a user's JWT (expired, revoked, ...), or None."""
         account = self.account(account_key(user))
-        return _validity(user) or (next(self._user_faults(user, account), None) if account else None)
+        return _find_validity_fault(user) or (
+            next(self._user_faults(user, account), None) if account else None
+        )
 
     def _user_faults(self, user: Claims, account: Claims) -> Iterator[Reason]:
         """Yield each reason why `account` rejects `user`: wrong issuer, revoked, out of scope, or bearer."""
@@ -75,23 +84,23 @@ class Chain:
         if user["iss"] not in _signers(account):
             if newest and user["iss"] in _signers(newest.claims):
                 why = f"its signing key was added to {name} after the last push"
-                yield Reason("key not pushed", why, _push(name))
+                yield Reason("key not pushed", why, _push_hint(name))
             why = f"it is signed by a key that is not, or no longer, one of {name}"
-            yield Reason("wrong issuer", why, _new_user(name))
+            yield Reason("wrong issuer", why, _new_user_hint(name))
         revoked = account["nats"].get("revocations", {})
         if any(revoked.get(key, -1) >= user.get("iat", 0) for key in (user["sub"], "*")):
-            yield Reason("revoked", f"its account {name} has revoked it", _new_user(name))
-        if role(user, account) and any(user["nats"].get(field) for field in _LIMITS):
+            yield Reason("revoked", f"its account {name} has revoked it", _new_user_hint(name))
+        if find_role(user, account) and any(user["nats"].get(field) for field in _LIMIT_FIELDS):
             why = "it is signed by a scoped signing key, and has limits or permissions of its own"
             yield Reason("out of scope", why, "Sign it without them: its role says what it may do.")
         no_bearer = account["nats"].get("limits", {}).get("disallow_bearer")
-        if no_bearer and _limits(user, account).get("bearer_token"):
+        if no_bearer and _effective_limits(user, account).get("bearer_token"):
             edit = command("%nats auth account edit", name, flags="--bearer")
             why = f"it is a bearer token, and its account {name} allows none"
             yield Reason("bearer", why, f"Sign the user without --bearer; or allow them, then push: {edit}")
 
 
-def judge(attempt: Attempt, chain: Chain | None) -> Verdict:
+def judge(attempt: Attempt, chain: TrustChain | None) -> Verdict:
     """Return the Verdict on a login in operator mode: its user and account, and the first failing check.
 
     Without a `chain`, only the user's JWT and the connection are checked.
@@ -101,18 +110,20 @@ def judge(attempt: Attempt, chain: Chain | None) -> Verdict:
         why = "no JWT was sent, and a server in operator mode takes nothing else"
         fix = "Log in with a credentials file: --creds FILE, or user_credentials= in Python."
         return Verdict(attempt.sent.get("user", ""), "", Reason(label, why, fix))
-    if (user := presented(attempt)) is None:
+    if (user := read_user_claims(attempt)) is None:
         return Verdict(reason=_FORGED)
     name, key = user.get("name", ""), account_key(user)
     if chain is None:
-        return Verdict(name, "", _validity(user) or next(_connection_faults(attempt, user, {}), None))
+        return Verdict(
+            name, "", _find_validity_fault(user) or next(_connection_faults(attempt, user, {}), None)
+        )
     account = chain.account(key) or {}
     reason = chain.account_fault(key) or chain.user_fault(user)
     reason = reason or next(_connection_faults(attempt, user, account), None)
     return Verdict(name, account.get("name", ""), reason)
 
 
-def presented(attempt: Attempt) -> Claims | None:
+def read_user_claims(attempt: Attempt) -> Claims | None:
     """Return the claims of the user JWT that was sent; None if it is missing or its signature is invalid."""
     with contextlib.suppress(CommandError):
         user = claims.read(attempt.sent.get("jwt", ""))
@@ -126,15 +137,15 @@ def account_key(user: Claims) -> str:
     return str(user["nats"].get("issuer_account") or user["iss"])
 
 
-def role(user: Claims, account: Claims) -> Claims:
+def find_role(user: Claims, account: Claims) -> Claims:
     """Return the entry of the account's scoped signing key that issued a user; {} if another key did."""
     signing = account.get("nats", {}).get("signing_keys", [])
     return next((key for key in signing if isinstance(key, dict) and key["key"] == user["iss"]), {})
 
 
-def _limits(user: Claims, account: Claims) -> Claims:
+def _effective_limits(user: Claims, account: Claims) -> Claims:
     """Return a user's permissions and limits: its role's template if it has one, else its own."""
-    limits: Claims = role(user, account).get("template") or user["nats"]
+    limits: Claims = find_role(user, account).get("template") or user["nats"]
     return limits
 
 
@@ -144,21 +155,21 @@ def _signers(entity: Claims) -> list[str]:
     return [entity["sub"], *(key["key"] if isinstance(key, dict) else key for key in signing)]
 
 
-def _push(account: str) -> str:
+def _push_hint(account: str) -> str:
     """Return the hint to push an account."""
     return f"Push it: {command('%nats auth account push', account)}"
 
 
-def _new_user(account: str) -> str:
+def _new_user_hint(account: str) -> str:
     """Return the hint to create a new user in an account."""
     return f"Make a new user: {command('%nats auth user add NAME', account, flags='--credential FILE')}"
 
 
-def _validity(user: Claims) -> Reason | None:
+def _find_validity_fault(user: Claims) -> Reason | None:
     """Return a Reason if a user's JWT has expired or is not yet valid; else None."""
     now = time.time()
     if 0 < user.get("exp", 0) <= now:
-        return Reason("expired", "these credentials have expired", _ANEW)
+        return Reason("expired", "these credentials have expired", _REISSUE_HINT)
     if user.get("nbf", 0) <= now:
         return None
     why = f"these credentials are valid only in about {max(1, round((user['nbf'] - now) / 60))} min"
@@ -172,11 +183,11 @@ def _validity(user: Claims) -> Reason | None:
 
 def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Iterator[Reason]:
     """Yield each reason why a valid user may not connect: signature, connection type, network or time."""
-    limits = _limits(user, account)
-    if not limits.get("bearer_token") and not attempt.signed_by(user["sub"]):
+    limits = _effective_limits(user, account)
+    if not limits.get("bearer_token") and not attempt.is_signed_by(user["sub"]):
         why = "the nonce was not signed with this user's seed, and its JWT is no bearer token"
         yield Reason("wrong seed", why, "Use the JWT and the seed of one credentials file.")
-    if fault := attempt.wrong_type(limits.get("allowed_connection_types")):
+    if fault := attempt.find_type_fault(limits.get("allowed_connection_types")):
         yield fault
     networks, client_ip = limits.get("src") or [], attempt.info.get("client_ip")
     networks = networks.split(",") if isinstance(networks, str) else networks
@@ -189,12 +200,12 @@ def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Itera
     if times := limits.get("times"):
         zone = limits.get("times_location")
         clock = f"{datetime.now(ZoneInfo(zone) if zone else None):%H:%M:%S}"
-        if not any(_between(span["start"], clock, span["end"]) for span in times):
+        if not any(_is_between(span["start"], clock, span["end"]) for span in times):
             hours = ", ".join(f"from {span['start']} to {span['end']}" for span in times)
             why = f"it may connect only {hours} ({zone or 'local time of the server'})"
             yield Reason("time of day", why, "Connect then, or widen its times and sign it anew.")
 
 
-def _between(start: str, clock: str, end: str) -> bool:
+def _is_between(start: str, clock: str, end: str) -> bool:
     """Return whether the time `clock` (HH:MM:SS) is in [start, end), which may span midnight."""
     return start <= clock < end if start <= end else not end <= clock < start

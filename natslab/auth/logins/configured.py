@@ -15,7 +15,7 @@ HAS_AN_NKEY = Reason(
 )
 
 
-def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
+def iter_users(settings: Settings) -> Iterator[tuple[str, Settings]]:
     """Yield (account name, entry) for each user in a server's settings."""
     for account, block in {GLOBAL: settings.get("authorization", {}), **settings.get("accounts", {})}.items():
         for entry in block.get("users", []):
@@ -31,10 +31,10 @@ def method(entry: Settings) -> str:
     """Return how a user entry authenticates: "nkey", "password", "bcrypt" or "none"."""
     if "nkey" in entry:
         return "nkey"
-    return "bcrypt" if _hashed(_password(entry)) else "password" if _password(entry) else "none"
+    return "bcrypt" if _is_bcrypt(_get_password(entry)) else "password" if _get_password(entry) else "none"
 
 
-def types(entry: Settings) -> list[str] | str | None:
+def allowed_types(entry: Settings) -> list[str] | str | None:
     """Return the connection types to which a user entry is limited; None if it is not limited."""
     return entry.get("allowed_connection_types") or entry.get("connection_types")
 
@@ -45,32 +45,32 @@ def judge(attempt: Attempt, settings: Settings) -> Verdict:
     A password for a bcrypt user is always judged wrong, so the reason is meaningful only after a refusal.
     """
     if token := settings.get("authorization", {}).get("token"):
-        return Verdict("", GLOBAL, _token(attempt, str(token)))
-    entries = {identity(entry): (account, entry) for account, entry in users(settings)}
+        return Verdict("", GLOBAL, _find_token_fault(attempt, str(token)))
+    entries = {identity(entry): (account, entry) for account, entry in iter_users(settings)}
     default = settings.get("no_auth_user", "") if attempt.method == "none" else ""
     name = str(attempt.sent.get("nkey") or attempt.sent.get("user") or default)
     if name not in entries:
-        return Verdict(name, "", _stranger(attempt, name, list(entries)))
+        return Verdict(name, "", _unknown_user_reason(attempt, name, list(entries)))
     account, entry = entries[name]
-    reason = attempt.wrong_type(types(entry))
+    reason = attempt.find_type_fault(allowed_types(entry))
     if attempt.method == "password":
-        reason = reason or _secret("password", attempt.sent.get("pass", ""), _password(entry))
+        reason = reason or _find_secret_fault("password", attempt.sent.get("pass", ""), _get_password(entry))
     return Verdict(name, account, reason)
 
 
-def _password(entry: Settings) -> str:
+def _get_password(entry: Settings) -> str:
     """Return a user entry's password or hash; "" if it has none."""
     return str(entry.get("password") or entry.get("pass") or "")
 
 
-def _hashed(secret: str) -> bool:
+def _is_bcrypt(secret: str) -> bool:
     return secret.startswith(("$2a$", "$2b$", "$2x$", "$2y$"))
 
 
-def _token(attempt: Attempt, token: str) -> Reason | None:
+def _find_token_fault(attempt: Attempt, token: str) -> Reason | None:
     """Return why a login fails at a server that requires `token`; None if it sent that token."""
     if attempt.method == "token":
-        return _secret("token", attempt.sent["auth_token"], token)
+        return _find_secret_fault("token", attempt.sent["auth_token"], token)
     return Reason(
         "no login" if attempt.method == "none" else "wrong method",
         "no token was sent, and this server takes nothing else",
@@ -78,14 +78,14 @@ def _token(attempt: Attempt, token: str) -> Reason | None:
     )
 
 
-def _secret(kind: str, sent: str, stored: str) -> Reason | None:
+def _find_secret_fault(kind: str, sent: str, stored: str) -> Reason | None:
     """Return why the `sent` password or token does not match the `stored` one; None if it matches.
 
     A bcrypt hash is not recomputed but assumed not to match: that is slow by design, and no other check
     remains.
     """
     label = f"wrong {kind}"
-    if sent == stored and _hashed(stored):
+    if sent == stored and _is_bcrypt(stored):
         return Reason(label, "the bcrypt hash was sent", f"Send the {kind} itself; the hash is the server's.")
     if sent == stored:
         return None
@@ -94,7 +94,7 @@ def _secret(kind: str, sent: str, stored: str) -> Reason | None:
     return Reason(label, f"the {kind} is wrong", f"Send the {kind} that the server was configured with.")
 
 
-def _stranger(attempt: Attempt, name: str, names: list[str]) -> Reason:
+def _unknown_user_reason(attempt: Attempt, name: str, names: list[str]) -> Reason:
     """Return the Reason for a login whose `name` is none of the configured `names`, by its method."""
     as_user = "Log in as a user: --user with --password, or lab.login in Python."
     unknown_nkey = "Add its public key, not its seed, to an account with %%natslab conf: users: [{nkey: U…}]"

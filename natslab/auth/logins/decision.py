@@ -17,7 +17,7 @@ _REFUSALS = {
     "down": ("the auth callout is down, so nobody answered the server", "Start it: %natslab callout start"),
 }
 #: The labels of the reasons that keep a client waiting.
-UNANSWERED = ("callout slow", "callout down")
+TIMEOUT_LABELS = ("callout slow", "callout down")
 UNREACHED = Reason(
     "callout unreached", "the request did not reach the auth callout, as just after a restart", "Try again."
 )

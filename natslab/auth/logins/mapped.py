@@ -9,7 +9,7 @@ from cryptography import x509
 
 from natslab._util.text import did_you_mean, join_names
 from natslab.auth.logins.attempt import Attempt, Reason, Verdict
-from natslab.auth.logins.configured import Settings, identity, types, users
+from natslab.auth.logins.configured import Settings, allowed_types, identity, iter_users
 
 _RULE = "with verify_and_map the certificate is the login"
 _FIX = "Issue one with a user's name as --san, or add a user of its name."
@@ -17,19 +17,19 @@ _FIX = "Issue one with a user's name as --san, or add a user of its name."
 
 def judge(attempt: Attempt, settings: Settings) -> Verdict:
     """Return the Verdict on a refused login: the user that the certificate maps to, or why none matches."""
-    entries = {identity(entry): (account, entry) for account, entry in users(settings)}
-    names = _names(attempt.certificate)
+    entries = {identity(entry): (account, entry) for account, entry in iter_users(settings)}
+    names = _certificate_names(attempt.certificate)
     for name in names:
         if name in entries:
             account, entry = entries[name]
-            return Verdict(name, account, attempt.wrong_type(types(entry)))
+            return Verdict(name, account, attempt.find_type_fault(allowed_types(entry)))
     fault = f"none of its names is a user: {join_names(names[:5])}" if names else "it has to name a user"
     guess = next(filter(None, (did_you_mean(name, entries, 0.8) for name in names)), "")
     fix = f"{guess} {_FIX}" if guess else _FIX
     return Verdict(reason=Reason("unknown user", f"{_RULE}, and {fault}", fix))
 
 
-def _names(file: str) -> list[str]:
+def _certificate_names(file: str) -> list[str]:
     """Return a PEM certificate's SANs and subject in the order the server tries them; [] if unreadable."""
     try:
         certificate = x509.load_pem_x509_certificate(Path(file).read_bytes())

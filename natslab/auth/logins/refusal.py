@@ -30,14 +30,14 @@ def review(attempt: Attempt) -> LoginRefused | None:
     with contextlib.suppress(CommandError, LookupError, ValueError, TypeError, AttributeError):
         verdict = next(filter(None, (judge(attempt) for judge in tuple(judges))), None)
         server = attempt.info.get("server_name") if verdict else "The server"
-        verdict = verdict or _elsewhere(attempt)
+        verdict = verdict or _judge_external(attempt)
     if verdict is None or verdict.reason is None:
         return None
     of_user = f" of user {verdict.user[:60]}" if verdict.user and verdict.user.isprintable() else ""
     # sent only to a client that was logged in
     verb = "ended" if "Authentication" in attempt.answer else "refused"
     message = f"{server} {verb} the login{of_user} ({attempt.answer}): {verdict.reason.why}."
-    if limit(attempt) and not of_user:
+    if find_limit_fault(attempt) and not of_user:
         message = f"{server} refused the connection ({attempt.answer}): {verdict.reason.why}."
     if attempt.answer == TIMEOUT:
         message = f"The login{of_user} timed out before {server} refused it: {verdict.reason.why}."
@@ -46,7 +46,7 @@ def review(attempt: Attempt) -> LoginRefused | None:
     return error
 
 
-def limit(attempt: Attempt) -> Reason | None:
+def find_limit_fault(attempt: Attempt) -> Reason | None:
     """Return a Reason if the server's answer says that a connection limit is reached; else None."""
     if "connections exceeded" not in attempt.answer.lower():
         return None
@@ -59,15 +59,15 @@ def limit(attempt: Attempt) -> Reason | None:
     return Reason("connection limit", why, f"Close one, or raise {setting}")
 
 
-def _elsewhere(attempt: Attempt) -> Verdict | None:
+def _judge_external(attempt: Attempt) -> Verdict | None:
     """Return the Verdict on a login at an external server, from what was sent and answered alone.
 
     Returns None if the login was accepted or timed out.
     """
     if attempt.answer in ("", TIMEOUT):
         return None
-    if attempt.method != "JWT" or limit(attempt):
-        return Verdict(reason=limit(attempt))
+    if attempt.method != "JWT" or find_limit_fault(attempt):
+        return Verdict(reason=find_limit_fault(attempt))
     from natslab.auth.logins import chain  # slow to import
 
     return chain.judge(attempt, None)

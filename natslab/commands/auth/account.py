@@ -142,7 +142,7 @@ def _set(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None
         account.claims.pop("exp", None)
     if flags["js_cluster_traffic"]:
         account.nats["cluster_traffic"] = flags["js_cluster_traffic"]
-    account.tagged(flags["tags"])
+    account.update_tags(flags["tags"])
 
 
 def _warn_of_unused(account: Account, given: frozenset[str]) -> None:

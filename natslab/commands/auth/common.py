@@ -14,7 +14,7 @@ from natslab._util.files import MB, read_json
 from natslab._util.text import available_hint, format_count, format_size, quoted
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, store
-from natslab.auth.store import Account, Holder, Operator
+from natslab.auth.store import Account, Entity, Operator
 from natslab.commands.common.flags import flag, many
 from natslab.commands.common.info import Facts, Pairs
 from natslab.commands.common.results import Rows, one_line, rows_text
@@ -36,7 +36,7 @@ def lab_operator() -> LabOperator | None:
 
 def home() -> Path:
     """Return the nsc folder that commands use: the lab's if it is in operator mode, else the user's."""
-    return operator.home if (operator := lab_operator()) else store.root()
+    return operator.home if (operator := lab_operator()) else store.default_home()
 
 
 def _config() -> Path:
@@ -109,7 +109,7 @@ class Shown(Facts):
     """A result that shows claims. Public keys differ from run to run, so only a terminal shows them."""
 
     def __init__(
-        self, of: Holder | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
+        self, of: Entity | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
     ) -> None:
         super().__init__(sections, data)
         self.heading = title
@@ -146,7 +146,7 @@ class Listed(Rows):
         return f"{self.title}\n\n{rows_text([self.columns[0], 'Key', *self.columns[1:]], rows)}"
 
 
-def tags(holder: Holder) -> Pairs:
+def tags(holder: Entity) -> Pairs:
     """Return a list with one ("Tags", comma-separated tags) pair, or [] if `holder` has no tags."""
     return [("Tags", ", ".join(holder.nats["tags"]))] if holder.nats.get("tags") else []
 
@@ -164,7 +164,7 @@ def limit(number: int | None, *, as_size: bool = False) -> str:
 
 def template(role: dict[str, Any]) -> dict[str, Any]:
     """Return the permissions and limits of a role's users; limits that the role omits are unlimited."""
-    return {**claims.permissions(), **(role.get("template") or {})}
+    return {**claims.new_permissions(), **(role.get("template") or {})}
 
 
 def rules(perms: dict[str, Any]) -> Pairs:

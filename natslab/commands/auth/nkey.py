@@ -40,8 +40,8 @@ class Secret(Text):
 @flag("--output", type=FILE, help="write the key to this file")
 def gen(context: Context, type: str, public: bool, entropy: Path | None, output: Path | None) -> Text:
     """Make a key. The seed is secret; a cell writes it to a file and does not show it."""
-    seed = keys.fresh("curve" if type == "x25519" else type)
-    text = "\n".join([seed, *([keys.public(seed)] if public else [])])
+    seed = keys.generate_seed("curve" if type == "x25519" else type)
+    text = "\n".join([seed, *([keys.public_key(seed)] if public else [])])
     if output is not None:
         store.write(output, text + "\n")
         return Text(f"The seed is in {one_line(str(output), 200)}.")
@@ -55,7 +55,7 @@ def gen(context: Context, type: str, public: bool, entropy: Path | None, output:
 @_KEY
 def show(context: Context, key: Path) -> Text:
     """Show the public key of a seed."""
-    return Text(keys.public(_key(key)))
+    return Text(keys.public_key(_key(key)))
 
 
 @NKEY.verb("sign", example="%nats auth nkey sign order.txt user.nk", records="")
@@ -77,7 +77,7 @@ def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
         raw = base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4))
     except binascii.Error:
         raw = b""
-    if not keys.verified(_key(key), _data(file), raw):
+    if not keys.verify(_key(key), _data(file), raw):
         raise CommandError(
             f"{file.name} was not signed with this key, or was changed since.",
             "Sign it again, or look at the key.",
@@ -151,4 +151,4 @@ def _text(path: Path) -> str:
 
 def _key(path: Path) -> str:
     """Return the NKey seed or public key that a file contains. Raises CommandError."""
-    return keys.found_in(_text(path), one_line(str(path), 200))
+    return keys.find_key(_text(path), one_line(str(path), 200))

@@ -15,7 +15,7 @@ from natslab._util import notices
 from natslab._util.files import MB, LimitError, decode_text, load_json, read_bytes
 from natslab._util.text import command
 from natslab.auth import keys, store
-from natslab.auth.store import Holder, Operator
+from natslab.auth.store import Entity, Operator
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import NO_TAGS, TAGS, Listed, Shown, operator_of
 from natslab.commands.common.context import Context
@@ -53,7 +53,7 @@ def add(
     if signing_key:
         operator.nats["signing_keys"] = [operator.new_key("operator")]
     _set(operator, service, account_server)
-    operator.tagged(tags)
+    operator.update_tags(tags)
     operator.create()
     return _shown(operator)
 
@@ -77,7 +77,7 @@ def edit(
     """Change an operator."""
     operator = operator_of(name)
     _set(operator, service, account_server)
-    operator.tagged(tags, no_tags)
+    operator.update_tags(tags, no_tags)
     operator.save()
     return _shown(operator)
 
@@ -173,7 +173,7 @@ def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
         match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
     )  # the JWT may have BEGIN and END lines
     name = store.parse(jwt, "operator", one_line(str(token), 200)).get("name") or token.stem
-    seeds = [keys.found_in(_read(path), str(path)) for path in key]
+    seeds = [keys.find_key(_read(path), str(path)) for path in key]
     return _shown(Operator.install(name, jwt, seeds, {}, common.home()))
 
 
@@ -205,8 +205,8 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     document = {**_entry(operator), "accounts": accounts}
     data = json.dumps(document, indent=2)
     if key is not None:
-        seed = keys.found_in(_read(key), str(key))
-        data = base64.b64encode(keys.seal(seed, data.encode(), keys.public(seed))).decode()
+        seed = keys.find_key(_read(key), str(key))
+        data = base64.b64encode(keys.seal(seed, data.encode(), keys.public_key(seed))).decode()
     store.write(output, data)
     result = Text(f"The operator {name} is in {one_line(str(output), 200)}.")
     if key is None:
@@ -214,7 +214,7 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     return result
 
 
-def _entry(holder: Holder) -> dict[str, Any]:
+def _entry(holder: Entity) -> dict[str, Any]:
     """Return the backup entry of an operator, account or user: its name, JWT and seeds.
 
     Emits a warning for each seed that is not on this machine.
@@ -222,7 +222,7 @@ def _entry(holder: Holder) -> dict[str, Any]:
     seeds = {}
     for public in (holder.subject, *holder.signing_keys):
         try:
-            seeds[public] = {"key": store.seed(public, holder.home)}
+            seeds[public] = {"key": store.load_seed(public, holder.home)}
         except CommandError as error:
             notices.warn(f"the backup lacks a key of the {holder.kind} {holder.name}. {error.what}")
     entry: dict[str, Any] = {
@@ -241,9 +241,9 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown
     """Bring back an operator from a backup."""
     text = _read(input, _MAX_BACKUP_SIZE)
     if key is not None:
-        seed = keys.found_in(_read(key), str(key))
+        seed = keys.find_key(_read(key), str(key))
         try:
-            text = keys.unseal(seed, base64.b64decode(text), keys.public(seed)).decode()
+            text = keys.unseal(seed, base64.b64decode(text), keys.public_key(seed)).decode()
         except ValueError:
             text = ""
     try:
@@ -264,11 +264,11 @@ def _files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
     Raises CommandError for an invalid name or JWT.
     """
     for account in document.get("accounts") or []:
-        name = store.checked(account["name"], "an account")
+        name = store.check_name(account["name"], "an account")
         store.parse(account["token"], "account", f"The account {name} in the backup")
         yield Path("accounts", name, f"{name}.jwt"), account["token"]
         for user in account.get("users") or []:
-            user_name = store.checked(user["name"], "a user")
+            user_name = store.check_name(user["name"], "a user")
             store.parse(user["token"], "user", f"The user {user_name} in the backup")
             yield Path("accounts", name, "users", f"{user_name}.jwt"), user["token"]
 
@@ -277,7 +277,7 @@ def _seeds(parent: dict[str, Any]) -> Iterator[str]:
     """Yield every seed in a backup entry, including those of its signing keys, accounts and users."""
     for entry in (parent.get("key"), *(parent.get("signingKeys") or [])):
         if entry and len(entry["key"]) != 56:  # a public key is a placeholder for an offline seed
-            keys.public(entry["key"])  # raises unless it is a seed
+            keys.public_key(entry["key"])  # raises unless it is a seed
             yield entry["key"]
     for child in (*(parent.get("accounts") or []), *(parent.get("users") or [])):
         yield from _seeds(child)

@@ -65,7 +65,7 @@ def add(
         raise CommandError(
             "What is the role called?", f"%nats auth account keys add {quoted(owner.name)} sensor"
         )
-    perms = claims.permissions()
+    perms = claims.new_permissions()
     perms |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
     if bearer:
         perms["bearer_token"] = True

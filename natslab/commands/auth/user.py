@@ -119,7 +119,7 @@ def _set(user: User, flags: dict[str, Any], given: frozenset[str], no_tags: tupl
 
     For a user with a role, only the tags change.
     """
-    user.tagged(flags["tags"], no_tags)
+    user.update_tags(flags["tags"], no_tags)
     if user.scoped:
         return  # its role sets its limits and permissions
     fields = {"data": "data", "payload": "payload", "subscriptions": "subs", "locale": "times_location"}

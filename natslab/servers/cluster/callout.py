@@ -64,7 +64,7 @@ class Callout:
         self.decisions: deque[Decision] = deque(maxlen=_KEPT)
         self._fleet = fleet
         self._accounts = accounts
-        self._seed = keys.fresh("account")
+        self._seed = keys.generate_seed("account")
         self.login = {"user": config.USER, "password": redaction.register_secret(secrets.token_hex(16))}
         self._decide: Decide = self._by_token
         self._tokens: dict[str, dict[str, Any]] = {}
@@ -150,7 +150,7 @@ class Callout:
                 "Take another name.",
             )
         service_account = Account(config.ACCOUNT, (User(config.USER, self.login["password"]),))
-        return replace(server.with_account(service_account), callout=keys.public(self._seed))
+        return replace(server.with_account(service_account), callout=keys.public_key(self._seed))
 
     async def serve(self) -> None:
         """Subscribe to authorization requests on each running server, so that isolated ones get replies."""
@@ -205,7 +205,7 @@ class Callout:
         try:
             grant = _checked(call.result(), list(settings["accounts"]))
             permissions = _permissions(grant)
-            result = {"jwt": claims.signed(_user(grant, permissions, fields["user_nkey"]), self._seed)}
+            result = {"jwt": claims.sign(_user(grant, permissions, fields["user_nkey"]), self._seed)}
             decision.outcome, decision.permissions = "granted", permissions
             decision.user, decision.account = grant.user, grant.account
         except Exception as e:  # any failure refuses the login
@@ -218,7 +218,7 @@ class Callout:
             "nats": {"type": "authorization_response", **result},
         }
         with contextlib.suppress(nats.errors.Error):  # the server has stopped in the meantime
-            await message.respond(claims.signed(response, self._seed).encode())
+            await message.respond(claims.sign(response, self._seed).encode())
 
 
 def _in_thread(decide: Decide, request: AuthRequest) -> asyncio.Future[object]:
@@ -285,7 +285,7 @@ def _listed(subjects: str | Sequence[str]) -> list[str]:
 
 def _user(grant: Grant, permissions: dict[str, Any], key: str) -> claims.Claims:
     """Return the unsigned user JWT claims for a grant; `key` is the user's public nkey."""
-    user = claims.user(grant.user, key)
+    user = claims.new_user(grant.user, key)
     user["aud"] = grant.account
     user["nats"] |= {"pub": permissions["publish"], "sub": permissions["subscribe"]}
     if grant.allow_responses:

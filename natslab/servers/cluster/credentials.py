@@ -43,10 +43,10 @@ class Credentials:
         if self._auth == "nkeys":
             from natslab.auth import keys, store
 
-            seed, file = keys.fresh("user"), self._folder / f"{name}.nk"
+            seed, file = keys.generate_seed("user"), self._folder / f"{name}.nk"
             store.write(file, seed)
-            self.nkeys[keys.public(seed)] = name
-            return {"nkeys_seed": str(file)}, {"password": "", "nkey": keys.public(seed)}
+            self.nkeys[keys.public_key(seed)] = name
+            return {"nkeys_seed": str(file)}, {"password": "", "nkey": keys.public_key(seed)}
         stored = password
         if self._auth == "users":
             import bcrypt

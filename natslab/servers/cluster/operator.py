@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab.auth import claims, store
-from natslab.auth.store import Account, Holder, Operator
+from natslab.auth.store import Account, Entity, Operator
 from natslab.servers.config import server as config
 from natslab.servers.config.trust import Trust
 
@@ -63,7 +63,7 @@ class LabOperator:
         """Return the signed account of that name. Raises CommandError if there is none."""
         return self._operator.account(name)
 
-    def signed(self) -> Iterator[Holder]:
+    def signed(self) -> Iterator[Entity]:
         """Yield each signed account followed by its users, skipping unreadable ones."""
         for account in self._operator.accounts():
             yield account
@@ -93,7 +93,7 @@ class LabOperator:
             operator_key = self._operator.subject
             deletion = {"sub": operator_key, "nats": {"accounts": [removed.subject]}}
             requests.append(
-                ("$SYS.REQ.CLAIMS.DELETE", claims.signed(deletion, store.seed(operator_key, self.home)))
+                ("$SYS.REQ.CLAIMS.DELETE", claims.sign(deletion, store.load_seed(operator_key, self.home)))
             )
             shutil.rmtree(removed.path.parent)
         return requests
@@ -176,7 +176,7 @@ def _import(spec: config.Import, exporter: Account, importer: Account) -> dict[s
         "subject": spec.subject,
         "type": spec.kind,
         "account": exporter.subject,
-        "token": claims.signed(activation, store.seed(exporter.subject, exporter.home)),
+        "token": claims.sign(activation, store.load_seed(exporter.subject, exporter.home)),
         **({"local_subject": spec.local_subject} if spec.local_subject != spec.subject else {}),
         **({"allow_trace": True} if spec.traced and spec.kind == "stream" else {}),
     }
