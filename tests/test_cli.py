@@ -17,7 +17,7 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
-from natslab.authoring.execute import page
+from natslab.authoring.execute import static_page
 from natslab.errors import CommandError
 from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
@@ -272,7 +272,7 @@ def test_a_page_shows_stills() -> None:
     data = {"application/vnd.jupyter.widget-view+json": {"model_id": "1"}, "text/plain": "the words"}
     cell.outputs = [nbformat.v4.new_output("display_data", data=data)]  # type: ignore[no-untyped-call]
     made.cells = [cell]
-    text = page(made, "x")
+    text = static_page(made, "x")
     assert "the words" in text and "model_id" not in text
 
 
@@ -281,7 +281,7 @@ def test_a_page_has_the_card_of_a_bet_and_not_its_answers() -> None:
     cell: Any = nbformat.v4.new_code_cell("%%natslab answer copies 5\n1: no")  # type: ignore[no-untyped-call]
     cell.outputs = [nbformat.v4.new_output("display_data", data={"text/plain": "the card"})]  # type: ignore[no-untyped-call]
     made.cells = [cell]
-    text = page(made, "x")
+    text = static_page(made, "x")
     assert "the card" in text and "1: no" not in text and "copies" not in text
 
 

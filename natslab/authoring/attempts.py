@@ -39,12 +39,12 @@ class Attempt:
         return ""
 
 
-def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
+def attempt_tasks(path: Path, timeout: int = 60) -> list[Attempt]:
     """Run the lesson once, trying each task with its gap, wrong solutions and solution; return the attempts.
 
     Raises CommandError if a cell fails, or has unpaired or misspelled marks.
     """
-    notebook = execute.read(path)
+    notebook = execute.read_notebook(path)
     editions.learners(notebook)
     checks = {exercise.cell: exercise.id for exercise in editions.asked(notebook) if exercise.kind == "task"}
     cells: list[Any] = []
@@ -74,5 +74,5 @@ def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
             cells.append(cell)
     if attempts:
         notebook.cells = cells
-        outputs.execute(path.name, notebook, timeout)
+        outputs.run_cells(path.name, notebook, timeout)
     return attempts

@@ -22,18 +22,20 @@ from natslab.learning import notebook_file
 from natslab.playback import html_page as pages
 
 # Static images fit the page and use its theme, whatever the reader's system prefers.
-_STILLS = ".jp-RenderedSVG svg, .jp-RenderedSVG img { max-width: 100%%; height: auto; color-scheme: %s }"
+_IMAGE_CSS = ".jp-RenderedSVG svg, .jp-RenderedSVG img { max-width: 100%%; height: auto; color-scheme: %s }"
 _SCRIPT = re.compile(r"<script\b[^>]*>.*?</script\s*>", re.DOTALL | re.IGNORECASE)
-_FOREIGN = re.compile(r'<script[^>]*\bsrc="https?:[^"]*"[^>]*>\s*</script>')
-_ELSEWHERE = re.compile(r'<link\b[^>]*\bhref="(?:https?:)?//[^"]*"[^>]*>|@import\s+url\([^)]*//[^)]*\)\s*;?')
-_CARD = re.compile(r"%%natslab (predict|answer|check)\b")
-_MERGE = [re.compile(mark, re.MULTILINE) for mark in (r"^<{7} ", r"^={7}\r?$", r"^>{7} ")]
+_REMOTE_SCRIPT = re.compile(r'<script[^>]*\bsrc="https?:[^"]*"[^>]*>\s*</script>')
+_REMOTE_STYLE = re.compile(
+    r'<link\b[^>]*\bhref="(?:https?:)?//[^"]*"[^>]*>|@import\s+url\([^)]*//[^)]*\)\s*;?'
+)
+_CARD_CELL = re.compile(r"%%natslab (predict|answer|check)\b")
+_CONFLICT_MARKS = [re.compile(mark, re.MULTILINE) for mark in (r"^<{7} ", r"^={7}\r?$", r"^>{7} ")]
 _HEADING = re.compile(r"^ {0,3}#{1,6} ", re.MULTILINE)
-_PLACE = re.compile(r'<div class="[^"]*"([^>]*)>\s*(<div class="natslab-place")')
+_PLACEHOLDER = re.compile(r'<div class="[^"]*"([^>]*)>\s*(<div class="natslab-place")')
 
 
 @dataclass
-class Done:
+class RunResult:
     """The result of a run: the number of cells, the duration, and the number of replayable pictures."""
 
     cells: int
@@ -41,7 +43,7 @@ class Done:
     pictures: int = 0
 
 
-def read(path: Path) -> Any:
+def read_notebook(path: Path) -> Any:
     """Return the notebook in a file as an nbformat node. Raises CommandError that explains what is wrong."""
     import nbformat
 
@@ -57,7 +59,7 @@ def read(path: Path) -> Any:
         ) from None
     if not text.strip():
         raise CommandError(f"{path} is empty.", "Save the notebook again, or take it from a copy.")
-    if all(mark.search(text) for mark in _MERGE):
+    if all(mark.search(text) for mark in _CONFLICT_MARKS):
         raise CommandError(
             f"{path} has the marks of a merge conflict (<<<<<<<).",
             "Choose one side of each of them.",
@@ -74,7 +76,9 @@ def read(path: Path) -> Any:
     return notebook
 
 
-def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light") -> Done:
+def run_to_html(
+    path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light"
+) -> RunResult:
     """Run the notebook from top to bottom, write it with its outputs to `output`, and return statistics.
 
     Parameters
@@ -87,11 +91,11 @@ def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: s
     """
     from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
-    notebook = read(path)
+    notebook = read_notebook(path)
     started = time.monotonic()
     failed: CommandError | None = None
-    progress = _Place(sum(cell.cell_type == "code" for cell in notebook.cells))
-    with _noting(scrub) as scenes_file, nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)):
+    progress = _CellProgress(sum(cell.cell_type == "code" for cell in notebook.cells))
+    with _scenes_file(scrub) as scenes_file, nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)):
         try:
             progress.run(_execute(notebook, path.parent, timeout, progress, scrub))
         except CellExecutionError as e:
@@ -106,35 +110,37 @@ def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: s
         scenes = json.loads(scenes_file.read_bytes() or b'{"carried": {}}')
     elements: dict[str, Any] = scenes["carried"]
     if elements:
-        _end(notebook, scenes["ends"])
-    pictures = _place(notebook, elements)
+        _set_live_ends(notebook, scenes["ends"])
+    pictures = _insert_placeholders(notebook, elements)
     _write(
         output,
-        scrubbed(notebook, path.stem, elements, theme) if elements else page(notebook, path.stem, theme),
+        replayable_page(notebook, path.stem, elements, theme)
+        if elements
+        else static_page(notebook, path.stem, theme),
     )
     if failed is not None:
         raise failed
-    return Done(len(notebook.cells), time.monotonic() - started, pictures)
+    return RunResult(len(notebook.cells), time.monotonic() - started, pictures)
 
 
-class _Place(frontend.Progress):
+class _CellProgress(frontend.Progress):
     """Counts the code cells as they run, and shows the current one as progress."""
 
-    def __init__(self, of: int) -> None:
+    def __init__(self, total: int) -> None:
         super().__init__()
-        self._of = of
+        self._total = total
         self._number = 0
 
     def __str__(self) -> str:
         return f"code cell {self._number}"
 
-    def next(self) -> None:
+    def advance(self) -> None:
         """Count the next code cell, and update the progress message."""
         self._number += 1
-        self.update(f"for {self} of {self._of}")
+        self.update(f"for {self} of {self._total}")
 
 
-async def _execute(notebook: Any, folder: Path, timeout: int, progress: _Place, scrub: bool) -> None:
+async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellProgress, scrub: bool) -> None:
     """Run the notebook's cells in a new kernel, storing their outputs; with `scrub`, it writes its scenes."""
     import nbformat
     from nbclient import NotebookClient
@@ -158,7 +164,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _Place, 
         try:
             for i, cell in enumerate(list(notebook.cells)):
                 if cell.cell_type == "code":
-                    progress.next()
+                    progress.advance()
                 elif scrub and cell.cell_type == "markdown" and _HEADING.search(cell.source):
                     await call_in_kernel("turn")
                 await client.async_execute_cell(cell, i)
@@ -173,7 +179,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _Place, 
                 await call_in_kernel("write")
 
 
-def _end(notebook: Any, ends: list[int]) -> None:
+def _set_live_ends(notebook: Any, ends: list[int]) -> None:
     """Set the last event of each live view's output: where its section ended, or its lab went down."""
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
@@ -183,7 +189,7 @@ def _end(notebook: Any, ends: list[int]) -> None:
 
 
 @contextmanager
-def _noting(enabled: bool) -> Iterator[Path]:
+def _scenes_file(enabled: bool) -> Iterator[Path]:
     """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it."""
     before = os.environ.get(pages.NOTE)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
@@ -198,7 +204,7 @@ def _noting(enabled: bool) -> Iterator[Path]:
                 os.environ[pages.NOTE] = before
 
 
-def _place(notebook: Any, elements: dict[str, Any]) -> int:
+def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
     """Replace each picture output whose scenes are in `elements` with a placeholder; return how many."""
     count = 0
     for cell in notebook.cells:
@@ -210,35 +216,35 @@ def _place(notebook: Any, elements: dict[str, Any]) -> int:
     return count
 
 
-def page(notebook: Any, title: str, theme: str = "light") -> str:
+def static_page(notebook: Any, title: str, theme: str = "light") -> str:
     """Return the notebook as a self-contained HTML page, with static images instead of widgets."""
-    return _FOREIGN.sub("", _html(notebook, title, theme))
+    return _REMOTE_SCRIPT.sub("", _to_html(notebook, title, theme))
 
 
-def scrubbed(notebook: Any, title: str, elements: dict[str, Any], theme: str = "light") -> str:
+def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: str = "light") -> str:
     """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else."""
-    body = _SCRIPT.sub("", _html(notebook, title, theme))
-    body = _PLACE.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
+    body = _SCRIPT.sub("", _to_html(notebook, title, theme))
+    body = _PLACEHOLDER.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
     head = f"{pages.policy()}<style>{pages.stylesheet()}</style>"
     body = re.sub(r"<head[^>]*>", lambda match: f"{match[0]}{head}", body, count=1)
     before, _, after = body.rpartition("</body>")
     return f"{before}{pages.data(elements)}\n<script>{pages.script()}</script>\n</body>{after}"
 
 
-def _html(notebook: Any, title: str, theme: str) -> str:
+def _to_html(notebook: Any, title: str, theme: str) -> str:
     """Return the notebook as HTML without remote styles; mark cells with a card to hide their source."""
     from nbconvert import HTMLExporter
     from traitlets.config import Config
 
     for cell in notebook.cells:
         # the card shows the text, and hides the answer
-        if cell.get("outputs") and _CARD.match(cell.source):
+        if cell.get("outputs") and _CARD_CELL.match(cell.source):
             cell.metadata["transient"] = {"remove_source": True}
     priority = ["image/svg+xml", "image/png", "text/html", "text/markdown", "image/jpeg", "text/plain"]
     config = Config({"NbConvertBase": {"display_data_priority": priority}})
     exporter = HTMLExporter(config=config, theme=theme)  # type: ignore[no-untyped-call]
     body, _ = exporter.from_notebook_node(notebook, resources={"metadata": {"name": title}})
-    return _ELSEWHERE.sub("", body).replace("</head>", f"<style>{_STILLS % theme}</style></head>", 1)
+    return _REMOTE_STYLE.sub("", body).replace("</head>", f"<style>{_IMAGE_CSS % theme}</style></head>", 1)
 
 
 def _write(path: Path, text: str) -> None:

@@ -30,7 +30,7 @@ def hand_out(
     problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():
         raise CommandError(f"{folder} holds the authors' editions.", "Name another folder.")
-    custom = _own(folder, add)
+    custom = _read_added(folder, add)
     names = sorted({*lessons.catalogue(folder), *custom})
     damage: list[str] = []
     chosen = lessons.selection(folder, damage)
@@ -38,7 +38,7 @@ def hand_out(
         chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, names)]
     if chosen is not None:
         chosen += custom
-    to_reset = [folder / _to_reset(folder, word) for word in reset]
+    to_reset = [folder / _reset_target(folder, word) for word in reset]
     added = {name: json.dumps(notebook, indent=1).encode() for name, notebook in custom.items()}
     before = set(folder.glob("*.ipynb"))
     try:
@@ -85,7 +85,7 @@ def _notices(notebook: Any) -> Iterator[str]:
             )
 
 
-def _to_reset(folder: Path, word: str) -> str:
+def _reset_target(folder: Path, word: str) -> str:
     """Return the file name that a `--reset` value means: a copy's current name, or a lesson's number."""
     name = Path(word).name.removesuffix(".ipynb") + ".ipynb"
     if (folder / name).is_file() and course.name_of(folder / name) in lessons.catalogue(folder):
@@ -93,14 +93,14 @@ def _to_reset(folder: Path, word: str) -> str:
     return lessons.named(word, folder)
 
 
-def _own(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
+def _read_added(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
     """Read and validate the teacher's own lessons, and return them by file name. Raises CommandError."""
     notebooks: dict[str, Any] = {}
     others = lessons.catalogue(folder)
     for path in paths:
         if path.name in notebooks:
             raise CommandError(f"Two lessons are called {path.name}.", "Rename one of them.")
-        notebooks[path.name] = rules.read(path)
+        notebooks[path.name] = rules.read_lesson(path)
         rules.check_name(path.name)
         if path.resolve() == (folder / path.name).resolve():
             raise CommandError(

@@ -15,13 +15,13 @@ import click
 
 from natslab._util.files import rewriting, write_atomic
 from natslab.authoring import execute, kernels, nbval_marks
-from natslab.authoring.attempts import attempted
+from natslab.authoring.attempts import attempt_tasks
 from natslab.errors import CommandError
 from natslab.learning import marks
 from natslab.learning.lessons import find, shipped
 
 
-def run(
+def run_notebook_tests(
     notebooks: tuple[Path, ...],
     timeout: int,
     jobs: int,
@@ -45,7 +45,7 @@ def run(
             if target.exists():
                 raise CommandError(f"Two notebooks are called {path.name}.", "Test them one after the other.")
             try:
-                notebook = notebooks_by_name[path.name] = execute.read(path)
+                notebook = notebooks_by_name[path.name] = execute.read_notebook(path)
             except CommandError as e:
                 unreadable.append(_report(target, [("file", "it cannot be tested", f"{e.what} {e.hint}")]))
                 continue
@@ -74,24 +74,24 @@ def run(
             runs = [[*command, "--nbval" if n in strict else "--nbval-lax", n] for n in names]
         if junit is not None:
             runs = [[*run[:-1], f"--junitxml=results-{i}.xml", run[-1]] for i, run in enumerate(runs)]
-        codes = _side_by_side(runs, jobs, folder)
+        codes = _run_parallel(runs, jobs, folder)
         if retry and (failed := [run for run, code in zip(runs, codes, strict=True) if code]):
             click.echo("What failed runs once more, alone.")
-            codes = _side_by_side(failed, 1, folder)
+            codes = _run_parallel(failed, 1, folder)
         for name, notebook in notebooks_by_name.items():
             if not (source / name).exists() and any(map(marks.is_marked, notebook.cells)):
-                codes.append(_tasks(Path(folder) / name, timeout))
+                codes.append(_test_tasks(Path(folder) / name, timeout))
         if junit is not None:
-            _joined(sorted(Path(folder).glob("results-*.xml")), junit)
+            _merge_junit(sorted(Path(folder).glob("results-*.xml")), junit)
     return max(codes + unreadable)
 
 
-def _tasks(lesson: Path, timeout: int) -> int:
+def _test_tasks(lesson: Path, timeout: int) -> int:
     """Try a lesson's tasks, print the results and write them beside it as JUnit XML; return the exit code."""
     try:
         results = [
             (f"task {attempt.task}, {attempt.kind}", attempt.verdict.partition("\n")[0], attempt.fault)
-            for attempt in attempted(lesson, timeout)
+            for attempt in attempt_tasks(lesson, timeout)
         ]
     except CommandError as e:
         results = [("tasks", "they cannot be tried", f"{e.what} {e.hint}")]
@@ -117,7 +117,7 @@ def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
     return 1 if failures else 0
 
 
-def _joined(results: list[Path], junit: Path) -> None:
+def _merge_junit(results: list[Path], junit: Path) -> None:
     """Merge the JUnit XML files `results` into the file `junit`. Raises CommandError."""
     root = ElementTree.Element("testsuites")
     for path in results:
@@ -129,7 +129,7 @@ def _joined(results: list[Path], junit: Path) -> None:
         raise CommandError(f"{junit} cannot be written: {e.strerror}.", "Name another file.") from None
 
 
-def _side_by_side(runs: list[list[str]], jobs: int, folder: str) -> list[int]:
+def _run_parallel(runs: list[list[str]], jobs: int, folder: str) -> list[int]:
     """Run the commands in `folder`, `jobs` at a time, with unmixed output; return their exit codes."""
 
     def run(command: list[str]) -> int:

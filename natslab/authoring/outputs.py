@@ -12,14 +12,14 @@ from natslab.errors import CommandError
 from natslab.learning import editions, marks
 from natslab.playback import card, view
 
-KERNEL = {
+KERNEL_METADATA = {
     "kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"},
     "language_info": {"name": "python"},
 }
-_LIVE = ("application/vnd.jupyter.widget-view+json", view.MIME, card.MIME)
+_LIVE_MIME_TYPES = ("application/vnd.jupyter.widget-view+json", view.MIME, card.MIME)
 
 
-def execute(name: str, notebook: Any, timeout: int) -> None:
+def run_cells(name: str, notebook: Any, timeout: int) -> None:
     """Run the notebook in a new kernel and an empty folder, storing the outputs in its cells.
 
     Raises CommandError that names the notebook `name` and the cell that failed.
@@ -57,11 +57,11 @@ def execute(name: str, notebook: Any, timeout: int) -> None:
             raise CommandError(f"{location} ended with its kernel.", hint) from None
 
 
-def executed(path: Path, timeout: int = 60) -> Any:
+def run_lesson(path: Path, timeout: int = 60) -> Any:
     """Run the lesson in a new kernel, and return it with its outputs but without what varies between runs."""
-    notebook = rules.read(path)
-    execute(path.name, notebook, timeout)
-    notebook.metadata.update(KERNEL)
+    notebook = rules.read_lesson(path)
+    run_cells(path.name, notebook, timeout)
+    notebook.metadata.update(KERNEL_METADATA)
     notebook.metadata.pop("widgets", None)
     for key in ("ran", "lesson"):
         notebook.metadata.get("natslab", {}).pop(key, None)
@@ -69,7 +69,7 @@ def executed(path: Path, timeout: int = 60) -> Any:
     for cell in notebook.cells:
         cell.metadata.pop("execution", None)
         for output in cell.get("outputs", []):
-            for kind in _LIVE:
+            for kind in _LIVE_MIME_TYPES:
                 output.get("data", {}).pop(kind, None)
             if output.output_type == "error":
                 # Keep natslab's two-line message, without the coloured traceback lines.
@@ -81,13 +81,13 @@ def executed(path: Path, timeout: int = 60) -> Any:
 def store(path: Path, timeout: int) -> None:
     """Run the lesson and write it back with its outputs. After a CommandError the file is unchanged."""
     mtime = path.stat().st_mtime_ns if path.is_file() else None
-    notebook = executed(path, timeout)
+    notebook = run_lesson(path, timeout)
     if not path.is_file() or path.stat().st_mtime_ns != mtime:
         raise CommandError(f"{path} was changed while it ran, and stays so.", "Store it again.")
-    write(path, notebook)
+    write_notebook(path, notebook)
 
 
-def write(path: Path, notebook: Any) -> None:
+def write_notebook(path: Path, notebook: Any) -> None:
     """Write a notebook to `path` atomically. Raises CommandError."""
     import nbformat
 

@@ -24,12 +24,12 @@ def check_name(name: str) -> None:
         raise CommandError(f"natslab has a lesson {name} already.", "Give yours another name.")
 
 
-def read(path: Path) -> Any:
+def read_lesson(path: Path) -> Any:
     """Return the author's edition in a file, adding the ids and tags that cells created in Jupyter lack.
 
     Raises CommandError if no learner's edition can be made from it, or if two bets or tasks share a name.
     """
-    notebook = execute.read(path)
+    notebook = execute.read_notebook(path)
     try:
         editions.learners(notebook)
     except CommandError as e:
@@ -60,7 +60,7 @@ def check_distinct(name: str, notebook: Any, others: Mapping[str, Path]) -> None
         if other_name == name or other_name[:2] != name[:2]:
             continue
         try:
-            exercises = editions.asked(execute.read(path))
+            exercises = editions.asked(execute.read_notebook(path))
         except CommandError:
             continue  # it is reported when the copies are made
         for exercise in exercises:

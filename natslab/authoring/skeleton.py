@@ -49,7 +49,7 @@ _CELLS = [
 ]
 
 
-def new(name: Path) -> Path:
+def write_skeleton(name: Path) -> Path:
     """Write a lesson from the template; return its path. Raises CommandError for a bad or used name."""
     import nbformat
 
@@ -65,5 +65,5 @@ def new(name: Path) -> Path:
         factories[kind](Template(text).substitute(values), id=f"{number}-{part}", metadata={"tags": tags})
         for part, kind, tags, text in _CELLS
     ]
-    outputs.write(path, v4.new_notebook(cells=cells, metadata=outputs.KERNEL))
+    outputs.write_notebook(path, v4.new_notebook(cells=cells, metadata=outputs.KERNEL_METADATA))
     return path

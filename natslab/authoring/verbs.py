@@ -34,7 +34,7 @@ def new(name: Path) -> None:
     from natslab.authoring import skeleton
     from natslab.learning.lessons import catalogue
 
-    path = skeleton.new(name.expanduser())
+    path = skeleton.write_skeleton(name.expanduser())
     click.echo(f"Wrote {path}, with a bet and a task.")
     for lesson in catalogue():
         if lesson[:2] == path.name[:2]:

@@ -140,7 +140,7 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
     from natslab.authoring import execute
 
     path, output = _chosen(notebook, output)
-    result = execute.run(path, output, timeout)
+    result = execute.run_to_html(path, output, timeout)
     click.echo(f"{path.name}: {result.cells} cells in {result.took:.1f} s → {output}")
 
 
@@ -158,7 +158,7 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> Non
     from natslab.authoring import execute
 
     path, output = _chosen(notebook, output)
-    result = execute.run(path, output, timeout, scrub=True, theme=theme)
+    result = execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
     click.echo(
         f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
         f"{result.pictures} pictures to scrub → {output}"
@@ -215,9 +215,9 @@ def test(
     also tried with their gaps and their wrong solutions.
     """
     _module("nbval", "nbval", "ci")
-    from natslab.authoring.nbval_runner import run
+    from natslab.authoring.nbval_runner import run_notebook_tests
 
-    sys.exit(run(notebooks, timeout, jobs, junit, verbose, retry))
+    sys.exit(run_notebook_tests(notebooks, timeout, jobs, junit, verbose, retry))
 
 
 # --- after a lesson --------------------------------------------------------------------------------

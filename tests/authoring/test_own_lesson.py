@@ -22,15 +22,15 @@ def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> Non
     new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
     assert mentions(typed(new), "30-authentication.ipynb")
     path = Path("30-parking-garage.ipynb")
-    book = books.read(path)
+    book = books.read_notebook(path)
     sources.insert(4, *blocks(PAGE, "markdown"))
     for cell, source in zip(book.cells[2:-1], sources, strict=True):
         cell.source = source
     book.cells[5] = nbformat.v4.new_code_cell(book.cells[5].source)  # as Jupyter adds one
-    outputs.write(path, book)
+    outputs.write_notebook(path, book)
     _, tested = map(typed, store_and_test.splitlines())
     assert "wrong solution: [/] not yet: the guard hears the south gate too" in tested
-    proof = books.read(path).cells[5]
+    proof = books.read_notebook(path).cells[5]
     assert proof.id.startswith("30-") and proof.metadata.tags == ["check"] and proof.outputs
     typed(hand_out)
 
@@ -38,11 +38,11 @@ def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> Non
     copy = Path("workshop").rename("laptop").absolute() / path.name
     assert "garage.north.*" not in copy.read_text(encoding="utf-8")
     monkeypatch.setenv("JPY_SESSION_NAME", str(copy))
-    mine = books.read(copy)
+    mine = books.read_notebook(copy)
     mine.cells[-3].source = sources[5]
     asks = ["hint guard", "solution guard", "progress", "lesson 30 --start-over"]
     mine.cells += [nbformat.v4.new_code_cell(f"%natslab {ask}") for ask in asks]
-    outputs.execute(copy.name, mine, 60)
+    outputs.run_cells(copy.name, mine, 60)
     hint, solution, counted, over = (str(cell.outputs) for cell in mine.cells[-4:])
     assert "Which word" in hint and "garage.north.*" in solution
     assert mentions(counted, "3 lessons", 1) and mentions(over, 30) and "ename" not in over
@@ -61,7 +61,7 @@ def test_the_skeleton_passes_until_its_check_accepts_a_wrong_solution(typed: Typ
 
 def test_a_lesson_that_fails_is_not_stored(typed: Typed) -> None:
     path = Path("60-a.ipynb")
-    outputs.write(path, nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("1/0")]))
+    outputs.write_notebook(path, nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("1/0")]))
     before = path.read_bytes()
     assert "the cell `1/0` failed: ZeroDivisionError" in typed(f"natslab store {path}", 1)
     assert path.read_bytes() == before

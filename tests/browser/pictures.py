@@ -13,7 +13,7 @@ from pathlib import Path
 import nbformat
 from playwright.sync_api import Browser, sync_playwright
 
-from natslab.authoring.outputs import executed
+from natslab.authoring.outputs import run_lesson
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.plugins.missing_programs import find_chromium
@@ -32,7 +32,7 @@ def still(browser: Browser, svg: str) -> str:
 
 def store(browser: Browser, path: Path) -> None:
     """Run one lesson and write it back with its outputs and PNGs."""
-    notebook = executed(path)
+    notebook = run_lesson(path)
     for cell in notebook.cells:
         for output in cell.get("outputs", []):
             data = output.get("data", {})

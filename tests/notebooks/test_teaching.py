@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.authoring.attempts import attempted
+from natslab.authoring.attempts import attempt_tasks
 from natslab.learning import editions
 from natslab.learning.lessons import shipped
 
@@ -23,7 +23,7 @@ LESSONS = [
 def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
     signs = {"gap": "[ ]", "wrong solution": "[/]", "solution": "[x]"}
     tasks = [one.id for one in editions.asked(json.loads(path.read_bytes())) if one.kind == "task"]
-    attempts = attempted(path)
+    attempts = attempt_tasks(path)
     assert {(one.task, one.kind) for one in attempts} == {(task, kind) for task in tasks for kind in signs}
     for one in attempts:
         assert one.verdict.startswith(signs[one.kind]), f"{one.task}, {one.kind}: {one.verdict}"

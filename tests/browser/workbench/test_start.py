@@ -107,7 +107,7 @@ def test_a_plain_jupyterlab_finds_what_was_handed_out(
         shutil.move(path, tmp_path)
     try:
         handout.hand_out(
-            jupyter.docs / "workshop", ["03"], [skeleton.new(tmp_path / "30-parking-garage")], []
+            jupyter.docs / "workshop", ["03"], [skeleton.write_skeleton(tmp_path / "30-parking-garage")], []
         )
         b = bench("hub.ipynb", ["1"])
         expect(b.panel.locator(".nlp-lesson .nlp-name")).to_have_text(["Request reply", "Parking garage"])
