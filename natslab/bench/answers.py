@@ -7,16 +7,16 @@ import re
 
 from natslab._util.files import load_json
 from natslab.bench.meter import Meter
-from natslab.bench.raw_client import Message, RawClient, Trouble
+from natslab.bench.raw_client import BenchError, Message, RawClient
 
 #: The PubAck of a newly stored message.
-_SAID = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'
-ACK = re.compile(_SAID)
-_NUMBER = re.compile(rb"\.(\d+) 9 ")
-_LOOK = "The codes are explained by %nats errors lookup CODE."
+_ACK_PATTERN = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'
+ACK = re.compile(_ACK_PATTERN)
+_INBOX_NUMBER = re.compile(rb"\.(\d+) 9 ")
+_LOOKUP_HINT = "The codes are explained by %nats errors lookup CODE."
 
 
-def status(message: Message) -> bytes:
+def check_status(message: Message) -> bytes:
     """Return the status code in a message's headers, such as b"404"; b"" if it has none.
 
     Raises BenchError for "no responders" (503) and for a service error.
@@ -27,45 +27,47 @@ def status(message: Message) -> bytes:
     first, *lines = headers.split(b"\r\n")
     code = first[9:12]
     if code == b"503":
-        raise Trouble(
+        raise BenchError(
             "Nobody answers there (no responders).", "Is there a stream or a service on that subject?"
         )
     failed = next((line for line in lines if line.lower().startswith(b"nats-service-error:")), b"")
     if failed:
         reason = failed.partition(b":")[2].decode(errors="replace").strip()
-        raise Trouble(f"The service answers that it failed: {reason}.", "Look at the service.")
+        raise BenchError(f"The service answers that it failed: {reason}.", "Look at the service.")
     return code
 
 
-def acknowledged(message: Message, meter: Meter) -> None:
+def check_ack(message: Message, meter: Meter) -> None:
     """Check the PubAck of one message like `parse_ack`, but without parsing an ordinary one."""
     if not ACK.fullmatch(message.data):
-        judged(message, meter)
+        parse_ack(message, meter)
 
 
-def judged(message: Message, meter: Meter) -> int:
+def parse_ack(message: Message, meter: Meter) -> int:
     """Return how many messages a PubAck covers (more than one for a batch); count a duplicate in `meter`.
 
     Raises BenchError if the stream refused the message, or if the reply is not from a stream.
     """
-    status(message)
+    check_status(message)
     try:
         ack = load_json(message.data)
         if "error" not in ack and not ack["stream"]:
             raise KeyError
     except (ValueError, KeyError, TypeError):
-        raise Trouble(
+        raise BenchError(
             "What answered is no stream.", "A subscriber answers there; use another subject."
         ) from None
     if error := ack.get("error"):
         reason = str(error.get("description", "no reason given")).rstrip(".")
-        raise Trouble(f"The stream refused a message: {reason} (error {error.get('err_code', '?')}).", _LOOK)
+        raise BenchError(
+            f"The stream refused a message: {reason} (error {error.get('err_code', '?')}).", _LOOKUP_HINT
+        )
     if ack.get("duplicate"):
         meter.again += 1
     return int(ack.get("count", 1))
 
 
-def flow(message: Message, meter: Meter) -> tuple[int, int]:
+def parse_flow_ack(message: Message, meter: Meter) -> tuple[int, int]:
     """Return a fast batch's acked sequence, and the messages until the next ack; 0 once the batch has ended.
 
     Raises BenchError for a gap or a refusal.
@@ -75,23 +77,23 @@ def flow(message: Message, meter: Meter) -> tuple[int, int]:
         if ack["type"] == "ack":
             return ack["seq"], ack["msgs"]
         if ack["type"] == "gap":
-            raise Trouble(
+            raise BenchError(
                 f"The stream missed messages before number {ack['seq']:,} of the batch.",
                 "Give a smaller --batch or --max-outstanding-acks.",
             )
-    return judged(message, meter), 0
+    return parse_ack(message, meter), 0
 
 
-class Acks:
+class AckReader:
     """Reads the PubAcks sent to `inbox`.1, `inbox`.2, ..., many at a time."""
 
     def __init__(self, client: RawClient, inbox: str, meter: Meter) -> None:
         self._client = client
         self._meter = meter
-        frame = rb"MSG %b\.\d+ 9 \d+\r\n%b\r\n" % (re.escape(inbox.encode()), _SAID)
-        self._run = re.compile(b"(?:%b)+" % frame)
+        frame = rb"MSG %b\.\d+ 9 \d+\r\n%b\r\n" % (re.escape(inbox.encode()), _ACK_PATTERN)
+        self._ack_run = re.compile(b"(?:%b)+" % frame)
 
-    def take(self, seconds: float | None = None) -> list[int]:
+    def read(self, seconds: float | None = None) -> list[int]:
         """Wait for acks, and return the numbers of their messages. Raises ReadTimeout or BenchError.
 
         With `seconds`, wait no longer than that; the list may then be empty.
@@ -99,8 +101,8 @@ class Acks:
         numbers = []
         message = self._client.read() if seconds is None else self._client.poll(seconds)
         while message is not None:
-            acknowledged(message, self._meter)
+            check_ack(message, self._meter)
             numbers.append(int(message.subject.rpartition(b".")[2]))
-            numbers += map(int, _NUMBER.findall(self._client.run(self._run)))
-            message = self._client.next()
+            numbers += map(int, _INBOX_NUMBER.findall(self._client.take_matching(self._ack_run)))
+            message = self._client.next_buffered()
         return numbers

@@ -10,10 +10,10 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from natslab.bench.answers import ACK, judged, status
-from natslab.bench.messages import Pace, Subjects, Tell, around, headers_of
+from natslab.bench.answers import ACK, check_status, parse_ack
+from natslab.bench.messages import Pace, Reporter, Subjects, build_headers, frame_parts
 from natslab.bench.meter import WINDOW, Meter
-from natslab.bench.raw_client import Message, RawClient, Trouble, now
+from natslab.bench.raw_client import BenchError, Message, RawClient, now
 
 #: Returns the request with this number, in the two parts of `frame_parts`.
 Request = Callable[[int], tuple[bytes, bytes]]
@@ -21,11 +21,11 @@ Request = Callable[[int], tuple[bytes, bytes]]
 Check = Callable[[int, Message], object]
 
 
-def ask(
+def run_requests(
     client: RawClient,
     job: dict[str, Any],
     meter: Meter,
-    report: Tell,
+    report: Reporter,
     request: Request,
     check: Check,
     *,
@@ -37,7 +37,7 @@ def ask(
     At a fixed rate, a latency counts from when the request was due. `identical`: all requests are the same.
     `acks`: replies are PubAcks, and an ordinary one skips `check`.
     """
-    first, inbox = job["first"], client.inbox().encode()
+    first, inbox = job["first"], client.subscribe_inbox().encode()
     head, tail = request(first)
     latencies: list[int] = []  # latencies in the current window
     size, window_end = 0, 0
@@ -47,51 +47,60 @@ def ask(
         if not identical:
             head, tail = request(first + n)
         reply = b"%b.%d" % (inbox, n)
-        if pace.free:
+        if pace.unlimited:
             sent = now()
         else:
-            pace.due(1)
-            sent = pace.moment(n)
+            pace.wait_due(1)
+            sent = pace.start_time(n)
         client.send(head + reply + tail)
         response = client.read()
         at = now()
         if response.subject != reply:
-            raise Trouble("An answer came that is not to the last request.", "Try again.")
+            raise BenchError("An answer came that is not to the last request.", "Try again.")
         if not (acks and ACK.fullmatch(response.data)):
             check(first + n, response)
         if at >= window_end:
             if latencies:
-                meter.answered(window_end - 1, latencies, size)
+                meter.add_replies(window_end - 1, latencies, size)
                 report()
             latencies, size, window_end = [], 0, (at // WINDOW + 1) * WINDOW
         latencies.append(at - sent)
         size += len(response.data)
-    meter.answered(at, latencies, size)
+    meter.add_replies(at, latencies, size)
 
 
-def store(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def publish_sync(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js pub sync`: publish to a stream, waiting for each ack, and record the results in `meter`."""
     data: bytes = job["payload"]
     subjects = Subjects(job)
-    client.fits(headers_of(job, job["first"]), data)
+    client.check_size(build_headers(job, job["first"]), data)
 
     def request(n: int) -> tuple[bytes, bytes]:
-        return around(subjects.of(n), headers_of(job, n), data)
+        return frame_parts(subjects.for_message(n), build_headers(job, n), data)
 
-    identical = not (subjects.many or job["dedup"])
-    ask(
-        client, job, meter, report, request, lambda _, ack: judged(ack, meter), identical=identical, acks=True
+    identical = not (subjects.multi or job["dedup"])
+    run_requests(
+        client,
+        job,
+        meter,
+        report,
+        request,
+        lambda _, ack: parse_ack(ack, meter),
+        identical=identical,
+        acks=True,
     )
     meter.bytes = meter.count * len(data)
 
 
-def request(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def request_service(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `service request`: send requests one at a time, and record the results in `meter`."""
     data: bytes = job["payload"]
-    headers = headers_of(job)
-    client.fits(headers, data)
-    parts = around(job["subject"], headers, data)
-    ask(client, job, meter, report, lambda _: parts, lambda _, reply: status(reply), identical=True)
+    headers = build_headers(job)
+    client.check_size(headers, data)
+    parts = frame_parts(job["subject"], headers, data)
+    run_requests(
+        client, job, meter, report, lambda _: parts, lambda _, reply: check_status(reply), identical=True
+    )
     meter.bytes = meter.count * len(data)
 
 
@@ -100,43 +109,45 @@ def _key(job: dict[str, Any], n: int) -> int:
     return random.randrange(job["randomize"]) if job["randomize"] else n
 
 
-def put(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def kv_put(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `kv put`: write numbered keys one at a time, and record the results in `meter`."""
     data: bytes = job["payload"]
     prefix = f"$KV.{job['bucket']}."
     if job["api"] != "$JS.API":  # a bucket's own subjects reach neither another domain nor another account
         prefix = f"{job['api']}.{prefix}"
-    client.fits(b"", data)
+    client.check_size(b"", data)
 
     def request(n: int) -> tuple[bytes, bytes]:
-        return around(f"{prefix}{_key(job, n)}", b"", data)
+        return frame_parts(f"{prefix}{_key(job, n)}", b"", data)
 
-    ask(client, job, meter, report, request, lambda _, ack: judged(ack, meter), acks=True)
+    run_requests(client, job, meter, report, request, lambda _, ack: parse_ack(ack, meter), acks=True)
     meter.bytes = meter.count * len(data)
 
 
-def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def kv_get(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `kv get`: read numbered keys one at a time by direct get, and record the results in `meter`."""
     prefix = f"{job['api']}.DIRECT.GET.KV_{job['bucket']}.$KV.{job['bucket']}."
 
     def check(n: int, reply: Message) -> None:
         """Raise BenchError if the reply is an error, or reports a missing key."""
-        if status(reply) == b"404":
-            raise Trouble(
+        if check_status(reply) == b"404":
+            raise BenchError(
                 f"The bucket {job['bucket']} has no key {n}.",
                 "Put as many first, with the same flags: %nats bench kv put",
             )
 
-    ask(client, job, meter, report, lambda n: around(f"{prefix}{_key(job, n)}", b"", b""), check)
+    run_requests(
+        client, job, meter, report, lambda n: frame_parts(f"{prefix}{_key(job, n)}", b"", b""), check
+    )
 
 
-def read(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def get_sync(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js get sync`: read a stream's messages one at a time by sequence, recording into `meter`."""
     subject = f"{job['api']}.DIRECT.GET.{job['stream']}"
 
     def check(n: int, reply: Message) -> None:
         """Raise BenchError unless the reply is message `n` of the stream."""
-        if status(reply) == b"404" or b"Nats-Sequence: %d\r\n" % n not in reply.headers:
-            raise Trouble(f"The stream {job['stream']} has no message {n}.", "Give fewer --msgs.")
+        if check_status(reply) == b"404" or b"Nats-Sequence: %d\r\n" % n not in reply.headers:
+            raise BenchError(f"The stream {job['stream']} has no message {n}.", "Give fewer --msgs.")
 
-    ask(client, job, meter, report, lambda n: around(subject, b"", b'{"seq":%d}' % n), check)
+    run_requests(client, job, meter, report, lambda n: frame_parts(subject, b"", b'{"seq":%d}' % n), check)

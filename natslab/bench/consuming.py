@@ -7,162 +7,168 @@ import time
 from collections import deque
 from typing import Any
 
-from natslab.bench.answers import status
-from natslab.bench.messages import Tell, frame
+from natslab.bench.answers import check_status
+from natslab.bench.messages import Reporter, frame
 from natslab.bench.meter import Meter
-from natslab.bench.raw_client import Message, RawClient, Silence, Trouble, now
+from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout, now
 
 
 class Reader:
     """Requests, counts and acks the messages of a pull consumer."""
 
-    def __init__(self, client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    def __init__(self, client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
         self._client = client
         self._meter = meter
-        self._tell = report
-        self._next = f"{job['api']}.CONSUMER.MSG.NEXT.{job['stream']}.{job['consumer']}"
-        self._inbox = client.inbox()
-        self._patience = int(job["patience"] * 1e9)
+        self._report = report
+        self._pull_subject = f"{job['api']}.CONSUMER.MSG.NEXT.{job['stream']}.{job['consumer']}"
+        self._inbox = client.subscribe_inbox()
+        self._expires = int(job["patience"] * 1e9)
         self._acks: bool = job["acks"] != "none"
-        self._double: bool = job["doubleack"]
+        self._double_ack: bool = job["doubleack"]
         self._sleep: float = job["sleep"]
         self._ordered: bool = job["ordered"]
-        self._quick = not (self._sleep or self._double)  # handle many messages at a time
-        self._waiting: list[bytes] = []  # acks that are still to be sent
-        self._kept: deque[Message] = deque()  # arrived, and not yet processed
-        self._last = now()
-        self.asked = 0  # requested, but not received yet
+        self._in_bulk = not (self._sleep or self._double_ack)  # handle many messages at a time
+        self._unsent_acks: list[bytes] = []  # acks that are still to be sent
+        self._backlog: deque[Message] = deque()  # arrived, and not yet processed
+        self._last_at = now()
+        self.outstanding = 0  # requested, but not received yet
 
-    def ask(self, count: int) -> None:
+    def pull(self, count: int) -> None:
         """Send any unsent acks, followed by a pull request for `count` more messages."""
-        body = json.dumps({"batch": count, "expires": self._patience}).encode()
-        self._client.send(b"".join([*self._waiting, frame(self._next, f"{self._inbox}.next", b"", body)]))
-        self._waiting.clear()
-        self.asked += count
+        body = json.dumps({"batch": count, "expires": self._expires}).encode()
+        self._client.send(
+            b"".join([*self._unsent_acks, frame(self._pull_subject, f"{self._inbox}.next", b"", body)])
+        )
+        self._unsent_acks.clear()
+        self.outstanding += count
 
     def prefetch(self) -> bool:
         """Wait for all outstanding messages and queue them for `process`; return whether all arrived."""
-        for _ in range(self.asked):
+        for _ in range(self.outstanding):
             try:
-                self._kept.append(self._client.read())
-            except Silence:
+                self._backlog.append(self._client.read())
+            except ReadTimeout:
                 return False
-            if not self._kept[-1].reply:  # a status
+            if not self._backlog[-1].reply:  # a status
                 return False
         return True
 
-    def take(self) -> int:
+    def process(self) -> int:
         """Wait for messages, then count and ack all that have arrived; return how many there were.
 
         With pauses or double acks it handles only one, so that each is timed. Raises ReadTimeout if none
         arrive.
         """
         count = size = 0
-        message: Message | None = self._kept.popleft() if self._kept else self._client.read()
+        message: Message | None = self._backlog.popleft() if self._backlog else self._client.read()
         while message is not None:
             if message.reply:
                 count += 1
                 size += len(message.data)
                 if self._ordered:
-                    self._check(message.reply, self._meter.count + count)
+                    self._check_order(message.reply, self._meter.count + count)
                 if self._sleep:
                     time.sleep(self._sleep)
                 if self._acks:
                     self._ack(message.reply)
-                if not self._quick:
+                if not self._in_bulk:
                     break
-                replies = self._client.alike(message)
+                replies = self._client.take_similar(message)
                 count += len(replies)
                 size += len(replies) * len(message.data)
                 if self._acks and replies:
-                    self._waiting.append(b"PUB %b 4\r\n+ACK\r\n" % b" 4\r\n+ACK\r\nPUB ".join(replies))
+                    self._unsent_acks.append(b"PUB %b 4\r\n+ACK\r\n" % b" 4\r\n+ACK\r\nPUB ".join(replies))
                 elif self._ordered and replies:
-                    self._check(replies[-1], self._meter.count + count)
+                    self._check_order(replies[-1], self._meter.count + count)
             else:
-                self._told(message)
-            message = self._kept.popleft() if self._kept else self._client.next()
+                self._handle_status(message)
+            message = self._backlog.popleft() if self._backlog else self._client.next_buffered()
         if count:
-            at = self._last = now()
+            at = self._last_at = now()
             if not self._meter.began:
                 self._meter.began, self._meter.early = at, count
-            self.asked -= count
+            self.outstanding -= count
             if self._meter.add(at, count, size):
-                self._tell()
+                self._report()
         return count
 
-    def _told(self, message: Message) -> None:
+    def _handle_status(self, message: Message) -> None:
         """Handle a status message: an expired pull clears `outstanding`, and a heartbeat is ignored.
 
         Raises ReadTimeout if no message has come for long, and BenchError for any other status.
         """
-        code = status(message)
+        code = check_status(message)
         if code in (b"404", b"408"):
-            if now() - self._last > self._patience / 2:
-                raise Silence
-            self.asked = 0
+            if now() - self._last_at > self._expires / 2:
+                raise ReadTimeout
+            self.outstanding = 0
         elif code != b"100":  # a heartbeat
             reason = message.headers[13:].partition(b"\r\n")[0].decode(errors="replace")
-            raise Trouble(f"The consumer hands out nothing more: {reason}.", "%js consumer report shows it.")
+            raise BenchError(
+                f"The consumer hands out nothing more: {reason}.", "%js consumer report shows it."
+            )
 
-    def _check(self, reply: bytes, number: int) -> None:
+    def _check_order(self, reply: bytes, number: int) -> None:
         """Raise BenchError unless the consumer sequence in the ack subject `reply` is `number`."""
         if int(reply.rsplit(b".", 3)[1]) != number:
-            raise Trouble("A message of the stream got lost on its way.", "%js consumer report shows more.")
+            raise BenchError(
+                "A message of the stream got lost on its way.", "%js consumer report shows more."
+            )
 
     def _ack(self, reply: bytes) -> None:
         """Ack a message: queued normally, at once with pauses, and awaiting the confirmation with double
         acks.
         """
-        if not self._double:
-            send = self._client.send if self._sleep else self._waiting.append
+        if not self._double_ack:
+            send = self._client.send if self._sleep else self._unsent_acks.append
             send(b"PUB %b 4\r\n+ACK\r\n" % reply)
             return
         inbox = f"{self._inbox}.ack".encode()
         self._client.send(b"PUB %b %b 4\r\n+ACK\r\n" % (reply, inbox))
         while (message := self._client.read()).subject != inbox:
-            self._kept.append(message)
+            self._backlog.append(message)
 
-    def settle(self) -> None:
+    def flush(self) -> None:
         """Send the remaining acks, and wait until the server has read them."""
-        self._client.send(b"".join(self._waiting))
-        self._waiting.clear()
+        self._client.send(b"".join(self._unsent_acks))
+        self._unsent_acks.clear()
         self._client.sync()
 
 
-def fetch(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def fetch(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js fetch`: pull each batch once the previous one is complete, recording into `meter`."""
     reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
-            reader.ask(min(job["batch"], left))
+            reader.pull(min(job["batch"], left))
             sent_at = now()
             if job["sleep"] and reader.prefetch():  # the pauses do not count as latency
-                meter.wait(now() - sent_at)
-            while reader.asked:
-                left -= reader.take()
+                meter.add_latency(now() - sent_at)
+            while reader.outstanding:
+                left -= reader.process()
             if not job["sleep"]:
-                meter.wait(now() - sent_at)
-    except Silence:
+                meter.add_latency(now() - sent_at)
+    except ReadTimeout:
         pass
-    reader.settle()
+    reader.flush()
 
 
-def consume(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def consume(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js consume` or `ordered`: pull more while half a batch is outstanding, recording into `meter`."""
     reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
-            if reader.asked <= job["batch"] // 2 and left > reader.asked:
-                reader.ask(min(job["batch"], left) - reader.asked)
-            left -= reader.take()
-    except Silence:
+            if reader.outstanding <= job["batch"] // 2 and left > reader.outstanding:
+                reader.pull(min(job["batch"], left) - reader.outstanding)
+            left -= reader.process()
+    except ReadTimeout:
         pass
-    reader.settle()
+    reader.flush()
 
 
-def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def get_batches(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js get batch`: read batches by direct get, without a consumer (ADR-31), recording into `meter`."""
-    inbox, left, sequence = client.inbox(), job["msgs"], 1
+    inbox, left, sequence = client.subscribe_inbox(), job["msgs"], 1
     subject = f"{job['api']}.DIRECT.GET.{job['stream']}"
     meter.began = now()
     while left:
@@ -173,8 +179,8 @@ def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> N
         sent_at = now()
         client.send(frame(subject, f"{inbox}.get", b"", json.dumps(body).encode()))
         count = size = 0
-        while not (code := status(message := client.read())):
-            similar = client.alike(message)
+        while not (code := check_status(message := client.read())):
+            similar = client.take_similar(message)
             count += 1 + len(similar)
             size += (1 + len(similar)) * len(message.data)
             last = similar[-1] if similar else message.headers
@@ -182,7 +188,7 @@ def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> N
             return
         sequence = int(last.partition(b"Nats-Sequence: ")[2].partition(b"\r\n")[0]) + 1
         at = now()
-        meter.wait(at - sent_at)
+        meter.add_latency(at - sent_at)
         if meter.add(at, count, size):
             report()
         left -= count

@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab.bench.messages import Pace, Subjects, Tell, frame, headers_of
+from natslab.bench.messages import Pace, Reporter, Subjects, build_headers, frame
 from natslab.bench.meter import Meter
-from natslab.bench.raw_client import RawClient, Silence, now
+from natslab.bench.raw_client import RawClient, ReadTimeout, now
 
-CHUNK = 128 * 1024  # bytes per write
+CHUNK_SIZE = 128 * 1024  # bytes per write
 
 
-def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `pub`: publish the job's messages, wait until the server has them, and record into `meter`."""
     data: bytes = job["payload"]
     subjects = Subjects(job)
-    headers = headers_of(job)
-    client.fits(headers, data)
+    headers = build_headers(job)
+    client.check_size(headers, data)
     first, left = job["first"], job["msgs"]
-    message = frame(subjects.of(0), "", headers, data)
-    per_chunk = max(1, CHUNK // len(message))
-    chunk = b"" if subjects.many else message * min(per_chunk, left)
+    message = frame(subjects.for_message(0), "", headers, data)
+    per_chunk = max(1, CHUNK_SIZE // len(message))
+    chunk = b"" if subjects.multi else message * min(per_chunk, left)
     meter.began = now()
     pace = Pace(job)
     while left:
-        count = pace.due(min(per_chunk, left))
-        if subjects.many:
+        count = pace.wait_due(min(per_chunk, left))
+        if subjects.multi:
             numbers = range(first, first + count)
-            client.send(b"".join([frame(subjects.of(n), "", headers, data) for n in numbers]))
+            client.send(b"".join([frame(subjects.for_message(n), "", headers, data) for n in numbers]))
         else:
             client.send(chunk if count == per_chunk else message * count)
         first, left = first + count, left - count
@@ -44,14 +44,14 @@ def subscribe(client: RawClient, job: dict[str, Any]) -> None:
     client.sync()
 
 
-def receive(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def receive(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `sub`: count messages into `meter`, from the first until all have arrived or they stop coming."""
     left = job["msgs"]
-    client.patience(1.0)
+    client.set_timeout(1.0)
     while left:
         try:
-            count, size = client.count(left)
-        except Silence:
+            count, size = client.count_messages(left)
+        except ReadTimeout:
             report()  # ends this process if its parent is gone
             if meter.count and now() - meter.ended > job["patience"] * 1e9:
                 return

@@ -5,10 +5,10 @@ from __future__ import annotations
 import threading
 import time
 
-from natslab.bench.raw_client import RawClient, Silence, Trouble
+from natslab.bench.raw_client import BenchError, RawClient, ReadTimeout
 
-_STAMP = 8  # bytes of each payload that hold its send time
-_TRY, _TRIES = 0.05, 100  # seconds
+_STAMP_SIZE = 8  # bytes of each payload that hold its send time
+_PROBE_TIMEOUT, _MAX_PROBES = 0.05, 100  # seconds
 
 
 def measure(
@@ -18,24 +18,24 @@ def measure(
 
     They are in order of arrival, and fewer if `stopped` is set or a read times out.
     """
-    subject = f"{receiver.inbox()}.x"
+    subject = f"{receiver.subscribe_inbox()}.x"
     receiver.sync()
-    _reached(sender, receiver, subject)
+    _wait_for_interest(sender, receiver, subject)
     latencies: list[int] = []
 
     def receive() -> None:
         """Append the latency of each message that arrives; set `stopped` on a timeout."""
         try:
             while len(latencies) < count and not stopped.is_set():
-                stamp = receiver.read().data[:_STAMP]
+                stamp = receiver.read().data[:_STAMP_SIZE]
                 if stamp:  # an empty message is a late probe
                     latencies.append(time.monotonic_ns() - int.from_bytes(stamp, "little"))
-        except Silence:
+        except ReadTimeout:
             stopped.set()
 
     listener = threading.Thread(target=receive, daemon=True)
     listener.start()
-    head, rest = f"PUB {subject} {size}\r\n".encode(), bytes(size - _STAMP) + b"\r\n"
+    head, rest = f"PUB {subject} {size}\r\n".encode(), bytes(size - _STAMP_SIZE) + b"\r\n"
     started = time.monotonic()
     for number in range(count):
         ahead = started + number / rate - time.monotonic()
@@ -43,22 +43,22 @@ def measure(
             time.sleep(ahead)
         if stopped.is_set():
             break
-        sender.send(head + time.monotonic_ns().to_bytes(_STAMP, "little") + rest)
+        sender.send(head + time.monotonic_ns().to_bytes(_STAMP_SIZE, "little") + rest)
     listener.join()
     return latencies
 
 
-def _reached(sender: RawClient, receiver: RawClient, subject: str) -> None:
+def _wait_for_interest(sender: RawClient, receiver: RawClient, subject: str) -> None:
     """Publish probes until one arrives, as subscriptions take a moment to propagate. Raises BenchError."""
-    receiver.patience(_TRY)
-    for _ in range(_TRIES):
+    receiver.set_timeout(_PROBE_TIMEOUT)
+    for _ in range(_MAX_PROBES):
         sender.send(f"PUB {subject} 0\r\n\r\n".encode())
         try:
             receiver.read()
-        except Silence:
+        except ReadTimeout:
             continue
-        receiver.patience(_TRY * _TRIES)
+        receiver.set_timeout(_PROBE_TIMEOUT * _MAX_PROBES)
         return
-    raise Trouble(
+    raise BenchError(
         "No message gets from one server to the other.", "Are they connected? %natslab status shows."
     )

@@ -8,7 +8,7 @@ import sys
 from typing import Any
 
 
-def signed(seed: str, nonce: str, path: list[str]) -> dict[str, str]:
+def sign_nonce(seed: str, nonce: str, path: list[str]) -> dict[str, str]:
     """Return CONNECT's "sig" and "nkey" for the server's nonce. Adds `path` (nkeys) to `sys.path`."""
     sys.path += [folder for folder in path if folder not in sys.path]
     import nkeys  # type: ignore[import-untyped]

@@ -9,7 +9,7 @@ from typing import Any
 
 from natslab.bench.raw_client import now
 
-Tell = Callable[[], None]
+Reporter = Callable[[], None]
 
 
 class Subjects:
@@ -17,17 +17,17 @@ class Subjects:
 
     def __init__(self, job: dict[str, Any]) -> None:
         self.base: str = job["subject"]
-        self.many: bool = job.get("multisubject", False)
-        self._most: int = job.get("multisubjectmax", 0)
+        self.multi: bool = job.get("multisubject", False)
+        self._max: int = job.get("multisubjectmax", 0)
         self._random: bool = job.get("multisubjectrandomize", False)
-        self._width = len(str(self._most)) if self._most else 0
+        self._width = len(str(self._max)) if self._max else 0
 
-    def of(self, number: int) -> str:
+    def for_message(self, number: int) -> str:
         """Return the subject of message `number`: the base subject, with a numeric token if multisubject."""
-        if not self.many:
+        if not self.multi:
             return self.base
-        if self._most:
-            number = random.randrange(self._most) if self._random else number % self._most
+        if self._max:
+            number = random.randrange(self._max) if self._random else number % self._max
         return f"{self.base}.{number:0{self._width}d}"
 
 
@@ -44,13 +44,13 @@ class Pace:
         self._rate: float = job.get("rate", 0.0)
         self._phase: float = job.get("phase", 1.0)
         self._idle = idle
-        self._began = now()
+        self._started = now()
         self._sent = 0
-        self.free = not (self._sleep or self._rate)
+        self.unlimited = not (self._sleep or self._rate)
 
-    def due(self, limit: int) -> int:
+    def wait_due(self, limit: int) -> int:
         """Wait until a message may be sent, and return how many may be sent now, at most `limit`."""
-        if self.free:
+        if self.unlimited:
             return limit
         earliest = now() + int(self._sleep * 1e9)
         if self._rate:
@@ -64,7 +64,7 @@ class Pace:
         self._sent += count
         return count
 
-    def moment(self, number: int) -> int:
+    def start_time(self, number: int) -> int:
         """Return the time in nanoseconds from which a message's latency counts; call it just before sending.
 
         At a fixed rate that is when the message was due, so that a stall shows. With pauses it is now: they
@@ -74,10 +74,10 @@ class Pace:
 
     def _scheduled(self, number: int) -> int:
         """Return the time in nanoseconds at which message `number` is due at the fixed rate."""
-        return self._began + int((number + self._phase) / self._rate * 1e9)
+        return self._started + int((number + self._phase) / self._rate * 1e9)
 
 
-def headers_of(
+def build_headers(
     job: dict[str, Any], number: int = 0, *, batch: str = "", sequence: int = 0, commit: bool = False
 ) -> bytes:
     """Return the encoded header block of message `number`; b"" if it has no headers.
@@ -96,7 +96,7 @@ def headers_of(
     return f"NATS/1.0\r\n{lines}\r\n".encode()
 
 
-def around(subject: str, headers: bytes, data: bytes) -> tuple[bytes, bytes]:
+def frame_parts(subject: str, headers: bytes, data: bytes) -> tuple[bytes, bytes]:
     """Return a PUB or HPUB frame in two parts: the bytes before its reply subject, and those after it."""
     if headers:
         sizes = f" {len(headers)} {len(headers) + len(data)}\r\n"
@@ -106,5 +106,5 @@ def around(subject: str, headers: bytes, data: bytes) -> tuple[bytes, bytes]:
 
 def frame(subject: str, reply: str, headers: bytes, data: bytes) -> bytes:
     """Return the complete PUB or HPUB frame of a message."""
-    head, tail = around(subject, headers, data)
+    head, tail = frame_parts(subject, headers, data)
     return head + reply.encode() + tail

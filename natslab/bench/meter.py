@@ -6,7 +6,7 @@ import math
 from typing import Any
 
 WINDOW = 100_000_000  # nanoseconds per entry of the series
-DECADE = 200  # latency buckets per power of ten: 1.2 % each
+BUCKETS_PER_DECADE = 200  # latency buckets per power of ten: 1.2 % each
 
 
 class Meter:
@@ -45,18 +45,18 @@ class Meter:
         self.series[window] = count
         return True
 
-    def wait(self, nanoseconds: int, count: int = 1) -> None:
+    def add_latency(self, nanoseconds: int, count: int = 1) -> None:
         """Record that `count` messages had this latency."""
-        bucket = step(nanoseconds)
+        bucket = bucket_of(nanoseconds)
         self.waits[bucket] = self.waits.get(bucket, 0) + count
         self.waited += nanoseconds * count
         if nanoseconds > self.longest:
             self.longest = nanoseconds
 
-    def answered(self, at: int, latencies: list[int], size: int) -> None:
+    def add_replies(self, at: int, latencies: list[int], size: int) -> None:
         """Record the replies of the window that contains `at`: their latencies and total `size` in bytes."""
         for nanoseconds in latencies:
-            self.wait(nanoseconds)
+            self.add_latency(nanoseconds)
         self.add(at, len(latencies), size)
 
     def merge(self, other: dict[str, Any]) -> None:
@@ -82,7 +82,7 @@ class Meter:
         """Messages per second; 0 if the measurement has no duration."""
         return (self.count - self.early) / self.seconds if self.ended > self.began else 0.0
 
-    def facts(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Return all attributes as a dict, for JSON."""
         return dict(vars(self))
 
@@ -92,10 +92,10 @@ class Meter:
         for bucket in sorted(self.waits):
             remaining -= self.waits[bucket]
             if remaining <= 0:
-                return min(round(10 ** ((bucket + 1) / DECADE)), self.longest)
+                return min(round(10 ** ((bucket + 1) / BUCKETS_PER_DECADE)), self.longest)
         return 0
 
 
-def step(nanoseconds: int) -> int:
+def bucket_of(nanoseconds: int) -> int:
     """Return the logarithmic histogram bucket of a latency."""
-    return int(math.log10(max(nanoseconds, 1)) * DECADE)
+    return int(math.log10(max(nanoseconds, 1)) * BUCKETS_PER_DECADE)

@@ -18,13 +18,13 @@ import nats.errors
 from natslab.bench.meter import Meter
 from natslab.errors import ClientError
 
-_LEADER = """\
+_LEADER_CODE = """\
 import sys
 sys.path.append(sys.argv[1])
 from natslab.bench import worker
 worker.main()
 """
-_LONGEST = 64 * 1024 * 1024  # bytes; enough for the results of a run of hours
+_MAX_LINE_SIZE = 64 * 1024 * 1024  # bytes; enough for the results of a run of hours
 
 
 class Refused(nats.errors.Error):
@@ -50,11 +50,11 @@ class Run:
         """
         self._leader = await asyncio.create_subprocess_exec(
             # -I -S: ignore the user's environment, and halve the start time
-            *(sys.executable, "-I", "-S", "-c", _LEADER, str(Path(__file__).parents[2])),
+            *(sys.executable, "-I", "-S", "-c", _LEADER_CODE, str(Path(__file__).parents[2])),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.DEVNULL,
-            limit=_LONGEST,
+            limit=_MAX_LINE_SIZE,
             # A notebook interrupt goes to the kernel's process group. Linux also divides CPU time by session,
             # so a busy cell cannot slow the clients down.
             start_new_session=True,
@@ -64,11 +64,11 @@ class Run:
         self._leader.stdin.write(json.dumps(request).encode() + b"\n")
         self.cids = (await self._until("ready"))["ready"]
 
-    async def done(self) -> list[Meter]:
+    async def results(self) -> list[Meter]:
         """Wait for the run to finish, and return each client's meter. Connections stay open until `kill`."""
         return [Meter(fields) for fields in (await self._until("done"))["done"]]
 
-    async def _until(self, key: str) -> dict[str, Any]:
+    async def _read_until(self, key: str) -> dict[str, Any]:
         """Read the leader's messages, reporting progress, and return the first that has `key`.
 
         Raises ClientError or Refused if the run fails.
@@ -86,7 +86,7 @@ class Run:
                 return message
         raise ClientError("The processes of the benchmark were killed.", "What they had sent is sent.")
 
-    def end(self) -> None:
+    def kill(self) -> None:
         """Kill all processes of the run at once."""
         if self._leader is not None:
             with contextlib.suppress(ProcessLookupError, PermissionError):

@@ -13,22 +13,22 @@ import time
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-READ = 512 * 1024  # bytes per read
-_PLAIN = re.compile(rb"MSG (\S+) \S+ (?:(\S+) )?(\d+)\r\n")
-_HEADED = re.compile(rb"HMSG (\S+) \S+ (?:(\S+) )?(\d+) (\d+)\r\n")
-_RUNS = (1024, 32, 1)  # numbers of identical frames that are compared at once
+READ_SIZE = 512 * 1024  # bytes per read
+_MSG = re.compile(rb"MSG (\S+) \S+ (?:(\S+) )?(\d+)\r\n")
+_HMSG = re.compile(rb"HMSG (\S+) \S+ (?:(\S+) )?(\d+) (\d+)\r\n")
+_RUN_LENGTHS = (1024, 32, 1)  # numbers of identical frames that are compared at once
 
 
-class Trouble(Exception):
+class BenchError(Exception):
     """A benchmark client failed: `what` is the problem; without a `hint` it is the server's own text."""
 
-    def __init__(self, what: str, hint: str = "") -> None:
-        super().__init__(what, hint)
-        self.what = what
+    def __init__(self, message: str, hint: str = "") -> None:
+        super().__init__(message, hint)
+        self.what = message
         self.hint = hint
 
 
-class Silence(Exception):
+class ReadTimeout(Exception):
     """No data arrived within the read timeout."""
 
 
@@ -51,41 +51,41 @@ class RawClient:
 
     def __init__(self, host: str, port: int, login: dict[str, Any], timeout: float) -> None:
         # Reused for every read: allocating this much costs more than a whole request (measured).
-        self._buffer = memoryview(bytearray(READ))
+        self._buffer = memoryview(bytearray(READ_SIZE))
         self._data = b""
-        self._at = 0
-        self._length = -1  # payload size of the previous message
-        self._last = b""  # its frame; `_runs` holds repetitions of it
+        self._offset = 0
+        self._last_size = -1  # payload size of the previous message
+        self._last_frame = b""  # its frame; `_runs` holds repetitions of it
         self._runs: tuple[tuple[bytes, int], ...] = ()
         try:
             self._socket = socket.create_connection((host, port), timeout)
         except OSError as e:
-            raise Trouble(
+            raise BenchError(
                 f"Nothing listens at {host}:{port}: {e.strerror or e}.", "Is the server up?"
             ) from None
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket.settimeout(None)
         # Use the OS's socket timeouts: Python's cost one more system call per read.
-        self.patience(timeout)
+        self.set_timeout(timeout)
         login = dict(login)
         self._inbox = login.pop("inbox", "_INBOX")
         seed, tls, path = login.pop("seed", ""), login.pop("tls", None), login.pop("path", [])
         if tls and tls.get("first"):
-            self._secure(host, tls)
+            self._start_tls(host, tls)
         while b"\r\n" not in self._data:
-            self._more()
+            self._fill()
         line, _, self._data = self._data.partition(b"\r\n")
         #: The server's INFO: client_id, server_name, max_payload, ...
         self.info: dict[str, Any] = json.loads(line.removeprefix(b"INFO "))
         offered = self.info.get("tls_required") or self.info.get("tls_available")
         if tls is not None and not offered and not tls.get("first"):
-            raise Trouble(f"The server at {host}:{port} offers no TLS.", "Leave out what asks for it.")
+            raise BenchError(f"The server at {host}:{port} offers no TLS.", "Leave out what asks for it.")
         if (tls is not None or self.info.get("tls_required")) and not (tls and tls.get("first")):
-            self._secure(host, tls or {})
+            self._start_tls(host, tls or {})
         if seed:
-            from natslab.bench.login import signed
+            from natslab.bench.login import sign_nonce
 
-            login = {**signed(seed, self.info.get("nonce", ""), path), **login}
+            login = {**sign_nonce(seed, self.info.get("nonce", ""), path), **login}
         options = {
             "verbose": False, "pedantic": False, "protocol": 1, "headers": True, "no_responders": True,
             "lang": "natslab-bench", "version": "1", **login,
@@ -93,7 +93,7 @@ class RawClient:
         self.send(b"CONNECT " + json.dumps(options).encode() + b"\r\n")
         self.sync()
 
-    def _secure(self, host: str, files: dict[str, Any]) -> None:
+    def _start_tls(self, host: str, files: dict[str, Any]) -> None:
         """Wrap the socket in TLS with these certificate files. Raises BenchError if the handshake fails."""
         from natslab.bench.login import tls_context
 
@@ -102,11 +102,11 @@ class RawClient:
         try:
             self._socket = tls_context(files).wrap_socket(self._socket, server_hostname=host)
         except OSError as e:
-            raise Trouble(
+            raise BenchError(
                 f"The TLS handshake with {host} failed: {e.strerror or e}.", "Check --tlsca and --tlscert."
             ) from None
 
-    def patience(self, seconds: float) -> None:
+    def set_timeout(self, seconds: float) -> None:
         """Set how many seconds each read or write may take."""
         self._patience = seconds
         if self._socket.gettimeout() is not None:
@@ -116,16 +116,16 @@ class RawClient:
         for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
             self._socket.setsockopt(socket.SOL_SOCKET, option, limit)
 
-    def fits(self, headers: bytes, data: bytes) -> None:
+    def check_size(self, headers: bytes, data: bytes) -> None:
         """Raise BenchError if a message with these headers and data exceeds the server's max_payload."""
         limit = self.info.get("max_payload", 0)
         if len(headers) + len(data) > limit:
-            raise Trouble(
+            raise BenchError(
                 f"A message has {len(headers) + len(data):,} bytes, and the server takes {limit:,} at most.",
                 "Give a smaller --size, or raise max_payload of the server or the account.",
             )
 
-    def inbox(self, wildcard: str = "*") -> str:
+    def subscribe_inbox(self, wildcard: str = "*") -> str:
         """Subscribe to `<new inbox>.<wildcard>` with sid 9, and return the inbox prefix."""
         inbox = f"{self._inbox}.{secrets.token_hex(8)}"
         self.send(f"SUB {inbox}.{wildcard} 9\r\n".encode())
@@ -136,54 +136,54 @@ class RawClient:
         try:
             self._socket.sendall(frames)
         except (BlockingIOError, TimeoutError):
-            raise Trouble(
+            raise BenchError(
                 "The server takes no more messages.", "Is it frozen? %natslab status shows."
             ) from None
         except OSError as e:
-            self._why()
-            raise _closed(e) from None
+            self._raise_server_error()
+            raise _closed_error(e) from None
 
-    def _why(self) -> None:
+    def _raise_server_error(self) -> None:
         """Read what is left of a closed connection, and raise BenchError if the server sent an -ERR."""
-        with contextlib.suppress(OSError, Silence, Trouble):
+        with contextlib.suppress(OSError, ReadTimeout, BenchError):
             while True:
-                self._more()
-        if (at := self._data.find(b"-ERR ", self._at)) >= 0:
-            raise _refusal(self._data[at:].partition(b"\r\n")[0])
+                self._fill()
+        if (at := self._data.find(b"-ERR ", self._offset)) >= 0:
+            raise _server_error(self._data[at:].partition(b"\r\n")[0])
 
     def sync(self) -> None:
         """Send PING and wait for PONG, so that the server has read everything; discard messages meanwhile."""
         self.send(b"PING\r\n")
         self._pong = False
         while not self._pong:
-            self.next()
+            self.next_buffered()
             if not self._pong:
-                self._more()
+                self._fill()
 
-    def _more(self) -> None:
+    def _fill(self) -> None:
         """Wait for data and append it to the unparsed input. Raises ReadTimeout, or BenchError if closed."""
         try:
             size = self._socket.recv_into(self._buffer)
         except (BlockingIOError, TimeoutError):
-            raise Silence from None
+            raise ReadTimeout from None
         except OSError as e:
-            raise _closed(e) from None
+            raise _closed_error(e) from None
         if not size:
-            raise _closed(None)
-        self._data = self._data[self._at :] + self._buffer[:size]
-        self._at = 0
+            raise _closed_error(None)
+        self._data = self._data[self._offset :] + self._buffer[:size]
+        self._offset = 0
 
-    def next(self) -> Message | None:
+    def next_buffered(self) -> Message | None:
         """Return the next complete message in the buffer, or None, without reading from the socket.
 
         It replies to PING, notes PONG, and raises BenchError for -ERR.
         """
         data = self._data
         while True:
-            if (match := _PLAIN.match(data, self._at)) is not None:
+            if (match := _MSG.match(data, self._offset)) is not None:
                 subject, reply, size = match.groups()
                 begin = body_start = match.end()
-            elif (match := _HEADED.match(data, self._at)) is not None:
+            elif (match := _HMSG.match(data, self._offset)) is not None:
                 subject, reply, head, size = match.groups()
                 begin = match.end()
                 body_start = begin + int(head)
@@ -191,54 +191,54 @@ class RawClient:
                 end = begin + int(size)
                 if end + 2 > len(data):
                     return None
-                self._at = end + 2
+                self._offset = end + 2
                 return Message(subject, reply or b"", data[begin:body_start], data[body_start:end])
-            end = data.find(b"\r\n", self._at)
+            end = data.find(b"\r\n", self._offset)
             if end < 0:
                 return None
-            line = data[self._at : end]
-            self._at = end + 2
+            line = data[self._offset : end]
+            self._offset = end + 2
             if line == b"PING":
                 self.send(b"PONG\r\n")
             elif line == b"PONG":
                 self._pong = True
             elif line.startswith(b"-ERR"):
-                raise _refusal(line)
+                raise _server_error(line)
 
     def read(self) -> Message:
         """Wait for the next message and return it. Raises ReadTimeout."""
-        if self._at == len(self._data):
-            self._more()
-        while (message := self.next()) is None:
-            self._more()
+        if self._offset == len(self._data):
+            self._fill()
+        while (message := self.next_buffered()) is None:
+            self._fill()
         return message
 
     def poll(self, seconds: float = 0.0) -> Message | None:
         """Return the next message as soon as it arrives, or None after at most `seconds`."""
-        message = self.next()
+        message = self.next_buffered()
         if message is None and select.select([self._socket], [], [], seconds)[0]:
-            self._more()
-            message = self.next()
+            self._fill()
+            message = self.next_buffered()
         return message
 
-    def run(self, frames: re.Pattern[bytes], max_size: int = READ) -> bytes:
+    def take_matching(self, frames: re.Pattern[bytes], max_size: int = READ_SIZE) -> bytes:
         """Consume and return the leading buffered frames that match `frames`, within `max_size` bytes."""
-        match = frames.match(self._data, self._at, self._at + max_size)
+        match = frames.match(self._data, self._offset, self._offset + max_size)
         if match is None:
             return b""
-        self._at = match.end()
+        self._offset = match.end()
         return match[0]
 
-    def alike(self, message: Message, limit: int = READ) -> list[bytes]:
+    def take_similar(self, message: Message, limit: int = READ_SIZE) -> list[bytes]:
         """Consume up to `limit` buffered messages at the front that have the size and form of `message`.
 
         Returns what distinguishes each: its headers if it has any, else its reply subject, else its subject.
         """
-        run, single = _forms(len(message.headers), len(message.data), bool(message.reply))
+        run, single = _frame_patterns(len(message.headers), len(message.data), bool(message.reply))
         min_size = len(b"MSG a 1 0\r\n\r\n") + len(message.data)  # the smallest possible frame
-        return single.findall(self.run(run, limit * min_size))
+        return single.findall(self.take_matching(run, limit * min_size))
 
-    def count(self, limit: int) -> tuple[int, int]:
+    def count_messages(self, limit: int) -> tuple[int, int]:
         """Wait for messages and discard up to `limit`; return their number and payload bytes.
 
         Frames that equal the previous one are compared instead of parsed. Raises ReadTimeout.
@@ -246,31 +246,31 @@ class RawClient:
         count = size = 0
         while not count:
             while count < limit:
-                before = self._at
-                message = self.next()
+                before = self._offset
+                message = self.next_buffered()
                 if message is None:
                     break
                 count += 1
                 size += (length := len(message.data))
-                frame = self._data[before : self._at]
-                if frame != self._last:
-                    self._last, self._runs = frame, ()
-                    if length == self._length:
-                        similar = len(self.alike(message, limit - count))
+                frame = self._data[before : self._offset]
+                if frame != self._last_frame:
+                    self._last_frame, self._runs = frame, ()
+                    if length == self._last_size:
+                        similar = len(self.take_similar(message, limit - count))
                         count, size = count + similar, size + similar * length
-                    self._length = length
+                    self._last_size = length
                     continue
                 if not self._runs:
-                    self._runs = tuple((frame * n, n) for n in _RUNS if n * len(frame) <= READ)
-                data, at = self._data, self._at
+                    self._runs = tuple((frame * n, n) for n in _RUN_LENGTHS if n * len(frame) <= READ_SIZE)
+                data, at = self._data, self._offset
                 for run, n in self._runs:
                     while count + n <= limit and data.startswith(run, at):
                         at += len(run)
                         count += n
                         size += n * length
-                self._at = at
+                self._offset = at
             if not count:
-                self._more()
+                self._fill()
         return count, size
 
     def close(self) -> None:
@@ -279,7 +279,7 @@ class RawClient:
 
 
 @lru_cache(1000)
-def _forms(headers: int, data: int, reply: bool) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
+def _frame_patterns(headers: int, data: int, reply: bool) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
     """Return regexes for frames with these header and payload sizes: one for a run of them, one for each."""
     # No character classes such as \S: excluding a single character matches much faster.
     if headers:
@@ -291,15 +291,15 @@ def _forms(headers: int, data: int, reply: bool) -> tuple[re.Pattern[bytes], re.
     return re.compile(b"(?:%b)+" % frame.replace(b"(", b"(?:"), re.DOTALL), re.compile(frame, re.DOTALL)
 
 
-def _closed(error: OSError | None) -> Trouble:
+def _closed_error(error: OSError | None) -> BenchError:
     """Return the BenchError for a connection that the server closed."""
     reason = f": {error.strerror or error}" if error is not None else ""
-    return Trouble(f"The server closed the connection{reason}.", "Is it up? %natslab status shows.")
+    return BenchError(f"The server closed the connection{reason}.", "Is it up? %natslab status shows.")
 
 
-def _refusal(line: bytes) -> Trouble:
+def _server_error(line: bytes) -> BenchError:
     """Return a BenchError with the text of an -ERR line."""
-    return Trouble(line.removeprefix(b"-ERR ").decode(errors="replace").strip("' "))
+    return BenchError(line.removeprefix(b"-ERR ").decode(errors="replace").strip("' "))
 
 
 def now() -> int:

@@ -7,37 +7,37 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from natslab.bench.answers import Acks, flow, judged
-from natslab.bench.messages import Pace, Subjects, Tell, around, frame, headers_of
+from natslab.bench.answers import AckReader, parse_ack, parse_flow_ack
+from natslab.bench.messages import Pace, Reporter, Subjects, build_headers, frame, frame_parts
 from natslab.bench.meter import Meter
-from natslab.bench.raw_client import Message, RawClient, Trouble, now
+from natslab.bench.raw_client import BenchError, Message, RawClient, now
 
-PIECE = 100  # messages that are written, and timed, at once
-_UNREAD = 1000  # messages of a large batch after which the pending acks are read
+CHUNK_MESSAGES = 100  # messages that are written, and timed, at once
+_ACK_READ_INTERVAL = 1000  # messages of a large batch after which the pending acks are read
 
 
-def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def publish_async(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js pub async`: like the nats CLI, send a batch and await all its acks; record into `meter`."""
     data: bytes = job["payload"]
-    subjects, inbox = Subjects(job), client.inbox()
-    client.fits(headers_of(job, 0), data)
+    subjects, inbox = Subjects(job), client.subscribe_inbox()
+    client.check_size(build_headers(job, 0), data)
     # If all messages are identical, each batch reuses the frames of the first.
-    identical = not (subjects.many or job.get("dedup"))
+    identical = not (subjects.multi or job.get("dedup"))
     cache: dict[int, bytes] = {}
-    acks = Acks(client, inbox, meter)
+    acks = AckReader(client, inbox, meter)
     sent: list[int] = []  # send time of each message of this batch
     waiting: set[int] = set()  # the messages of this batch that have no ack yet
 
     def collect_acks(seconds: float | None = None) -> None:
         """Read acks, waiting at most `seconds` if given, and record their latencies."""
-        if not (numbers := acks.take(seconds)):
+        if not (numbers := acks.read(seconds)):
             return
         at, before = now(), len(waiting)
         waiting.difference_update(numbers)
         if before - len(waiting) != len(numbers):
-            raise Trouble("A message was acked twice.", "Try again.")
+            raise BenchError("A message was acked twice.", "Try again.")
         for sent_at, count in Counter(map(sent.__getitem__, numbers)).items():
-            meter.wait(at - sent_at, count)
+            meter.add_latency(at - sent_at, count)
         if meter.add(at, len(numbers), len(numbers) * len(data)):
             report()
 
@@ -49,36 +49,40 @@ def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) 
         sent.clear()
         waiting.update(range(batch))
         while len(sent) < batch:
-            count = pace.due(min(PIECE, batch - len(sent)))
+            count = pace.wait_due(min(CHUNK_MESSAGES, batch - len(sent)))
             begin = len(sent)
-            chunk = cache.get(begin) if count == PIECE else None
+            chunk = cache.get(begin) if count == CHUNK_MESSAGES else None
             if chunk is None:
                 chunk = b"".join(
-                    frame(subjects.of(first + i), f"{inbox}.{i}", headers_of(job, first + i), data)
+                    frame(
+                        subjects.for_message(first + i), f"{inbox}.{i}", build_headers(job, first + i), data
+                    )
                     for i in range(begin, begin + count)
                 )
-                if identical and count == PIECE:
+                if identical and count == CHUNK_MESSAGES:
                     cache[begin] = chunk
             at = now()
             sent += (
-                [at] * count if pace.free else [pace.moment(done + i) for i in range(begin, begin + count)]
+                [at] * count
+                if pace.unlimited
+                else [pace.start_time(done + i) for i in range(begin, begin + count)]
             )
             client.send(chunk)
-            if not pace.free or len(sent) % _UNREAD == 0:
+            if not pace.unlimited or len(sent) % _ACK_READ_INTERVAL == 0:
                 collect_acks(0.0)
         while waiting:
             collect_acks()
         first, left, done = first + batch, left - batch, done + batch
 
 
-def batches(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def publish_atomic(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js pub atomic`: send batches that are stored whole, with one ack each (ADR-50), into `meter`."""
     data: bytes = job["payload"]
-    subjects, inbox = Subjects(job), client.inbox()
-    client.fits(headers_of(job, 0, batch=inbox, sequence=0, commit=True), data)
+    subjects, inbox = Subjects(job), client.subscribe_inbox()
+    client.check_size(build_headers(job, 0, batch=inbox, sequence=0, commit=True), data)
     first, left, done = job["first"], job["msgs"], 0
     cache: dict[int, bytes] = {}
-    identical = not (subjects.many or job.get("dedup"))
+    identical = not (subjects.multi or job.get("dedup"))
     meter.began = now()
     pace = Pace(job)
     while left:
@@ -86,34 +90,34 @@ def batches(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) 
         # Send it whole when its last message is due: a server abandons a batch that is too slow.
         due = 0
         while due < batch:
-            due += pace.due(batch - due)
-        sent = pace.moment(done + batch - 1)
+            due += pace.wait_due(batch - due)
+        sent = pace.start_time(done + batch - 1)
         if (frames := cache.get(batch)) is None:
             frames = b"".join(
                 frame(
-                    subjects.of(first + i), f"{inbox}.1" if i == batch - 1 else "",
-                    headers_of(job, first + i, batch=inbox, sequence=i + 1, commit=i == batch - 1), data,
+                    subjects.for_message(first + i), f"{inbox}.1" if i == batch - 1 else "",
+                    build_headers(job, first + i, batch=inbox, sequence=i + 1, commit=i == batch - 1), data,
                 )
                 for i in range(batch)
             )  # fmt: skip
             if identical:
                 cache[batch] = frames
         client.send(frames)
-        if (count := judged(client.read(), meter)) != batch:
-            raise Trouble(f"The stream stored {count} messages of a batch of {batch}.", "Try again.")
+        if (count := parse_ack(client.read(), meter)) != batch:
+            raise BenchError(f"The stream stored {count} messages of a batch of {batch}.", "Try again.")
         at = now()
-        meter.wait(at - sent)
+        meter.add_latency(at - sent)
         if meter.add(at, batch, batch * len(data)):
             report()
         first, left, done = first + batch, left - batch, done + batch
 
 
-def fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+def publish_fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
     """Run `js pub fast`: send one batch whose acks control the flow (ADR-50), recording into `meter`."""
     data: bytes = job["payload"]
     total = job["msgs"]
-    client.fits(headers_of(job, 0), data)
-    frames = _fast_frames(job, client.inbox(">"))
+    client.check_size(build_headers(job, 0), data)
+    frames = _fast_frames(job, client.subscribe_inbox(">"))
     in_flight: deque[int] = deque()  # send time of each unacked message
     sent, allowed = 0, 1  # the reply to the first message sets the flow
 
@@ -122,15 +126,17 @@ def fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> 
         nonlocal allowed
         if message is None:
             return
-        acked, window = flow(message, meter)
+        acked, window = parse_flow_ack(message, meter)
         if not window and acked != total:
-            raise Trouble(f"The stream ended the batch after {acked:,} of {total:,} messages.", "Try again.")
+            raise BenchError(
+                f"The stream ended the batch after {acked:,} of {total:,} messages.", "Try again."
+            )
         allowed = min(total, acked + window * job["max_outstanding_acks"])
         at, new = now(), acked - meter.count
         times = [in_flight.popleft() for _ in range(new)]
         # With pacing, the earlier messages waited for the client's pauses, so only the last is timed.
-        for sent_at, count in Counter(times if pace.free else times[-1:]).items():
-            meter.wait(at - sent_at, count)
+        for sent_at, count in Counter(times if pace.unlimited else times[-1:]).items():
+            meter.add_latency(at - sent_at, count)
         if new > 0 and meter.add(at, new, new * len(data)):
             report()
 
@@ -142,9 +148,11 @@ def fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> 
         elif (message := client.poll()) is not None:
             handle_ack(message)
         else:
-            count = pace.due(min(PIECE, allowed - sent))
+            count = pace.wait_due(min(CHUNK_MESSAGES, allowed - sent))
             chunk = b"".join(islice(frames, count))
-            in_flight += [now()] * count if pace.free else map(pace.moment, range(sent, sent + count))
+            in_flight += (
+                [now()] * count if pace.unlimited else map(pace.start_time, range(sent, sent + count))
+            )
             client.send(chunk)
             sent += count
 
@@ -152,10 +160,10 @@ def fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> 
 def _fast_frames(job: dict[str, Any], inbox: str) -> Iterator[bytes]:
     """Yield a fast batch's frames; a gap fails it. Reply subjects mark start (0), append (1), commit (2)."""
     subjects, total = Subjects(job), job["msgs"]
-    identical = not (subjects.many or job.get("dedup"))
+    identical = not (subjects.multi or job.get("dedup"))
     for sequence, number in enumerate(range(job["first"], job["first"] + total), 1):
         if sequence == 1 or not identical:
-            head, tail = around(subjects.of(number), headers_of(job, number), job["payload"])
+            head, tail = frame_parts(subjects.for_message(number), build_headers(job, number), job["payload"])
             head += f"{inbox}.{job['batch']}.fail".encode()
         operation = 2 if sequence == total else 0 if sequence == 1 else 1
         yield b"%b.%d.%d.$FI%b" % (head, sequence, operation, tail)

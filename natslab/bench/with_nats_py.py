@@ -10,10 +10,10 @@ from typing import Any
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import now
 
-LONGEST = 2.0  # seconds; enough to measure a rate
+MAX_DURATION = 2.0  # seconds; enough to measure a rate
 
 #: Takes a connected client and the job, and yields the number of messages after each step.
-Doing = Callable[[Any, dict[str, Any]], AsyncIterator[int]]
+Workload = Callable[[Any, dict[str, Any]], AsyncIterator[int]]
 
 
 def measure(job: dict[str, Any], meter: Meter) -> None:
@@ -34,7 +34,7 @@ async def _measure(job: dict[str, Any], meter: Meter) -> None:
         options |= {"tls": tls_context(tls), "tls_handshake_first": bool(tls.get("first"))}
     host = f"[{job['host']}]" if ":" in job["host"] else job["host"]
     client = await nats.connect(f"nats://{host}:{job['port']}", **options)
-    deadline = now() + int(LONGEST * 1e9)
+    deadline = now() + int(MAX_DURATION * 1e9)
     meter.began = now()
     async for count in RUNS[job["run"]](client, job):
         meter.add(now(), count, count * len(job["payload"]))
@@ -52,7 +52,7 @@ async def _publish(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
         yield 100
 
 
-async def _store(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+async def _publish_sync(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
     """Publish to a stream forever, yielding 1 after each ack."""
     js = client.jetstream(prefix=job["api"])
     while True:
@@ -60,7 +60,7 @@ async def _store(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
         yield 1
 
 
-async def _store_many(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+async def _publish_async(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
     """Publish batches to a stream forever, yielding the batch size once a batch is acked."""
     js = client.jetstream(prefix=job["api"])
     while True:
@@ -105,10 +105,10 @@ async def _request(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
         yield 1
 
 
-RUNS: dict[str, Doing] = {
+RUNS: dict[str, Workload] = {
     "pub": _publish,
-    "js-pub-sync": _store,
-    "js-pub-async": _store_many,
+    "js-pub-sync": _publish_sync,
+    "js-pub-async": _publish_async,
     "js-fetch": _fetch,
     "kv-put": _put,
     "kv-get": _get,

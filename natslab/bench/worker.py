@@ -19,29 +19,29 @@ from collections.abc import Callable
 from typing import Any, NoReturn
 
 from natslab.bench import asking, consuming, core, serving, storing
-from natslab.bench.messages import Tell
+from natslab.bench.messages import Reporter
 from natslab.bench.meter import WINDOW, Meter
-from natslab.bench.raw_client import RawClient, Silence, Trouble, now
+from natslab.bench.raw_client import BenchError, RawClient, ReadTimeout, now
 
-Run = Callable[[RawClient, dict[str, Any], Meter, Tell], None]
-Before = Callable[[RawClient, dict[str, Any]], None]
+Run = Callable[[RawClient, dict[str, Any], Meter, Reporter], None]
+Setup = Callable[[RawClient, dict[str, Any]], None]
 
 #: Each benchmark's setup before the run, and the run itself.
-RUNS: dict[str, tuple[Before | None, Run]] = {
+RUNS: dict[str, tuple[Setup | None, Run]] = {
     "pub": (None, core.publish),
     "sub": (core.subscribe, core.receive),
-    "request": (None, asking.request),
+    "request": (None, asking.request_service),
     "serve": (serving.subscribe, serving.serve),
-    "js-pub-sync": (None, asking.store),
-    "js-pub-async": (None, storing.publish),
-    "js-pub-atomic": (None, storing.batches),
-    "js-pub-fast": (None, storing.fast),
+    "js-pub-sync": (None, asking.publish_sync),
+    "js-pub-async": (None, storing.publish_async),
+    "js-pub-atomic": (None, storing.publish_atomic),
+    "js-pub-fast": (None, storing.publish_fast),
     "js-fetch": (None, consuming.fetch),
     "js-consume": (None, consuming.consume),
-    "js-get-sync": (None, asking.read),
-    "js-get-batch": (None, consuming.get),
-    "kv-put": (None, asking.put),
-    "kv-get": (None, asking.get),
+    "js-get-sync": (None, asking.get_sync),
+    "js-get-batch": (None, consuming.get_batches),
+    "kv-put": (None, asking.kv_put),
+    "kv-get": (None, asking.kv_get),
 }
 
 
@@ -59,15 +59,15 @@ def main() -> None:
         if not pid:
             for fd in (0, 1, start_w, alive_w, report_r, *clients):
                 os.close(fd)
-            _client({**job, **overrides}, start_r, report_w, alive_r)
+            _run_client({**job, **overrides}, start_r, report_w, alive_r)
         os.close(report_w)
         clients[report_r] = pid
     os.close(start_r)
-    _lead(clients, start_w)
+    _relay_reports(clients, start_w)
     os.read(0, 1)  # keep the connections open until the kernel closes stdin
 
 
-def _lead(clients: dict[int, int], start_fd: int) -> None:
+def _relay_reports(clients: dict[int, int], start_fd: int) -> None:
     """Relay the clients' reports to stdout until all are done; close `start_fd` once all are ready.
 
     Kills the whole run if a client fails or stdin closes.
@@ -84,46 +84,46 @@ def _lead(clients: dict[int, int], start_fd: int) -> None:
         for key, _ in selector.select():
             chunk = os.read(key.fd, 1 << 20)
             if key.fd == 0:
-                _end()  # any input, or its end, means stop
+                _kill_all()  # any input, or its end, means stop
             if not chunk:
-                _say(trouble=["A client of the benchmark was killed.", "What it had sent is sent."])
-                _end()
+                _emit(trouble=["A client of the benchmark was killed.", "What it had sent is sent."])
+                _kill_all()
             *lines, buffers[key.fd] = (buffers[key.fd] + chunk).split(b"\n")
             for line in lines:
                 message = json.loads(line)
                 if "ready" in message:
                     ready.append(message["ready"])
                     if len(ready) == len(clients):
-                        _say(ready=ready)
+                        _emit(ready=ready)
                         os.close(start_fd)
                 elif "count" in message:
                     counts[key.fd] = message["count"]
                     if now() - reported_at > WINDOW:
                         reported_at = now()
-                        _say(count=sum(counts.values()))
+                        _emit(count=sum(counts.values()))
                 elif "trouble" in message:
-                    _say(**message)
-                    _end()
+                    _emit(**message)
+                    _kill_all()
                 else:
                     done[key.fd] = message["done"]
                     selector.unregister(key.fd)
                     del buffers[key.fd]
                     break
-    _say(done=[done[fd] for fd in clients])
+    _emit(done=[done[fd] for fd in clients])
 
 
-def _say(**fields: Any) -> None:
+def _emit(**fields: Any) -> None:
     """Write `fields` to stdout as one JSON line."""
     os.write(1, json.dumps(fields).encode() + b"\n")
 
 
-def _end() -> NoReturn:
+def _kill_all() -> NoReturn:
     """Kill every process of this run, including this one."""
     os.killpg(0, signal.SIGKILL)
     os._exit(1)
 
 
-def _client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -> NoReturn:
+def _run_client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -> NoReturn:
     """Run one client in a forked process: connect, wait for the start, measure, report, and exit.
 
     `start_fd` closes when all are ready, `report_fd` takes the reports, and `alive_fd` closes with the
@@ -140,7 +140,7 @@ def _client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     try:
         if "beside" in job:
-            _beside(job, start_fd, emit)
+            _run_with_nats_py(job, start_fd, emit)
             os.read(alive_fd, 1)
         setup, run = RUNS[job["run"]]
         client = RawClient(job["host"], job["port"], job["login"], job["patience"])
@@ -150,12 +150,12 @@ def _client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -
         os.read(start_fd, 1)  # returns when all clients are ready
         meter = Meter()
         run(client, job, meter, lambda: emit(count=meter.count))
-        emit(done=meter.facts())
+        emit(done=meter.to_dict())
         os.read(alive_fd, 1)
-    except Silence:
+    except ReadTimeout:
         hint = "Is the server frozen? %natslab status shows; --timeout waits longer."
         emit(trouble=[f"No answer came within {job['patience']:g} s.", hint])
-    except Trouble as e:
+    except BenchError as e:
         emit(trouble=[e.what, e.hint])
     except BaseException as e:
         with contextlib.suppress(OSError):
@@ -163,7 +163,7 @@ def _client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -
     os._exit(0)
 
 
-def _beside(job: dict[str, Any], start_fd: int, emit: Callable[..., None]) -> None:
+def _run_with_nats_py(job: dict[str, Any], start_fd: int, emit: Callable[..., None]) -> None:
     """Report ready, wait for the start, run the job with nats-py, and report the measurements."""
     from natslab.bench import with_nats_py
 
@@ -171,4 +171,4 @@ def _beside(job: dict[str, Any], start_fd: int, emit: Callable[..., None]) -> No
     os.read(start_fd, 1)
     meter = Meter()
     with_nats_py.measure(job, meter)
-    emit(done=meter.facts())
+    emit(done=meter.to_dict())

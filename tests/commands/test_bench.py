@@ -314,7 +314,7 @@ def test_the_course_of_a_run() -> None:
 def test_waiting_times() -> None:
     meter = Meter()
     for ms in range(1, 1001):
-        meter.wait(ms * 1_000_000)
+        meter.add_latency(ms * 1_000_000)
     assert meter.percentile(0.5) == pytest.approx(500e6, rel=0.012)
     assert meter.percentile(0.99) == pytest.approx(990e6, rel=0.012)
     assert meter.percentile(1.0) == meter.longest == 1_000_000_000

@@ -9,7 +9,7 @@ import pytest
 from natslab import frontend
 from natslab.bench import answers
 from natslab.bench.meter import WINDOW, Meter
-from natslab.bench.raw_client import Message, RawClient, Silence, Trouble
+from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
 from natslab.commands.bench import csv_file, picture
 from natslab.drawing.scene import Text, walk
 from natslab.errors import ClientError
@@ -166,7 +166,7 @@ def test_the_picture_of_a_known_run(go, snapshot):
         for tenth in range(round(seconds * 10)):
             meter.add((11 + tenth) * WINDOW - 1, 100 * (tenth % 3), 0)
         for wait in waits:
-            meter.wait(wait)
+            meter.add_latency(wait)
         result.seconds, result.rate, result.where = meter.seconds, meter.rate, "here"
         scene = picture.scene(result)
         marks = list(walk(scene.marks))
@@ -200,8 +200,8 @@ def test_the_picture_of_a_known_run(go, snapshot):
     ids=["503", "service error", "text", "no stream", "refusal", "gap"],
 )
 def test_a_reply_that_is_no_ack_ends_the_run(headers, data, fact, snapshot):
-    with pytest.raises(Trouble) as caught:
-        answers.flow(Message(b"inbox", b"", headers, data), Meter())
+    with pytest.raises(BenchError) as caught:
+        answers.parse_flow_ack(Message(b"inbox", b"", headers, data), Meter())
     assert mentions(caught.value.what, fact) and caught.value.what == snapshot
 
 
@@ -210,7 +210,7 @@ def test_a_client_without_messages_does_not_move_the_start_of_a_run():
     busy.began = 10**9
     busy.add(2 * 10**9, 5, 0)
     for meter in (busy, Meter()):
-        total.merge(meter.facts())
+        total.merge(meter.to_dict())
     assert total.rate == 5
 
 
@@ -219,14 +219,14 @@ def test_the_raw_client_answers_pings_and_notices_the_end(tmp_path):
         client = RawClient("127.0.0.1", server.port, {}, 20)
         with contextlib.closing(client):
             until(lambda: client.poll(0.05) or "<<- [PONG]" in server.log, pause=0)
-            client.patience(0.01)
-            with pytest.raises(Silence):
+            client.set_timeout(0.01)
+            with pytest.raises(ReadTimeout):
                 client.read()
-            client.patience(20)
+            client.set_timeout(20)
             client.send(b"NONSENSE\r\n")
-            with pytest.raises(Trouble, match="Unknown Protocol Operation"):
+            with pytest.raises(BenchError, match="Unknown Protocol Operation"):
                 client.read()
-            with pytest.raises(Trouble, match="closed"):
+            with pytest.raises(BenchError, match="closed"):
                 client.read()
 
 
@@ -256,7 +256,7 @@ def test_requests_beside_nats_py(go):
 
 def test_a_client_without_replies_has_zeros_in_the_csv_file(tmp_path):
     answered = Meter()
-    answered.answered(1, [1000], 0)
+    answered.add_replies(1, [1000], 0)
     csv_file.write(tmp_path / "a.csv", [answered, Meter()])
     rows = csv.DictReader((tmp_path / "a.csv").read_text().splitlines())
     assert [row["MaxLatencyMicroSecs"] for row in rows] == ["1.0", "0.0"]

@@ -46,7 +46,7 @@ def pytest_configure():
 
     supervisor._CHILD = START + IMPORT_FROM_PACKAGE + supervisor._CHILD
     process._CHILD = START + SAVE_PERIODICALLY + process._CHILD
-    processes._LEADER = START + SAVE_BEFORE_REPORTING + processes._LEADER
+    processes._LEADER_CODE = START + SAVE_BEFORE_REPORTING + processes._LEADER_CODE
 
 
 @pytest.hookimpl(tryfirst=True)

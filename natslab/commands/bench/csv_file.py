@@ -9,7 +9,7 @@ import secrets
 from pathlib import Path
 
 from natslab._util.files import write_atomic
-from natslab.bench.meter import DECADE, Meter
+from natslab.bench.meter import BUCKETS_PER_DECADE, Meter
 from natslab.commands.common import client_errors
 from natslab.errors import ClientError
 
@@ -43,9 +43,11 @@ def _waits(meter: Meter) -> list[float]:
         return [0.0] * len(_WAITS)
     count = sum(meter.waits.values())
     mean = meter.waited / count
-    squares = sum(n * (10 ** ((bucket + 0.5) / DECADE) - mean) ** 2 for bucket, n in meter.waits.items())
+    squares = sum(
+        n * (10 ** ((bucket + 0.5) / BUCKETS_PER_DECADE) - mean) ** 2 for bucket, n in meter.waits.items()
+    )
     percentiles = [meter.percentile(fraction) for fraction in (0.5, 0.9, 0.99, 0.999)]
-    minimum = 10 ** (min(meter.waits) / DECADE)
+    minimum = 10 ** (min(meter.waits) / BUCKETS_PER_DECADE)
     return [
         round(ns / 1000, 3) for ns in (minimum, mean, meter.longest, *percentiles, math.sqrt(squares / count))
     ]

@@ -7,7 +7,7 @@ from collections import Counter
 import msgspec
 
 from natslab._util.text import format_ns
-from natslab.bench.meter import DECADE, Meter
+from natslab.bench.meter import BUCKETS_PER_DECADE, Meter
 from natslab.commands.common.context import Context
 from natslab.tape.event import Snap
 from natslab.tape.measurements import BINS, Benchmark
@@ -33,7 +33,7 @@ def record(context: Context, label: str, meter: Meter, rate: float, loop: str) -
         run.percentiles = {f"p{p}": meter.percentile(p / 100) for p in (50, 90, 99)} | {"max": meter.longest}
         bins: Counter[int] = Counter()
         for bucket, count in meter.waits.items():
-            bins[bucket * BINS // DECADE] += count
+            bins[bucket * BINS // BUCKETS_PER_DECADE] += count
         run.histogram = sorted(bins.items())
     tape = (context.attached or context.lab).tape
     if not tape.over:

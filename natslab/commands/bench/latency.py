@@ -12,7 +12,7 @@ from natslab._util.text import format_size as in_bytes
 from natslab._util.text import format_wait
 from natslab.bench.latency import measure
 from natslab.bench.meter import Meter
-from natslab.bench.raw_client import RawClient, Trouble
+from natslab.bench.raw_client import BenchError, RawClient
 from natslab.commands.bench import history
 from natslab.commands.bench.running import Place
 from natslab.commands.common.context import Context
@@ -111,7 +111,7 @@ async def latency(
                 login = {"name": context.name(name), **server.login}
                 clients.append(RawClient(server.host, server.port, login, context.timeout))
             if size > (max_payload := clients[0].info.get("max_payload", 0)):
-                raise Trouble(f"A message has {max_payload:,} bytes at most.", "Give a smaller --size.")
+                raise BenchError(f"A message has {max_payload:,} bytes at most.", "Give a smaller --size.")
             return measure(clients[0], clients[1], size, rate, count, stopped)
         finally:
             for client in clients:
@@ -119,7 +119,7 @@ async def latency(
 
     try:
         took = await asyncio.to_thread(run)
-    except Trouble as e:
+    except BenchError as e:
         raise ClientError(e.what, e.hint) from None
     finally:
         stopped.set()
@@ -130,7 +130,7 @@ async def latency(
         )
     result = Latency(took, size, route)
     meter = Meter()
-    await asyncio.to_thread(meter.answered, 0, took, 0)
+    await asyncio.to_thread(meter.add_replies, 0, took, 0)
     history.record(context, route, meter, 0, "one way")  # its rate is set, not measured
     if histogram is not None:
         result.write(histogram)

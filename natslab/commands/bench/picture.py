@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING, Literal
 
 from natslab._util.text import format_int, format_wait
-from natslab.bench.meter import DECADE, WINDOW, Meter
+from natslab.bench.meter import BUCKETS_PER_DECADE, WINDOW, Meter
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Legend, Scene
 from natslab.drawing.text import fit, text_width, wrapped
@@ -144,7 +144,7 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
     """Draw a logarithmic histogram of the latencies with percentile markers; return the y below it."""
     meter = run.meter
     _title(pen, "answers", y, "Time to an answer", "from sending to answer, on a logarithmic scale")
-    step = DECADE // 20
+    step = BUCKETS_PER_DECADE // 20
     bins: dict[int, int] = {}
     for bucket, n in meter.waits.items():
         bins[bucket // step] = bins.get(bucket // step, 0) + n

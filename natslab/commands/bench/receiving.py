@@ -36,7 +36,7 @@ class Receiving(Handle):
         try:
             await self._job.start(self._run)
         except BaseException:
-            self._run.end()
+            self._run.kill()
             raise
         self.register()
         self._place.spawn(self._follow())
@@ -53,7 +53,7 @@ class Receiving(Handle):
     async def _follow(self) -> None:
         """Wait for the workers, store their Measured in `result`, and end the job; on failure, as broken."""
         try:
-            meters = await self._run.done()
+            meters = await self._run.results()
             fields = {"benchmark": self.kind, "subject": self.subject}
             self.result = Measured(self._job, meters, self._came, fields)
         except (NatslabError, Refused) as e:
@@ -66,7 +66,7 @@ class Receiving(Handle):
 
     def _ended(self) -> None:
         """Stop the worker processes."""
-        self._run.end()
+        self._run.kill()
 
     # Display
 

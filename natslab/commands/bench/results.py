@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from natslab._util.text import format_size, format_wait
-from natslab.bench.meter import Meter, step
+from natslab.bench.meter import Meter, bucket_of
 from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import Job
 from natslab.commands.common.results import Result
@@ -40,7 +40,7 @@ class Measured(Result):
         super().__init__()
         meter = Meter()
         for client_meter in meters:
-            meter.merge(client_meter.facts())
+            meter.merge(client_meter.to_dict())
         self.line = job.context.text
         self.clients = job.clients
         self.meter = meter
@@ -78,7 +78,7 @@ class Measured(Result):
 
     def slower_than(self, seconds: float) -> int:
         """Return how many replies took longer than `seconds`; that threshold is accurate to 1.2 %."""
-        limit = step(round(seconds * 1e9))
+        limit = bucket_of(round(seconds * 1e9))
         return sum(count for bucket, count in self.meter.waits.items() if bucket > limit)
 
     def measured(self) -> str:

@@ -164,10 +164,10 @@ class Job:
         try:
             with self.context.lab.measured() if self.place.name else contextlib.nullcontext():
                 await self.start(run)
-                meters = await run.done()
+                meters = await run.results()
             return meters, await self._counted(run.cids)
         finally:
-            run.end()
+            run.kill()
 
     async def beside(self) -> dict[str, float]:
         """With --nats-py, rerun the benchmark with nats-py and return {"nats-py": rate}; else {}."""
@@ -176,12 +176,12 @@ class Job:
         run = Run()
         try:
             await run.start({**self.spec, "beside": [path for path in sys.path if path]}, self.payload)
-            meters = await run.done()
+            meters = await run.results()
         finally:
-            run.end()
+            run.kill()
         total = Meter()
         for meter in meters:
-            total.merge(meter.facts())
+            total.merge(meter.to_dict())
         return {"nats-py": total.rate}
 
     def _progress(self, count: int) -> None:
