@@ -11,7 +11,7 @@ USER = "owner"
 _COMMON = 'ping_interval: "5s"\nwrite_deadline: "2s"\nmax_payload: 4MB'
 
 
-def hub(ticket: Ticket) -> str:
+def hub_config(ticket: Ticket) -> str:
     """Return the hub's configuration: learners may only report and listen, and only through a leafnode."""
     return f"""{_COMMON}
 listen: "127.0.0.1:{ticket.teacher_port}"
@@ -24,7 +24,7 @@ accounts {{ CLASS {{ users: [
 """
 
 
-def leaf(ticket: Ticket, port: int, password: str) -> str:
+def leaf_config(ticket: Ticket, port: int, password: str) -> str:
     """Return the configuration of a learner's leafnode, which listens on `port` and connects to the hub."""
     url = f"nats-leaf://learner:{ticket.code}@{ticket.host}:{ticket.port}"
     return f"""{_COMMON}

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from natslab.classroom import broker, protocol, ticket
-from natslab.classroom.member import UNREACHABLE, Member, until
+from natslab.classroom.member import UNREACHABLE, Member, wait_until
 from natslab.classroom.protocol import (
     FROM_LEARNERS,
     FROM_TEACHER,
@@ -31,8 +31,8 @@ from natslab.loop import loop
 from natslab.servers.process.ports import free_port
 from natslab.session import current_session
 
-_JOIN = 10.0  # seconds
-_REFUSED, _NOBODY = "Authorization Violation", "Error trying to connect"  # in the leafnode's log
+_JOIN_TIMEOUT = 10.0  # seconds
+_REFUSED, _NO_HUB = "Authorization Violation", "Error trying to connect"  # in the leafnode's log
 
 
 class Learner(Member):
@@ -41,20 +41,20 @@ class Learner(Member):
     def __init__(self, path: Path, own_ticket: Ticket, run_command: Callable[[str], object]) -> None:
         super().__init__(path, own_ticket)
         self.pushed = ""  # the command of the last fault that was injected here
-        self._act = run_command
+        self._run_command = run_command
         self._session = current_session()
-        self._kernel = secrets.token_hex(8)
+        self._kernel_id = secrets.token_hex(8)
         self._votes: dict[tuple[str, str], Vote] = {}
         self._outcome: Outcome | None = None
         self._reported: Report | None = None
         self._scene: Scene | None = None
-        self._heard_at = self._scene_at = -math.inf
-        self._in_order = asyncio.Lock()
+        self._received_at = self._scene_at = -math.inf
+        self._fault_lock = asyncio.Lock()
 
     @property
     def connected(self) -> bool:
         """Whether a message from the teacher arrived within the last `protocol.SILENCE` seconds."""
-        return time.monotonic() - self._heard_at < protocol.SILENCE
+        return time.monotonic() - self._received_at < protocol.SILENCE
 
     @property
     def scene(self) -> Scene | None:
@@ -70,19 +70,19 @@ class Learner(Member):
         ServerError.
         """
         port, password = free_port(), secrets.token_hex(16)
-        if not await self._broker.start(broker.leaf(self.ticket, port, password)):
+        if not await self._broker.start(broker.leaf_config(self.ticket, port, password)):
             raise ServerError("The leafnode for the class did not start.", "Run the line again.")
-        await self._dial(port, password)
-        await self._subscribe(FROM_TEACHER, Broadcast, self._heard)
+        await self._connect_client(port, password)
+        await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
-    async def _admitted(self) -> None:
+    async def _join(self) -> None:
         """Connect, and wait for the teacher. Raises LabError if the code is wrong or no hub answers."""
         await self.connect()
 
         def logged(text: str) -> bool:
             return text in self._broker.read_log()
 
-        await until(lambda: self.connected or logged(_REFUSED) or logged(_NOBODY), _JOIN)
+        await wait_until(lambda: self.connected or logged(_REFUSED) or logged(_NO_HUB), _JOIN_TIMEOUT)
         if self.connected:
             return
         address = f"{self.ticket.host}:{self.ticket.port}"
@@ -93,19 +93,19 @@ class Learner(Member):
             "Compare it with the teacher's line; on another machine, forward the port with ssh first.",
         )
 
-    def _heard(self, message: Broadcast) -> None:
+    def _on_broadcast(self, message: Broadcast) -> None:
         """Handle the teacher's message: store a scene, schedule a fault, or on Closed delete the ticket."""
-        self._heard_at = time.monotonic()
+        self._received_at = time.monotonic()
         if isinstance(message, Picture):
-            self._scene, self._scene_at = message.scene, self._heard_at
-        elif isinstance(message, Fault) and self.valid():
-            loop().spawn(self._take(message))
-        elif isinstance(message, Closed) and self.valid():
+            self._scene, self._scene_at = message.scene, self._received_at
+        elif isinstance(message, Fault) and self.check_ticket():
+            loop().spawn(self._handle_fault(message))
+        elif isinstance(message, Closed) and self.check_ticket():
             self.path.unlink(missing_ok=True)
 
-    async def _take(self, fault: Fault) -> None:
+    async def _handle_fault(self, fault: Fault) -> None:
         """Inject a fault in a thread, after any earlier ones, and store its outcome for the next report."""
-        async with self._in_order:
+        async with self._fault_lock:
             self._outcome = await asyncio.to_thread(self._inject, fault)
 
     def _inject(self, fault: Fault) -> Outcome:
@@ -113,9 +113,9 @@ class Learner(Member):
         if self._session.lab is None:
             return Outcome(fault.id, "")
         try:
-            command = fault.line()
+            command = fault.to_command()
             with self._session.pinned(None):  # the lab, even if the learner's commands go to an attached NATS
-                self._act(command)
+                self._run_command(command)
         except NatslabError as e:
             return Outcome(fault.id, e.what)
         self.pushed = command
@@ -125,7 +125,7 @@ class Learner(Member):
         """Return this kernel's current report; `left` announces that the learner is leaving."""
         own_ticket, votes = self.ticket, list(self._votes.values())
         return Report(
-            own_ticket.secret, self._kernel, own_ticket.name, own_ticket.issued, votes, self._outcome, left
+            own_ticket.secret, self._kernel_id, own_ticket.name, own_ticket.issued, votes, self._outcome, left
         )
 
     async def _tick(self, heartbeat: bool) -> None:

@@ -46,14 +46,14 @@ class Member(ABC):
     async def _tick(self, heartbeat: bool) -> None:
         """Send the state that has changed; if `heartbeat` is true, also the rest."""
 
-    async def _admitted(self) -> None:
+    async def _join(self) -> None:
         """Connect for the first time. Raises NatslabError if the ticket is not accepted."""
         await self.connect()
 
     async def enter(self) -> None:
         """Join with a new ticket, save it, and start `attend`. On a NatslabError nothing is left running."""
         try:
-            await self._admitted()
+            await self._join()
             ticket.write(self.path, self.ticket)
         except BaseException:
             await self._disconnect()
@@ -66,7 +66,7 @@ class Member(ABC):
         One command thus ends the class for all notebooks of a folder.
         """
         due = 0.0
-        while self.valid():
+        while self.check_ticket():
             if heartbeat := time.monotonic() >= due:
                 due = time.monotonic() + protocol.HEARTBEAT
             # No cell could show an error here; the cards show the state, and the next heartbeat retries.
@@ -80,7 +80,7 @@ class Member(ABC):
         self.over = True
         self.ticks.notify()
 
-    def valid(self) -> bool:
+    def check_ticket(self) -> bool:
         """Return whether the file still has this member's ticket, and adopt a name that was changed there."""
         stored = ticket.read(self.path)
         if stored is None or msgspec.structs.replace(stored, name=self.ticket.name) != self.ticket:
@@ -88,12 +88,12 @@ class Member(ABC):
         self.ticket = stored
         return True
 
-    async def end(self) -> None:
+    async def leave(self) -> None:
         """Delete the ticket file, and wait up to ten seconds until this kernel has disconnected."""
         self.path.unlink(missing_ok=True)
-        await until(lambda: self.over, 10)
+        await wait_until(lambda: self.over, 10)
 
-    async def _dial(self, port: int, password: str) -> None:
+    async def _connect_client(self, port: int, password: str) -> None:
         """Connect a new client to the local server on `port`, and store it as `client`."""
 
         async def ignore_error(error: Exception) -> None:
@@ -129,7 +129,7 @@ class Member(ABC):
         await self._broker.stop()
 
 
-async def until(condition: Callable[[], object], seconds: float) -> bool:
+async def wait_until(condition: Callable[[], object], seconds: float) -> bool:
     """Wait at most `seconds` until `condition()` is true, and return whether it is."""
     deadline = time.monotonic() + seconds
     while not condition() and time.monotonic() < deadline:

@@ -16,7 +16,7 @@ FROM_LEARNERS = "class.learners"
 
 HEARTBEAT = 1.0  # seconds
 SILENCE = 5.0  # seconds without a heartbeat after which a member counts as away
-LONGEST_NAME = 40
+MAX_NAME_LENGTH = 40
 
 FAULTS = ("kill", "freeze", "thaw", "restart", "cut", "hold", "delay", "heal")
 _FAULT_WORD = re.compile(r"--isolate|--for|\w[\w(),.-]{0,199}")
@@ -47,7 +47,7 @@ class Fault(msgspec.Struct, tag="fault"):
     verb: str
     words: list[str]
 
-    def line(self) -> str:
+    def to_command(self) -> str:
         """Return the command that causes the fault. Raises CommandError for others; both ends check."""
         if self.verb not in FAULTS:
             raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {join_names(FAULTS)}.")
@@ -84,7 +84,7 @@ class Report(msgspec.Struct):
 
     learner: str
     kernel: str
-    name: Annotated[str, msgspec.Meta(max_length=LONGEST_NAME)]
+    name: Annotated[str, msgspec.Meta(max_length=MAX_NAME_LENGTH)]
     joined: float
     votes: list[Vote] = []
     outcome: Outcome | None = None

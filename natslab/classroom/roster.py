@@ -10,7 +10,7 @@ from natslab.classroom import protocol
 from natslab.classroom.protocol import Outcome, Report, Vote
 from natslab.learning.bets import Bet, plain
 
-_BARS = 8  # for answers that are typed or put in order
+_MAX_BARS = 8  # for answers that are typed or put in order
 
 
 @dataclass
@@ -29,7 +29,7 @@ class Person:
         return [outcome for reported_at, outcome in list(self.kernels.values()) if reported_at > since]
 
     @property
-    def here(self) -> bool:
+    def is_present(self) -> bool:
         """Whether any of the learner's kernels has reported recently."""
         return bool(self.outcomes())
 
@@ -39,7 +39,7 @@ class Tally:
     """The votes on one bet: `voted` of `total` learners have voted, with `counts` for each answer."""
 
     voted: int
-    of: int
+    total: int
     counts: dict[str, int]
 
 
@@ -49,7 +49,7 @@ class Roster:
     def __init__(self) -> None:
         self._people: dict[str, Person] = {}
 
-    def fold(self, report: Report) -> None:
+    def add_report(self, report: Report) -> None:
         """Update a learner from a report. One who leaves is removed with all votes, so cannot vote twice."""
         if report.left:
             self._people.pop(report.learner, None)
@@ -82,11 +82,11 @@ class Roster:
             if answers := _answers(bet, vote.said if vote else []):
                 counts.update(answers)
                 voted += 1
-            elif person.here:
+            elif person.is_present:
                 undecided += 1
         if bet.kind in ("one", "several"):
             return Tally(voted, voted + undecided, {option: counts[option] for option in bet.options})
-        top = dict(counts.most_common(_BARS))
+        top = dict(counts.most_common(_MAX_BARS))
         if rest := voted - sum(top.values()):
             top["something else"] = rest
         return Tally(voted, voted + undecided, top)

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from natslab.classroom import broker
-from natslab.classroom.member import UNREACHABLE, Member, until
+from natslab.classroom.member import UNREACHABLE, Member, wait_until
 from natslab.classroom.protocol import (
     FROM_LEARNERS,
     FROM_TEACHER,
@@ -25,7 +25,7 @@ from natslab.classroom.ticket import Ticket
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError
 
-_OUTCOMES = 20.0  # seconds; a whole class may be restarting servers on one host
+_OUTCOME_TIMEOUT = 20.0  # seconds; a whole class may be restarting servers on one host
 
 
 class Teacher(Member):
@@ -34,25 +34,25 @@ class Teacher(Member):
     def __init__(self, path: Path, own_ticket: Ticket) -> None:
         super().__init__(path, own_ticket)
         self.roster = Roster()
-        self._complete = 0.0  # when all learners have had time to reconnect and report
+        self._ready_at = 0.0  # when all learners have had time to reconnect and report
         self._draw: Callable[[], Scene | None] | None = None
         self._shown = Picture(0.0, None)
 
     async def connect(self) -> None:
         """Start the hub unless another kernel runs it, then connect and subscribe. Raises LabError."""
-        await self._broker.start(broker.hub(self.ticket))
+        await self._broker.start(broker.hub_config(self.ticket))
         try:
-            await self._dial(self.ticket.teacher_port, self.ticket.secret)
+            await self._connect_client(self.ticket.teacher_port, self.ticket.secret)
         except UNREACHABLE:
             raise LabError(
                 f"The class cannot listen on port {self.ticket.port}.",
                 "Let natslab choose a free one: %natslab class open",
             ) from None
-        self._complete = time.monotonic() + 3 * HEARTBEAT
-        await self._subscribe(FROM_LEARNERS, Report, self.roster.fold)
-        await self._subscribe(FROM_TEACHER, Broadcast, self._heard)
+        self._ready_at = time.monotonic() + 3 * HEARTBEAT
+        await self._subscribe(FROM_LEARNERS, Report, self.roster.add_report)
+        await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
-    def _heard(self, message: Broadcast) -> None:
+    def _on_broadcast(self, message: Broadcast) -> None:
         """Stop showing this kernel's scene if another of the teacher's kernels began showing one later."""
         if isinstance(message, Picture) and message.since > self._shown.since:
             self._draw = None
@@ -70,13 +70,13 @@ class Teacher(Member):
         """Broadcast the scene that `draw` returns to the learners from now on."""
         self._draw, self._shown = draw, Picture(time.time(), None)
 
-    def _ready(self) -> bool:
+    def _is_ready(self) -> bool:
         """Return whether the client has been connected long enough for all learners to report."""
-        return self.client.is_connected and time.monotonic() > self._complete
+        return self.client.is_connected and time.monotonic() > self._ready_at
 
     async def people(self) -> dict[str, Person]:
         """Return the learners by name, once all could report. Raises LabError if the hub is down."""
-        if not await until(self._ready, 15):
+        if not await wait_until(self._is_ready, 15):
             raise LabError(
                 f"The hub of the class does not come up on port {self.ticket.port}.",
                 "Begin anew: %natslab class close, then %natslab class open",
@@ -94,17 +94,18 @@ class Teacher(Member):
             ]
 
         await self._send(FROM_TEACHER, fault)
-        await until(
-            lambda: all(outcomes(learner) == learner.outcomes() for learner in people.values()), _OUTCOMES
+        await wait_until(
+            lambda: all(outcomes(learner) == learner.outcomes() for learner in people.values()),
+            _OUTCOME_TIMEOUT,
         )
         return {name: outcomes(person) for name, person in people.items()}
 
-    async def end(self) -> None:
+    async def leave(self) -> None:
         """Announce that the class is over, wait briefly for the learners to leave, then stop the hub."""
-        await until(self._ready, 5)
+        await wait_until(self._is_ready, 5)
         await self._send(FROM_TEACHER, Closed())
-        await until(lambda: not any(person.here for person in self.roster.people().values()), 2)
-        await super().end()
+        await wait_until(lambda: not any(person.is_present for person in self.roster.people().values()), 2)
+        await super().leave()
 
     async def _disconnect(self) -> None:
         """Close the client, stop the hub, and clear the roster and the shown scene."""

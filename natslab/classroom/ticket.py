@@ -31,7 +31,7 @@ class Ticket(msgspec.Struct, frozen=True):
     teacher_port: int = 0  # the hub's port for clients; only the teacher has it
 
 
-def place() -> Path:
+def ticket_path() -> Path:
     """Return the path of the working directory's ticket, in the user's XDG data folder."""
     home = xdg_home("DATA").absolute()
     return home / "natslab" / "classes" / f"{hashlib.sha256(os.getcwdb()).hexdigest()[:16]}.json"

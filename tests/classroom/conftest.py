@@ -69,7 +69,7 @@ def own_folder(tmp_path, monkeypatch):
         monkeypatch.setattr(module, pace, 0.1)
     yield
     if (own := attendance.current()) is not None:
-        run(member.Member.end(own))
+        run(member.Member.leave(own))
     assert attendance.current() is None
 
 

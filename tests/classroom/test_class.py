@@ -120,7 +120,7 @@ def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote)
     run(teacher._broker.stop())  # one of the two teachers rebinds the port
     vote(card.member, "5")
     until(lambda: all(one.roster.tally(bets.read("copies", BET)).voted for one in (teacher, second)))
-    run(Member.end(second))
+    run(Member.leave(second))
     until(lambda: teacher.over)
 
 
@@ -135,8 +135,10 @@ def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote)
 def test_bars_of_each_kind_of_bet(options, votes, counts):
     roster = Roster()
     for n, said in enumerate(votes):
-        roster.fold(Report(str(n), "new", "A", n, [Vote("x", "What?", said, 2), Vote("x", "Who?", ["a"], 3)]))
-        roster.fold(Report(str(n), "old", "A", n, [Vote("x", "What?", ["b"], 1)]))
+        roster.add_report(
+            Report(str(n), "new", "A", n, [Vote("x", "What?", said, 2), Vote("x", "Who?", ["a"], 3)])
+        )
+        roster.add_report(Report(str(n), "old", "A", n, [Vote("x", "What?", ["b"], 1)]))
     assert roster.tally(bets.read("x", f"What?\n{options}")).counts == counts
 
 
@@ -164,8 +166,10 @@ def test_wrong_lines_leave_nothing(line, fact, snapshot):
 
 
 def test_yesterday_s_class_is_not_resumed():
-    ticket.write(ticket.place(), ticket.Ticket("127.0.0.1", free_port(), "c", "s", time.time() - 86400, "A"))
-    assert attendance.current() is None and not ticket.place().exists()
+    ticket.write(
+        ticket.ticket_path(), ticket.Ticket("127.0.0.1", free_port(), "c", "s", time.time() - 86400, "A")
+    )
+    assert attendance.current() is None and not ticket.ticket_path().exists()
 
 
 def test_the_hub_itself_refuses_what_a_leafnode_should_not_have_sent(teacher, join):

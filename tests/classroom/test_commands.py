@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from natslab.classroom.protocol import LONGEST_NAME
+from natslab.classroom.protocol import MAX_NAME_LENGTH
 from natslab.commands.learning import attendance
 from natslab.errors import LabError
 from tests.kit.foreign import until
@@ -21,8 +21,8 @@ def test_ending_without_a_class_does_nothing(command, snapshot):
 
 def test_overlong_name_is_refused():
     with closed_port() as port:
-        error = refusal(f"natslab class join 127.0.0.1:{port} aaaa-aaaa-aaaa {'x' * (LONGEST_NAME + 1)}")
-    assert mentions(error, LONGEST_NAME)
+        error = refusal(f"natslab class join 127.0.0.1:{port} aaaa-aaaa-aaaa {'x' * (MAX_NAME_LENGTH + 1)}")
+    assert mentions(error, MAX_NAME_LENGTH)
 
 
 def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):

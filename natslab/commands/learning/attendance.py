@@ -35,10 +35,10 @@ def current() -> Teacher | Learner | None:
     attendance = current_session().state(Attendance)
     with attendance.lock:
         member = attendance.member
-        if member is None or member.over or not member.valid():
+        if member is None or member.over or not member.check_ticket():
             attendance.member = None
             with contextlib.suppress(FileNotFoundError):  # the working folder was removed
-                if stored := ticket.read(path := ticket.place()):
+                if stored := ticket.read(path := ticket.ticket_path()):
                     attendance.member = _create_member(path, stored)
                     loop().post(loop().spawn, attendance.member.attend())
         return attendance.member
@@ -57,7 +57,9 @@ def enter(new_ticket: Ticket) -> Teacher | Learner:
     """Open or join a class, and return the member. Raises NatslabError, and then changes nothing."""
     attendance = current_session().state(Attendance)
     with attendance.lock:
-        member = _create_member(attendance.member.path if attendance.member else ticket.place(), new_ticket)
+        member = _create_member(
+            attendance.member.path if attendance.member else ticket.ticket_path(), new_ticket
+        )
         run(member.enter())
         attendance.member = member
         return member

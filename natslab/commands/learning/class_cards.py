@@ -58,7 +58,7 @@ class ClassCard(Card):
     def _room(self, teacher: Teacher) -> str:
         """Return the HTML of the teacher's card: the join command, and who is present or away."""
         people = teacher.roster.people()
-        present = [name for name, person in people.items() if person.here]
+        present = [name for name, person in people.items() if person.is_present]
         absent = [name for name in people if name not in present]
         state = pluralize(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
         return (
@@ -140,7 +140,7 @@ class Poll:
         tally = self.member.roster.tally(self.bet)
         return (
             f'<p class="nl-row"><button data-say="{VOTES}">{"Hide" if self.opened else "Show"} the votes'
-            f"</button><strong>{tally.voted} of {tally.of} voted</strong></p>"
+            f"</button><strong>{tally.voted} of {tally.total} voted</strong></p>"
         ) + (_bars(tally) if self.opened else "")
 
 

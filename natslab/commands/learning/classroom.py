@@ -15,7 +15,7 @@ import msgspec
 from natslab._util.files import rewriting
 from natslab._util.text import join_names, pluralize
 from natslab.classroom import ticket
-from natslab.classroom.protocol import FAULTS, LONGEST_NAME, Fault
+from natslab.classroom.protocol import FAULTS, MAX_NAME_LENGTH, Fault
 from natslab.classroom.teacher import Teacher
 from natslab.classroom.ticket import Ticket
 from natslab.commands.common.context import Context
@@ -72,8 +72,8 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
         raise CommandError("The code of a class is three groups of four characters.", _COPY)
     if full_name in ("", NAME):
         raise CommandError("Your name is missing.", _COPY)
-    if len(full_name) > LONGEST_NAME:
-        raise CommandError(f"The name has more than {LONGEST_NAME} characters.", "Use a shorter one.")
+    if len(full_name) > MAX_NAME_LENGTH:
+        raise CommandError(f"The name has more than {MAX_NAME_LENGTH} characters.", "Use a shorter one.")
     member = attendance.current()
     if isinstance(member, Teacher):
         raise LabError("The notebooks of this folder teach a class.", "Join from one in another folder.")
@@ -137,7 +137,7 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
     """Cause a fault in the lab of every learner; your own stays as it is."""
     flags = [*(["--isolate", isolate] if isolate else []), *(["--for", for_] if for_ else [])]
     pushed = Fault(secrets.token_hex(8), fault, [*words, *flags])
-    parse(pushed.line(), python=False)
+    parse(pushed.to_command(), python=False)
     outcomes = run(_teacher().push(pushed))
     missed = {
         name: max(outcome.text for outcome in reports) or "No lab is up." if reports else "No answer."
@@ -177,7 +177,7 @@ def leave(context: Context) -> Text:
         return Text("You are in no class.")
     if isinstance(member, Teacher):
         raise LabError("You teach this class.", "End it for all: %natslab class close")
-    run(member.end())
+    run(member.leave())
     return Text("You have left the class.")
 
 
@@ -186,7 +186,7 @@ def close(context: Context) -> Text:
     """End the class for all: its login, names and votes are gone."""
     if attendance.current() is None:
         return Text("No class is open.")
-    run(_teacher().end())
+    run(_teacher().leave())
     return Text("The class is closed.")
 
 
