@@ -99,7 +99,7 @@ def assert_is_text(output, line, *, payload=False):
 
 def in_terminal(foreign, capfdbinary, line, user="app"):
     try:
-        nats_command.do(
+        nats_command.run_words(
             ["--server", foreign.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))]
         )
     except NatslabError as error:

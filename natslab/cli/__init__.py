@@ -19,13 +19,13 @@ from natslab.errors import Cancelled, CommandError, NatslabError, render
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem, ShellComplete
 
-_CELL = 120  # seconds a cell may take
+_CELL_TIMEOUT = 120  # seconds a cell may take
 
 # JupyterLab defaults, which the user's own settings override.
 _SETTINGS = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False}}
 
 
-class Friendly(click.Group):
+class MainGroup(click.Group):
     """The top-level command group; it prints errors as a problem and a hint, never as a traceback."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
@@ -54,7 +54,7 @@ class Friendly(click.Group):
             ctx.exit(130)
 
 
-@click.group(cls=Friendly, context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(cls=MainGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, prog_name="natslab")
 def main() -> None:
     """Learn NATS by running it: real servers in a notebook, drawn live."""
@@ -65,7 +65,7 @@ def main() -> None:
             stream.reconfigure(errors="replace")
 
 
-def _module(name: str, label: str, extra: str) -> None:
+def _require_module(name: str, label: str, extra: str) -> None:
     """Raise CommandError, naming the pip `extra` to install, if the module `name` is missing."""
     import importlib.util
 
@@ -91,7 +91,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     from natslab._util.files import write_atomic
     from natslab.learning.lessons import lay_out, listed, shipped
 
-    _module("jupyterlab", "JupyterLab", "lab")
+    _require_module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
     problems: list[str] = []
     for name in lay_out(shipped(), folder, problems):
@@ -131,7 +131,9 @@ for _command in authoring.COMMANDS:
 @main.command()
 @click.argument("notebook", type=click.Path(path_type=Path))
 @click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
-@click.option("--timeout", type=int, default=_CELL, show_default=True, help="Seconds that a cell may take.")
+@click.option(
+    "--timeout", type=int, default=_CELL_TIMEOUT, show_default=True, help="Seconds that a cell may take."
+)
 def run(notebook: Path, output: Path | None, timeout: int) -> None:
     """Run a notebook from top to bottom and write it as one HTML page, pictures included.
 
@@ -139,7 +141,7 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
     """
     from natslab.authoring import execute
 
-    path, output = _chosen(notebook, output)
+    path, output = _prepare_run(notebook, output)
     result = execute.run_to_html(path, output, timeout)
     click.echo(f"{path.name}: {result.cells} cells in {result.took:.1f} s → {output}")
 
@@ -147,7 +149,9 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 @main.command()
 @click.argument("notebook", type=click.Path(path_type=Path))
 @click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
-@click.option("--timeout", type=int, default=_CELL, show_default=True, help="Seconds that a cell may take.")
+@click.option(
+    "--timeout", type=int, default=_CELL_TIMEOUT, show_default=True, help="Seconds that a cell may take."
+)
 @click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
               help="How the page looks.")  # fmt: skip
 def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
@@ -157,7 +161,7 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> Non
     """
     from natslab.authoring import execute
 
-    path, output = _chosen(notebook, output)
+    path, output = _prepare_run(notebook, output)
     result = execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
     click.echo(
         f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
@@ -165,7 +169,7 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> Non
     )
 
 
-def _chosen(notebook: Path, output: Path | None) -> tuple[Path, Path]:
+def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     """Show progress in the terminal from now on, and return the notebook's path and the output path.
 
     The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
@@ -214,7 +218,7 @@ def test(
     Of a notebook that stores no output at all, only the errors count. The tasks of your own lessons are
     also tried with their gaps and their wrong solutions.
     """
-    _module("nbval", "nbval", "ci")
+    _require_module("nbval", "nbval", "ci")
     from natslab.authoring.nbval_runner import run_notebook_tests
 
     sys.exit(run_notebook_tests(notebooks, timeout, jobs, junit, verbose, retry))
@@ -310,7 +314,7 @@ def _completer(shell: str) -> ShellComplete:
     return handler_class(main, {}, "natslab", "_NATSLAB_COMPLETE")
 
 
-class Line(click.Command):
+class NatsCommand(click.Command):
     """The `natslab nats` command, whose arguments natslab parses and completes itself instead of click."""
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem[str]]:
@@ -325,7 +329,7 @@ class Line(click.Command):
 
 
 @main.command(
-    cls=Line,
+    cls=NatsCommand,
     context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False},
     add_help_option=False,
 )

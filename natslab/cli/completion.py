@@ -11,15 +11,15 @@ from typing import Any
 import click
 from click.shell_completion import CompletionItem
 
-from natslab.cli.nats_command import settings
+from natslab.cli.nats_command import default_flags
 from natslab.commands import parse
 from natslab.commands.common.flags import ENVIRONMENT
 from natslab.commands.common.registry import NATS
 from natslab.errors import NatslabError
 from natslab.magics.editor.complete import complete
 
-_BREAKS = (":", "=", "@")  # where bash begins a new word
-_PATIENCE = "--timeout=500ms"  # unless NATS_TIMEOUT or the command has another
+_WORD_BREAKS = (":", "=", "@")  # where bash begins a new word
+_TIMEOUT_FLAG = "--timeout=500ms"  # unless NATS_TIMEOUT or the command has another
 
 
 def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) -> list[CompletionItem[str]]:
@@ -27,13 +27,13 @@ def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) 
 
     `splits_at_equals`: the shell completes a file name after `--flag=` by itself.
     """
-    if typed in _BREAKS:  # bash inserts the candidate after it
+    if typed in _WORD_BREAKS:  # bash inserts the candidate after it
         words, typed = [*words, typed], ""
-    rejoined = joined([*words, typed])
+    rejoined = rejoin_words([*words, typed])
     previous, last = rejoined[:-1], rejoined[-1]
-    matches, exclusive = complete("nats", shlex.join([*previous, ""])[:-2] + last, Elsewhere(previous))
+    matches, exclusive = complete("nats", shlex.join([*previous, ""])[:-2] + last, ServerNames(previous))
     if not matches and not exclusive:
-        return [CompletionItem(typed, type="file")] if splits_at_equals else _files(typed)
+        return [CompletionItem(typed, type="file")] if splits_at_equals else _file_candidates(typed)
     offset = len(last) - len(typed)  # the prefix that the shell treats as separate words
     return [
         CompletionItem(word[offset:], help=description)
@@ -43,7 +43,7 @@ def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) 
     ]
 
 
-def _files(typed: str) -> list[CompletionItem[str]]:
+def _file_candidates(typed: str) -> list[CompletionItem[str]]:
     """Return the file names that complete `--flag=PREFIX`; for other words, let the shell complete files."""
     flag, equals, prefix = typed.partition("=")
     if not (equals and flag.startswith("--")):
@@ -52,20 +52,20 @@ def _files(typed: str) -> list[CompletionItem[str]]:
     return [CompletionItem(f"{flag}={path}{'/' * Path(path).is_dir()}") for path in paths]
 
 
-def joined(words: list[str]) -> list[str]:
+def rejoin_words(words: list[str]) -> list[str]:
     """Return the words as typed, undoing bash's splits at ":", "=" and "@", as in nats://127.0.0.1:4222."""
     rejoined: list[str] = []
     glued = False
     for word in words:
-        if rejoined and (glued or word in _BREAKS):
+        if rejoined and (glued or word in _WORD_BREAKS):
             rejoined[-1] += word
         else:
             rejoined.append(word)
-        glued = word in _BREAKS
+        glued = word in _WORD_BREAKS
     return rejoined
 
 
-def _login(words: list[str]) -> list[str]:
+def _connection_flags(words: list[str]) -> list[str]:
     """Return the flags in `words`, with their values, that select the server and the credentials."""
     flags = {
         name: param
@@ -80,23 +80,23 @@ def _login(words: list[str]) -> list[str]:
     return selected
 
 
-class Elsewhere:
+class ServerNames:
     """Looks up JetStream names on the server that a command, the environment or the context selects."""
 
     def __init__(self, words: list[str]) -> None:
-        self._login = [*settings(words), *_login(words)]
+        self._flags = [*default_flags(words), *_connection_flags(words)]
 
     def streams(self) -> list[str]:
         """Request and return the names of all streams; [] on an error."""
-        return self._names("stream", "ls", "--all")
+        return self._list("stream", "ls", "--all")
 
     def consumers(self, stream: str) -> list[str]:
         """Request and return the names of a stream's consumers; [] on an error."""
-        return self._names("consumer", "ls", "--", stream)
+        return self._list("consumer", "ls", "--", stream)
 
-    def _names(self, *args: str) -> list[str]:
+    def _list(self, *args: str) -> list[str]:
         """Run a listing command with a short timeout and return its names; [] on a NatslabError."""
         result: Any = None
         with contextlib.suppress(NatslabError):
-            result = parse(shlex.join([_PATIENCE, *self._login, *args]), python=False).run()
+            result = parse(shlex.join([_TIMEOUT_FLAG, *self._flags, *args]), python=False).run()
         return [] if result is None else [str(name) for name in result.cli_json()]

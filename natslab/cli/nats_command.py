@@ -30,10 +30,10 @@ from natslab.errors import Cancelled, CommandError, LabError, NatslabError, Serv
 from natslab.loop import run
 
 #: Arguments whose text may come through a pipe.
-_PIPED = ("payload", "body", "value")
-_PART = 2**22  # bytes of a pipe that are read at once
+_STDIN_ARGUMENTS = ("payload", "body", "value")
+_CHUNK_SIZE = 2**22  # bytes of a pipe that are read at once
 #: Wording for a notebook, and its replacement in a terminal.
-_HERE = [
+_TERMINAL_WORDING = [
     (re.compile(pattern), replacement)
     for pattern, replacement in (
         (r"%?%(?:nats|js)(?= |$)", "natslab nats"),
@@ -56,19 +56,19 @@ def main(words: list[str]) -> NoReturn:
     # Ctrl-C can arrive between creating a coroutine and starting it.
     warnings.filterwarnings("ignore", "coroutine .* was never awaited", RuntimeWarning)
     try:
-        status = do(words)
+        status = run_words(words)
         if sys.stdout is not None:
             sys.stdout.flush()
     except NatslabError as e:
         status = 1
-        _tell(*render(e))
+        _print_stderr(*render(e))
     except (Cancelled, KeyboardInterrupt):
         status = 130
     except BrokenPipeError:  # the reader has closed the pipe
         status = 141
     except OSError as e:
         status = 1
-        _tell(f"The output cannot be written: {e.strerror}.")
+        _print_stderr(f"The output cannot be written: {e.strerror}.")
     # Skip the interpreter's shutdown, which takes longer than sending a message.
     atexit._run_exitfuncs()
     with contextlib.suppress(OSError, AttributeError):
@@ -76,52 +76,52 @@ def main(words: list[str]) -> NoReturn:
     os._exit(status)
 
 
-def do(words: list[str]) -> int:
+def run_words(words: list[str]) -> int:
     """Run the command, with any piped input as its body; print its output and return the exit status.
 
     Raises NatslabError, with its hint reworded for a terminal.
     """
-    frontend.use(frontend.Frontend(streams_output=True, show_note=_tell))
-    line = shlex.join(words if words[:1] == ["natslab"] else [*settings(words), *words])
+    frontend.use(frontend.Frontend(streams_output=True, show_note=_print_stderr))
+    line = shlex.join(words if words[:1] == ["natslab"] else [*default_flags(words), *words])
     try:
         command: Any = parse(line, python=False)
-        if not _takes_pipe(command):
-            return _done(command)
+        if not _reads_stdin(command):
+            return _run_and_print(command)
         status = 0
-        for body in _piped(by_line=command.values.get("send_on") == "newline"):
-            status = _done(parse(line, body or None, python=False)) or status
+        for body in _read_stdin(by_line=command.values.get("send_on") == "newline"):
+            status = _run_and_print(parse(line, body or None, python=False)) or status
         return status
     except LabError as e:
         if isinstance(e, ServerError):
-            raise _said_here(e) from None
+            raise _reword_hint(e) from None
         raise LabError(
             "A terminal has no lab of its own.",
             "Say where: natslab nats --server nats://127.0.0.1:4222 rtt, or set NATS_URL",
         ) from None
     except NatslabError as e:
-        raise _said_here(e) from None
+        raise _reword_hint(e) from None
     finally:
         frontend.use(None)
 
 
-def _done(command: Any) -> int:
+def _run_and_print(command: Any) -> int:
     """Run a parsed command, print its output and on stderr its notes, and return the exit status."""
     if isinstance(command, Command) and "full" in command.values:
         command.values["full"] = True  # terminal output need not be the same in every run
     result = command.run()
     if isinstance(result, Handle):
-        return _follow(result)
+        return _follow_job(result)
     if not isinstance(result, Result):
         return 0
-    notes = [_here(note) for note in result.aside()]
+    notes = [_for_terminal(note) for note in result.aside()]
     result.wire, result.notes = [], []
     if not result.quiet:
-        _show(result)
-    _tell(*notes)
+        _print_result(result)
+    _print_stderr(*notes)
     return result.exit_status
 
 
-def settings(words: list[str]) -> list[str]:
+def default_flags(words: list[str]) -> list[str]:
     """Return the connection flags that environment variables and the selected context add to `words`.
 
     They go before the command's own flags, which take precedence.
@@ -132,10 +132,10 @@ def settings(words: list[str]) -> list[str]:
     variables = {names[flag]: value for flag, name in ENVIRONMENT.items() if (value := os.environ.get(name))}
     values = stored_context.from_variables(variables, typed)
     flags = [f"{flag}={values[names[flag]]}" for flag in ENVIRONMENT if names[flag] in values]
-    return flags + _context(words, given)
+    return flags + _context_flag(words, given)
 
 
-def _context(words: list[str], given: set[str]) -> list[str]:
+def _context_flag(words: list[str], given: set[str]) -> list[str]:
     """Return ["--context=NAME"] for NATS_CONTEXT or the selected context; [] if there is none.
 
     Also [] if `given` has a context flag, or if the command works only on local files.
@@ -150,39 +150,39 @@ def _context(words: list[str], given: set[str]) -> list[str]:
     return [f"--context={chosen}"] if chosen else []
 
 
-def _takes_pipe(command: Any) -> bool:
+def _reads_stdin(command: Any) -> bool:
     """Return whether to read stdin: it is forced, or a payload is missing and stdin is not a terminal."""
     if command.values.get("force_stdin"):
         return True
-    missing = any(name in command.values and command.values[name] is None for name in _PIPED)
+    missing = any(name in command.values and command.values[name] is None for name in _STDIN_ARGUMENTS)
     return missing and sys.stdin is not None and not sys.stdin.isatty()
 
 
-def _piped(by_line: bool) -> Iterator[str]:
+def _read_stdin(by_line: bool) -> Iterator[str]:
     """Yield all of stdin as one text or, with `by_line`, batches of whole lines as soon as they arrive.
 
     Raises CommandError if it is too large for one message.
     """
     rest = b""
-    while by_line and (chunk := os.read(sys.stdin.fileno(), _PART)):
+    while by_line and (chunk := os.read(sys.stdin.fileno(), _CHUNK_SIZE)):
         lines, newline, rest = (rest + chunk).rpartition(b"\n")
         if newline:
-            yield _text(lines)
+            yield _decode(lines)
     if rest or not by_line:
         try:
-            yield _text(rest + read_stream(sys.stdin.buffer))
+            yield _decode(rest + read_stream(sys.stdin.buffer))
         except LimitError as e:
             raise CommandError(
                 f"Standard input cannot be one message: {e}.", "Store large data with: %nats object put"
             ) from None
 
 
-def _text(data: bytes) -> str:
+def _decode(data: bytes) -> str:
     """Decode UTF-8 with surrogate escapes, so that other bytes survive when the payload is encoded again."""
     return data.decode("utf-8", "surrogateescape")
 
 
-def _show(result: Result) -> None:
+def _print_result(result: Result) -> None:
     """Write a result to stdout as raw bytes, JSON or terminal text."""
     if (raw := result.raw_bytes()) is not None:
         sys.stdout.buffer.write(raw)
@@ -192,12 +192,12 @@ def _show(result: Result) -> None:
         click.echo(json_text(result.cli_json()))
         return
     if text := result.terminal():
-        click.echo(_here(text) if isinstance(result, Help) else escape_controls(text))
+        click.echo(_for_terminal(text) if isinstance(result, Help) else escape_controls(text))
 
 
-def _follow(job: Handle) -> int:
+def _follow_job(job: Handle) -> int:
     """Write a job's output to stdout until it ends; return 1 if it failed or dropped messages, else 0."""
-    _tell(*(_here(note) for note in job.aside()))
+    _print_stderr(*(_for_terminal(note) for note in job.aside()))
     try:
         while lines := run(job.lines()):
             sys.stdout.buffer.write(job.line_end.join([*lines, b""]))  # bytes as they are
@@ -206,26 +206,26 @@ def _follow(job: Handle) -> int:
         if not job.ended:
             job.stop()
     if job.broken:
-        _tell(escape_line(f"{job.what} ended: {job.why}."))
+        _print_stderr(escape_line(f"{job.what} ended: {job.why}."))
     if job.dropped:
-        _tell(f"{job.dropped} messages were lost: they came faster than they could be written.")
+        _print_stderr(f"{job.dropped} messages were lost: they came faster than they could be written.")
     return int(job.broken or job.dropped > 0)
 
 
-def _tell(*lines: str) -> None:
+def _print_stderr(*lines: str) -> None:
     """Print lines to stderr, with control characters escaped."""
     for line in lines:
         click.echo(escape_controls(line), err=True)
 
 
-def _here(text: str) -> str:
+def _for_terminal(text: str) -> str:
     """Return `text` with notebook wording, such as `%nats`, replaced by that for a terminal."""
-    for pattern, replacement in _HERE:
+    for pattern, replacement in _TERMINAL_WORDING:
         text = pattern.sub(replacement, text)
     return text.replace(ESCAPED_BRACE, "{=")
 
 
-def _said_here(error: NatslabError) -> NatslabError:
+def _reword_hint(error: NatslabError) -> NatslabError:
     """Reword the error's hint for a terminal in place, and return the error."""
-    error.hint = _here(error.hint)
+    error.hint = _for_terminal(error.hint)
     return error

@@ -49,7 +49,7 @@ class Bash(BashComplete):
         """Return the words before the cursor and the incomplete word, all without their quotes."""
         if "_NATSLAB_LINE" not in os.environ:
             return super().get_completion_args()
-        *words, incomplete = _words(os.environ["_NATSLAB_LINE"])
+        *words, incomplete = _split_line(os.environ["_NATSLAB_LINE"])
         return words[1:], incomplete
 
     def format_completion(self, item: CompletionItem[Any]) -> str:
@@ -60,10 +60,10 @@ class Bash(BashComplete):
         prefix = os.environ["_NATSLAB_LINE"].removesuffix(os.environ["_NATSLAB_WORD"])
         closed = _CLOSED.match(prefix)
         open_quote = prefix[closed.end() :][:1] if closed else ""
-        return f"{item.type},{bash_completion(item.value.removeprefix(_words(prefix)[-1]), open_quote)}"
+        return f"{item.type},{bash_completion(item.value.removeprefix(_split_line(prefix)[-1]), open_quote)}"
 
 
-def _words(line: str) -> list[str]:
+def _split_line(line: str) -> list[str]:
     """Split a line up to the cursor; the last word is empty if the line ends between two words."""
     # Unlike bash, shlex keeps the backslash of \$ and \` inside double quotes.
     *words, last = (re.sub(r"\\(?=[$`])", "", word) for word in split_arg_string(f"{line}x"))

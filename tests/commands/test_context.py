@@ -73,7 +73,7 @@ def test_selected_for_terminals_and_not_for_cells(
     go("pub a b")
     go("ctx select lab")
     monkeypatch.setattr("sys.stdin", None)
-    assert nats_command.do(["pub", "a", "b"]) == 0
+    assert nats_command.run_words(["pub", "a", "b"]) == 0
     assert mentions(capsys.readouterr().out, "1 byte", "a")
     assert not frontend.streams_output()
     assert go("ctx -").name == "away"

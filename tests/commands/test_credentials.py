@@ -148,7 +148,10 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     assert user_seen(f"--context shop {flags}") == user
     monkeypatch.setenv("NATS_CONTEXT", "nats/context/shop.json")
     assert (
-        nats_command.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.replace("'", "").split()]) == 0
+        nats_command.run_words(
+            ["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.replace("'", "").split()]
+        )
+        == 0
     )
     assert json.loads(capsys.readouterr().out)["data"]["user"] == user
 
@@ -165,7 +168,7 @@ def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, d
     for name, value in {**variables, "SECRET": PASSWORD}.items():
         monkeypatch.setenv(name, value)
     expected = {"user": "ann"} if "ann" in flags else {"nkey": keys.public_key(SEED)}
-    assert nats_command.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
+    assert nats_command.run_words(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
     assert json.loads(capsys.readouterr().out)["data"]["user"] in expected.values()
     go(f"natslab attach {flags}")
     assert current_session().attached.survey.observers[0].client.identity == expected
@@ -284,9 +287,11 @@ def test_a_damaged_context_costs_only_itself(server):
     Path("nats/context/deep.json").write_text("[" * 100_000)
     listed = go("context ls")
     assert [row[0] for row in listed.rows] == ["shop"] and mentions(listed.notes[0], "deep.json")
-    assert nats_command.do(["auth", "operator", "ls"]) == 0
+    assert nats_command.run_words(["auth", "operator", "ls"]) == 0
     assert (
-        nats_command.do(["--context", "deep", "--no-context", "rtt", "1", "-s", f"bob:pw@{server.address}"])
+        nats_command.run_words(
+            ["--context", "deep", "--no-context", "rtt", "1", "-s", f"bob:pw@{server.address}"]
+        )
         == 0
     )
     go("context rm deep -f")
