@@ -134,7 +134,7 @@ class Lab:
         self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
         self.served: Metrics | None = None
-        hub.explain = lambda *violation: self.permissions.explain(*violation)
+        hub.explain_violation = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
         self._started: list[Any] = []
 
@@ -546,7 +546,7 @@ class Lab:
         ['n1']
         """
         names = [server] if server else list(self.fleet.servers)
-        clients = self.hub.on_this_loop
+        clients = self.hub.clients_on_this_loop
         result = self.do(
             configuring.configure(self.fleet, text, names, reset=reset, force=force, clients=clients)
         )
@@ -702,7 +702,7 @@ class Lab:
         """Wait at most `timeout` seconds until the lab's clients and its auth callout have reconnected."""
         if self.fleet.callout:
             await self.fleet.callout.serve()
-        await self.hub.reconnected(timeout)
+        await self.hub.wait_reconnected(timeout)
 
     def run(self, command: str, body: str | None = None) -> Any:
         """Run one command on this lab, wait for it, and return its result. Nothing is printed.
@@ -799,7 +799,7 @@ class Lab:
         await self.hub.sync(timeout, without=self._frozen_servers())
         self._reports.flush()
         if await self._traces.settled(max(0.01, deadline - time.monotonic())):
-            self.hub.cool()
+            self.hub.reset_rates()
         self._reports.read()
         if self._watch:
             await settled(

@@ -62,11 +62,11 @@ class Run:
         assert self._leader.stdin is not None
         request = {**job, "payload": base64.b64encode(payload).decode()}
         self._leader.stdin.write(json.dumps(request).encode() + b"\n")
-        self.cids = (await self._until("ready"))["ready"]
+        self.cids = (await self._read_until("ready"))["ready"]
 
     async def results(self) -> list[Meter]:
         """Wait for the run to finish, and return each client's meter. Connections stay open until `kill`."""
-        return [Meter(fields) for fields in (await self._until("done"))["done"]]
+        return [Meter(fields) for fields in (await self._read_until("done"))["done"]]
 
     async def _read_until(self, key: str) -> dict[str, Any]:
         """Read the leader's messages, reporting progress, and return the first that has `key`.

@@ -70,7 +70,7 @@ def parse_addresses(urls: str) -> list[Address]:
         raise ClientError("WebSocket URLs and other URLs cannot be mixed.", "List only one kind.")
     secure = next((scheme for scheme in schemes if scheme in ("tls", "wss")), None)
     return [
-        _address(match, secure or scheme, _DEFAULT_PORTS[scheme])
+        _make_address(match, secure or scheme, _DEFAULT_PORTS[scheme])
         for match, scheme in zip(matches, schemes, strict=True)
     ]
 
@@ -80,7 +80,7 @@ def _is_complete(match: re.Match[str]) -> bool:
     return 0 < int(match["port"]) < 65536 if match["port"] else bool(match["host"])
 
 
-def _address(match: re.Match[str], scheme: str, default_port: int) -> Address:
+def _make_address(match: re.Match[str], scheme: str, default_port: int) -> Address:
     """Return the Address for a matched URL. The host defaults to 127.0.0.1; only ws(s) keeps a path."""
     userinfo = None
     if match["userinfo"]:

@@ -15,7 +15,7 @@ from natslab.auth.logins.attempt import CLOSED, REFUSED, TIMEOUT, Attempt
 from natslab.auth.logins.refusal import LoginRefused, review
 
 
-class Authenticating(Client):
+class AuthenticatingClient(Client):
     """A nats-py client whose `refusal` explains why the last login was refused or ended, if known."""
 
     refusal: LoginRefused | None = None
@@ -53,21 +53,21 @@ class Authenticating(Client):
             try:
                 await super()._process_connect_init()
             except (TimeoutError, asyncio.CancelledError):  # a caller's timeout cancels
-                self._answered(TIMEOUT)
+                self._review_login(TIMEOUT)
                 raise
             except ConnectionError:
-                refusal = REFUSED.search(self._unread(duplicate))
-                self._answered(refusal[0] if refusal else CLOSED)
+                refusal = REFUSED.search(self._read_remaining(duplicate))
+                self._review_login(refusal[0] if refusal else CLOSED)
                 if refusal:
                     raise nats.errors.Error(f"nats: '{refusal[0]}'") from None
                 raise
             except nats.errors.Error as e:
                 if match := REFUSED.search(str(e)):
-                    self._answered(match[0])
+                    self._review_login(match[0])
                 raise
-        self._answered("" if self.is_connected else CLOSED)
+        self._review_login("" if self.is_connected else CLOSED)
 
-    def _unread(self, duplicate: socket.socket | None) -> str:
+    def _read_remaining(self, duplicate: socket.socket | None) -> str:
         """Return the text that arrived before the connection broke but was not parsed.
 
         `duplicate` is a duplicate of the socket, from which any waiting bytes are read too.
@@ -81,10 +81,10 @@ class Authenticating(Client):
     async def _process_err(self, err_msg: str) -> None:
         """Handle an -ERR from the server, first updating `refusal` if it refuses or ends the login."""
         if match := REFUSED.search(err_msg):
-            self._answered(match[0].title())  # restore the server's capitals, which nats-py has lowered
+            self._review_login(match[0].title())  # restore the server's capitals, which nats-py has lowered
         await super()._process_err(err_msg)
 
-    def _answered(self, answer: str) -> None:
+    def _review_login(self, answer: str) -> None:
         """Set `refusal` from the server's `answer` to the current login attempt ("": accepted)."""
         if self._attempt is not None:
             attempt = dataclasses.replace(self._attempt, answer=answer, closed=lambda: self.is_closed)

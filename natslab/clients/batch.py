@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator
 
-from natslab.clients.headers import header_block, too_large
+from natslab.clients.headers import encode_headers, too_large_error
 
-CHUNK = 128 * 1024  # bytes written at once
+CHUNK_SIZE = 128 * 1024  # bytes written at once
 
 
-def frames(
+def encode_chunks(
     subject: str,
     payload: bytes | Iterable[bytes],
     count: int | None,
@@ -26,14 +26,14 @@ def frames(
     count: with one payload, the number of messages (None: 1); with an iterable, the maximum to take.
     limit: the server's max_payload, in bytes. A larger message raises TooLarge.
     """
-    block = header_block(headers) if headers is not None else b""
+    block = encode_headers(headers) if headers is not None else b""
     verb = "HPUB" if headers is not None else "PUB"
     prefix = f"{verb} {subject} {reply} " if reply else f"{verb} {subject} "
 
     def encode(body: bytes) -> bytes:
         """Return the protocol frame for one payload. Raises TooLarge."""
         if len(body) + len(block) > limit:
-            raise too_large(len(body), len(block), limit)
+            raise too_large_error(len(body), len(block), limit)
         sizes = f"{len(block)} {len(block) + len(body)}" if headers is not None else f"{len(body)}"
         return b"".join((f"{prefix}{sizes}\r\n".encode(), block, body, b"\r\n"))
 
@@ -41,7 +41,7 @@ def frames(
         body = bytes(payload)
         encoded = encode(body)
         remaining = 1 if count is None else count
-        per_chunk = max(1, CHUNK // len(encoded))
+        per_chunk = max(1, CHUNK_SIZE // len(encoded))
         chunk = encoded * min(per_chunk, max(remaining, 0))
         while remaining > 0:
             n = min(per_chunk, remaining)
@@ -55,7 +55,7 @@ def frames(
         parts.append(encoded)
         buffered += len(encoded)
         size += len(body)
-        if buffered >= CHUNK:
+        if buffered >= CHUNK_SIZE:
             yield b"".join(parts), len(parts), size
             parts, size, buffered = [], 0, 0
     if parts:

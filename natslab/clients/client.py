@@ -27,20 +27,20 @@ from nats.aio.subscription import Subscription as NatsSubscription
 from natslab._util.files import load_json
 from natslab._util.subjects import matches
 from natslab.clients import js_publish, records
-from natslab.clients.batch import frames
-from natslab.clients.connection import Connection
+from natslab.clients.batch import encode_chunks
+from natslab.clients.connection import LabConnection
 from natslab.clients.headers import (
-    HEAD,
+    EMPTY_BLOCK_SIZE,
     TRACE,
     TRACE_PREFIX,
     TooLarge,
     header_size,
-    too_large,
-    without_trace,
+    strip_trace,
+    too_large_error,
 )
-from natslab.clients.in_flight import PendingRequest, asking, is_untraced, untraced
+from natslab.clients.in_flight import PendingRequest, current_request, is_untraced, untraced
 from natslab.clients.js_publish import PubAck
-from natslab.clients.meter import Meter, Stores
+from natslab.clients.meter import Meter, StoreMeter
 from natslab.clients.subject import check_subject
 from natslab.errors import ClientError, NoResponders, Timeout
 
@@ -51,23 +51,23 @@ if TYPE_CHECKING:
 
 __all__ = ["TRACE", "TRACE_PREFIX", "Client", "TooLarge", "untraced"]
 
-KEPT = 256  # bytes of a payload that are reported
-REQUEST = 4_000  # bytes of a JetStream API request that are remembered
-RECENT, RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
-QUIET = 8192  # remembered reply subjects of JetStream requests, whose replies are not reported
-EXPLAINED = 20  # permissions violations explained per second
-STALLED = 5.0  # seconds without progress after which publish_many gives up
+MAX_REPORTED_PAYLOAD = 256  # bytes of a payload that are reported
+MAX_API_BODY = 4_000  # bytes of a JetStream API request that are remembered
+MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
+MAX_MUTED = 8192  # remembered reply subjects of JetStream requests, whose replies are not reported
+MAX_EXPLAINED = 20  # permissions violations explained per second
+STALL_TIMEOUT = 5.0  # seconds without progress after which publish_many gives up
 
 _REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d+)"', re.IGNORECASE)
 
 
 # An ack subject as the server generates it, which needs no further validation.
 _ACK = re.compile(r"\$JS\.ACK\.[!-~]+")
-_LOOKS = re.compile(r"\.(?:INFO|LIST|NAMES|MSG\.GET|MSG\.NEXT|DIRECT\.GET)(?:\.|$)")
-_MAKES = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:CREATE|UPDATE|RESTORE)\.[^.]+")
+_READ_ONLY_API = re.compile(r"\.(?:INFO|LIST|NAMES|MSG\.GET|MSG\.NEXT|DIRECT\.GET)(?:\.|$)")
+_STREAM_CHANGE = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:CREATE|UPDATE|RESTORE)\.[^.]+")
 
 
-class Client(Connection):
+class Client(LabConnection):
     """A nats-py client whose activity appears on the lab's tape; get one from `lab.connect`.
 
     All of nats-py's API works as usual, and the client reconnects forever. It adds `publish_many`, `gather`,
@@ -101,32 +101,36 @@ class Client(Connection):
         self.trace = traceable
         #: Whether it holds consumer deliveries until the user acknowledges them.
         self.holds = False
-        self._counter = itertools.count(1)
+        self._message_ids = itertools.count(1)
         # The last traced messages, in case the server refuses them because of their trace header.
-        self._recent: deque[tuple[int, str, str, bytes, dict[str, Any] | None]] = deque(maxlen=RECENT)
-        self._out = Meter(label, "pub")
-        self._in = Meter(label, "recv")
-        self._lost = Meter(label, "drop")
-        self._stores = Stores(label)
+        self._recent: deque[tuple[int, str, str, bytes, dict[str, Any] | None]] = deque(maxlen=MAX_RECENT)
+        self._pub_meter = Meter(label, "pub")
+        self._recv_meter = Meter(label, "recv")
+        self._drop_meter = Meter(label, "drop")
+        self._store_meter = StoreMeter(label)
         # The reply subjects of JetStream requests, newest last.
-        self._quiet: dict[bytes, None] = {}
+        self._muted: dict[bytes, None] = {}
         self._pull_inboxes: dict[str, str] = {}  # the reply subject of the last pull from each consumer
         # The two lookups of the hot path.
-        self._fast_out = self._out.fast
-        self._fast_in = self._in.fast
-        self._nothing: asyncio.Future[None] = self.loop.create_future()
-        self._nothing.set_result(None)
+        self._fast_pub = self._pub_meter.fast
+        self._fast_recv = self._recv_meter.fast
+        self._done_future: asyncio.Future[None] = self.loop.create_future()
+        self._done_future.set_result(None)
         # The last permissions violations: time, the server's message, and our explanation.
-        self._violations: deque[tuple[float, str, str]] = deque(maxlen=EXPLAINED)
-        self.refused.add(self._explain)
+        self._violations: deque[tuple[float, str, str]] = deque(maxlen=MAX_EXPLAINED)
+        self.refused.add(self._explain_violation)
 
-    def _explain(self, _: object, message: str) -> None:
+    def _explain_violation(self, _: object, message: str) -> None:
         """Have the registry explain a permissions violation, and remember it; at most 20 a second."""
         now, violations = time.monotonic(), self._violations
-        if len(violations) < EXPLAINED or now - violations[0][0] > 1:
+        if len(violations) < MAX_EXPLAINED or now - violations[0][0] > 1:
             with contextlib.suppress(Exception):  # an exception would end nats-py's read loop
                 violations.append(
-                    (now, message, self.hub.explain(self, message, "error_cb" not in self._user))
+                    (
+                        now,
+                        message,
+                        self.hub.explain_violation(self, message, "error_cb" not in self._user_callbacks),
+                    )
                 )
 
     async def _on_error(self, e: Exception) -> None:
@@ -146,26 +150,26 @@ class Client(Connection):
                 timeout.add_note(explanation)
                 return
 
-    def _admit(self) -> None:
+    def _register(self) -> None:
         """Register this client on its first connect, with any account that an auth callout granted."""
-        if granted := self.hub.admitted(self._server_info["server_id"], self._client_id or 0):
+        if granted := self.hub.find_grant(self._server_info["server_id"], self._client_id or 0):
             self.trace, self.account = granted
-        self.hub.admit(self)
+        self.hub.register(self)
 
-    def _dropped(self, e: nats.errors.SlowConsumerError) -> None:
+    def _on_slow_consumer(self, e: nats.errors.SlowConsumerError) -> None:
         """Count a message that nats-py dropped, in the drop meter and the subscription's backlog."""
-        self._lost.add(e.sid, e.subject, 0, pattern=e.sub._subject, sid=e.sid, queue=e.sub._queue or "")
-        self.hub.backlogs.dropped(self, e.sub)
+        self._drop_meter.add(e.sid, e.subject, 0, pattern=e.sub._subject, sid=e.sid, queue=e.sub._queue or "")
+        self.hub.backlogs.record_drop(self, e.sub)
 
-    async def _complained(self, reason: str) -> None:
+    async def _on_server_error(self, reason: str) -> None:
         """Handle a non-fatal error: resend messages whose trace header was refused, or else report it."""
         refused = _REFUSED_TRACE.search(reason)
         if refused is not None:
-            await self._without_traces(int(refused[1]))
+            await self._resend_untraced(int(refused[1]))
         else:
-            self._tell_state("open", reason)
+            self._report_state("open", reason)
 
-    async def _without_traces(self, first: int) -> None:
+    async def _resend_untraced(self, first: int) -> None:
         """Turn tracing off, and republish without a trace header the recent messages from number `first` on.
 
         After a reload with new permissions the server refuses the trace, and drops the message with it
@@ -177,7 +181,7 @@ class Client(Connection):
         refused = [entry for entry in self._recent if entry[0] >= first]
         self._recent.clear()
         for n, subject, reply, payload, headers in refused:
-            self.hub.awaited.pop(f"c/{self.no}/{n}", None)
+            self.hub.pending_traces.pop(f"c/{self.no}/{n}", None)
             with contextlib.suppress(nats.errors.Error):
                 await super()._send_publish(subject, reply, payload, len(payload), headers)
 
@@ -185,29 +189,29 @@ class Client(Connection):
 
     async def _send_subscribe(self, sub: NatsSubscription) -> None:
         """Record and report a new subscription, then send SUB."""
-        self.hub.services.subscribed(self, sub)
-        self.usage.subscribe(sub._subject, sub._queue or "", self.inbox_prefix)
-        self._tell_sub(sub, limit=sub._max_msgs)
+        self.hub.services.track(self, sub)
+        self.usage.record_subscription(sub._subject, sub._queue or "", self.inbox_prefix)
+        self._report_subscription(sub, limit=sub._max_msgs)
         await super()._send_subscribe(sub)
 
     async def _send_unsubscribe(self, sid: int, limit: int = 0) -> None:
         """Send UNSUB, first reporting the subscription's new message `limit` if there is one."""
         sub = self._subs.get(sid)
         if limit > 0 and sub is not None:
-            self._tell_sub(sub, limit=limit)
+            self._report_subscription(sub, limit=limit)
         await super()._send_unsubscribe(sid, limit)
 
     def _remove_sub(self, sid: int, max_msgs: int = 0) -> None:
         """Report a subscription as closed, and remove it."""
         sub = self._subs.get(sid)
         if sub is not None:
-            self._tell_sub(sub, "closed")
+            self._report_subscription(sub, "closed")
         super()._remove_sub(sid, max_msgs)
 
-    def _tell_sub(self, sub: NatsSubscription, state: Any = "open", limit: int = 0) -> None:
+    def _report_subscription(self, sub: NatsSubscription, state: Any = "open", limit: int = 0) -> None:
         """Report a subscription's state and limit to the registry, after any pending counts."""
-        self.hub.turn()
-        self.hub.tell(
+        self.hub.flush_counts()
+        self.hub.add_report(
             records.Subscription(
                 at=time.time(),
                 client=self.label,
@@ -229,8 +233,8 @@ class Client(Connection):
 
         A message without headers for a busy subscription is counted and queued directly.
         """
-        tally = self._fast_in.get(sid)
-        if tally is not None and headers is None and subject not in self._quiet:
+        tally = self._fast_recv.get(sid)
+        if tally is not None and headers is None and subject not in self._muted:
             sub = self._subs.get(sid)
             size = len(data)
             if (
@@ -256,7 +260,7 @@ class Client(Connection):
                 sub._received += 1
                 sub._pending_size += size
                 sub._pending_queue.put_nowait(message)
-                return self._nothing
+                return self._done_future
         return self._deliver(sid, subject, reply, data, headers)
 
     def _deliver(
@@ -265,15 +269,15 @@ class Client(Connection):
         """Strip a message's trace header, report or count it, and return nats-py's delivery coroutine."""
         message_id = status = ""
         if reply and not reply.startswith(b"$JS."):
-            self.usage.asked(reply.decode(errors="replace"))
+            self.usage.record_request(reply.decode(errors="replace"))
         if headers is not None:
             status = headers[9:12].decode("ascii", "replace") if headers[8:9] == b" " else ""
-            headers, message_id = without_trace(headers)
+            headers, message_id = strip_trace(headers)
         sub = self._subs.get(sid)
-        if sub is not None and subject not in self._quiet:
+        if sub is not None and subject not in self._muted:
             now = time.time()
             if not sub._pending_queue.empty():
-                self.hub.backlogs.waits(self, sub)
+                self.hub.backlogs.track(self, sub)
             is_last = sub._max_msgs > 0 and sub._received + 1 >= sub._max_msgs
             text = subject.decode(errors="replace")
             if "\ufffd" in text:
@@ -282,8 +286,8 @@ class Client(Connection):
                 subject = text.encode()
             # A message with an ID is always reported individually: its trace names its receivers too, and
             # could not be matched to a message that was only counted.
-            if self._in.single(now) or message_id:
-                self.hub.tell(
+            if self._recv_meter.should_report(now) or message_id:
+                self.hub.add_report(
                     records.Delivered(
                         at=now,
                         client=self.label,
@@ -296,11 +300,11 @@ class Client(Connection):
                         size=len(data),
                         status=status,
                         held=self.holds and reply.startswith(b"$JS.ACK."),
-                        overheard=reply.startswith(b"$JS.ACK.") and self._only_listens(sub._subject),
+                        overheard=reply.startswith(b"$JS.ACK.") and self._is_observer(sub._subject),
                     )
                 )
             else:
-                self._in.add(
+                self._recv_meter.add(
                     sid,
                     text,
                     len(data),
@@ -309,7 +313,7 @@ class Client(Connection):
                     queue=sub._queue or "",
                 )
             if is_last:
-                self._tell_sub(sub, "closed", sub._max_msgs)
+                self._report_subscription(sub, "closed", sub._max_msgs)
         return super()._process_msg(sid, subject, reply, data, cast(bytes, headers))
 
     # --- publishing -------------------------------------------------------------------------
@@ -326,7 +330,7 @@ class Client(Connection):
         It gets a trace header if tracing applies. Raises TooLarge, which states both sizes, if it exceeds the
         server's max_payload.
         """
-        tally = self._fast_out.get(subject)
+        tally = self._fast_pub.get(subject)
         if (
             (tally is not None or _ACK.fullmatch(subject))
             and not reply
@@ -342,8 +346,8 @@ class Client(Connection):
                 tally.count += 1
                 tally.bytes += size
             else:
-                self.hub.acked(subject, self.label)
-                self.usage.ack(subject)
+                self.hub.record_ack(subject, self.label)
+                self.usage.record_ack(subject)
             stats = self.stats
             stats["out_msgs"] += 1
             stats["out_bytes"] += size
@@ -359,7 +363,7 @@ class Client(Connection):
         except TooLarge:
             raise
         except nats.errors.MaxPayloadError:
-            raise too_large(len(payload), 0, self._max_payload) from None
+            raise too_large_error(len(payload), 0, self._max_payload) from None
 
     async def _send_publish(
         self, subject: str, reply: str, payload: bytes, payload_size: int, headers: dict[str, Any] | None
@@ -374,41 +378,41 @@ class Client(Connection):
             header_bytes = header_size(headers)
             if header_bytes < 0:  # nats-py raises the error for invalid headers
                 await super()._send_publish(subject, reply, payload, payload_size, headers)
-                header_bytes = HEAD
+                header_bytes = EMPTY_BLOCK_SIZE
             elif payload_size + header_bytes > self._max_payload:
                 # The server counts the headers too, and would close the connection (measured).
-                raise too_large(payload_size, header_bytes, self._max_payload)
-        self.usage.publish(subject)
+                raise too_large_error(payload_size, header_bytes, self._max_payload)
+        self.usage.record_publish(subject)
         if reply:
-            self.usage.request, self.last_reply = subject, reply
+            self.usage.last_request, self.last_reply = subject, reply
             if ".CONSUMER.MSG.NEXT." in subject:
                 self._pull_inboxes[subject] = reply
         if subject.startswith("$JS."):
             if subject.startswith("$JS.ACK."):
-                self.hub.acked(subject, self.label)
+                self.hub.record_ack(subject, self.label)
             if reply:
-                self._hush(reply)
-            if ".API." in subject and not _LOOKS.search(subject):
-                self.hub.asked(subject, self.label, bytes(payload[:REQUEST]))
+                self._mute(reply)
+            if ".API." in subject and not _READ_ONLY_API.search(subject):
+                self.hub.record_api_request(subject, self.label, bytes(payload[:MAX_API_BODY]))
             # Acks and API requests are not reported: a source observes the acks, and the rest is clutter.
             await super()._send_publish(subject, reply, payload, payload_size, headers)
             return
         memoryview(payload)  # raises TypeError as nats-py would, before the message is counted
         now = time.time()
-        request = asking.get()
-        if request is not None and request.used:
+        request = current_request.get()
+        if request is not None and request.reported:
             request = None
         if request is not None and request.stored and reply:
-            self._hush(reply)
-        if self._out.single(now):
-            headers = self._tell_published(
+            self._mute(reply)
+        if self._pub_meter.should_report(now):
+            headers = self._report_publish(
                 now, subject, reply, payload, payload_size, headers, header_bytes, request
             )
         else:
-            self._out.add(subject, subject, payload_size)
+            self._pub_meter.add(subject, subject, payload_size)
         await super()._send_publish(subject, reply, payload, payload_size, headers)
 
-    def _only_listens(self, pattern: str) -> bool:
+    def _is_observer(self, pattern: str) -> bool:
         """Return whether `pattern` has wildcards and matches none of this client's pull inboxes.
 
         Such a subscription only sees deliveries that consumers send to other clients.
@@ -417,16 +421,16 @@ class Client(Connection):
             return False
         return not any(matches(pattern, inbox) for inbox in reversed(self._pull_inboxes.values()))
 
-    def _hush(self, reply: str) -> None:
+    def _mute(self, reply: str) -> None:
         """Exclude messages to this reply subject (JetStream API replies, PubAcks) from the reports."""
         key = reply.encode()
-        self._quiet.pop(key, None)
-        self._quiet[key] = None
-        if len(self._quiet) > QUIET:
-            for old in list(self._quiet)[: QUIET // 2]:
-                del self._quiet[old]
+        self._muted.pop(key, None)
+        self._muted[key] = None
+        if len(self._muted) > MAX_MUTED:
+            for old in list(self._muted)[: MAX_MUTED // 2]:
+                del self._muted[old]
 
-    def _tell_published(
+    def _report_publish(
         self,
         now: float,
         subject: str,
@@ -441,7 +445,7 @@ class Client(Connection):
 
         `header_bytes` is the size of the header block. Stores the report in `request`, if there is one.
         """
-        n = next(self._counter)
+        n = next(self._message_ids)
         given = headers or {}
         target = f"{TRACE_PREFIX}{self.no}.{n}"
         has_trace = headers is not None and TRACE in headers
@@ -451,11 +455,11 @@ class Client(Connection):
             and not has_trace
             and (request is None or not request.stored)
             and not is_untraced()
-            and self.hub.traceable(subject)
-            and size + (header_bytes or HEAD) + len(TRACE) + len(target) + 4 <= self._max_payload
+            and self.hub.is_traceable(subject)
+            and size + (header_bytes or EMPTY_BLOCK_SIZE) + len(TRACE) + len(target) + 4 <= self._max_payload
         )
         if traced:
-            if size <= RECENT_SIZE:
+            if size <= MAX_RECENT_SIZE:
                 self._recent.append((n, subject, reply, bytes(payload), headers))
             headers = {**given, TRACE: target}
         report = records.Published(
@@ -465,15 +469,15 @@ class Client(Connection):
             subject=subject,
             reply=reply,
             size=size,
-            payload=bytes(payload[:KEPT]),
+            payload=bytes(payload[:MAX_REPORTED_PAYLOAD]),
             headers=tuple(given.items()),
             traced=traced,
             timeout=request.timeout if request is not None and not request.stored else 0.0,
             dry=str(given.get("Nats-Trace-Only", "")).lower() in ("true", "1", "on"),
         )
         if request is not None:
-            request.used, request.told, request.at = True, report, now
-        self.hub.tell(report)
+            request.reported, request.report, request.at = True, report, now
+        self.hub.add_report(report)
         return headers
 
     async def publish_many(
@@ -502,30 +506,32 @@ class Client(Connection):
         if reply:
             check_subject(reply)
         sent = 0
-        for chunk, messages, size in frames(subject, payload, count, reply, headers, self._max_payload):
+        for chunk, messages, size in encode_chunks(
+            subject, payload, count, reply, headers, self._max_payload
+        ):
             if self._status != NatsClient.CONNECTED or self._transport is None:
-                raise self._lost_after(sent)
+                raise self._connection_lost_error(sent)
             self.push()  # earlier publishes go first
-            self._out.add(subject, subject, size, count=messages, fast=False)
-            self.usage.publish(subject, messages)
+            self._pub_meter.add(subject, subject, size, count=messages, fast=False)
+            self.usage.record_publish(subject, messages)
             self.stats["out_msgs"] += messages
             self.stats["out_bytes"] += size
             self._transport.write(chunk)
             sent += messages
             try:
-                async with asyncio.timeout(STALLED):
+                async with asyncio.timeout(STALL_TIMEOUT):
                     await self._transport.drain()  # type: ignore[no-untyped-call]
             except TimeoutError:
                 raise Timeout(
-                    f"The server has taken nothing for {STALLED:g} s; {sent} messages were handed over.",
+                    f"The server has taken nothing for {STALL_TIMEOUT:g} s; {sent} messages were handed over.",
                     "Is it frozen? `%natslab thaw` ends that.",
                 ) from None
             except OSError:
-                raise self._lost_after(sent) from None
+                raise self._connection_lost_error(sent) from None
             await asyncio.sleep(0)  # let other tasks run
         return sent
 
-    def _lost_after(self, sent: int) -> ClientError:
+    def _connection_lost_error(self, sent: int) -> ClientError:
         """Return the error that the connection was lost after `sent` messages."""
         return ClientError(
             f"The connection of {self.label} was lost after {sent} messages.",
@@ -568,35 +574,35 @@ class Client(Connection):
         `timeout` is in seconds. Raises nats-py's NoRespondersError or TimeoutError; the latter has a note if
         a permissions violation caused it.
         """
-        pending = asking.get()
-        if pending is not None and pending.stored and not pending.used:
+        pending = current_request.get()
+        if pending is not None and pending.stored and not pending.reported:
             pending.timeout = timeout  # a publish to a stream, which is a request
         else:
             pending = PendingRequest(timeout)
-        token = asking.set(pending)
+        token = current_request.set(pending)
         task = asyncio.current_task()
         cancelled = task.cancelling() if task is not None else 0
         began = time.monotonic()
         try:
             response = await super().request(subject, payload, timeout, old_style, headers)
         except nats.errors.NoRespondersError:
-            self._tell_outcome(pending, "no responders", 0)
+            self._report_outcome(pending, "no responders", 0)
             raise
         except nats.errors.TimeoutError as e:
-            self._tell_outcome(pending, "timeout", 0)
+            self._report_outcome(pending, "timeout", 0)
             self._note_violation(e, subject, began)
             raise
         finally:
-            asking.reset(token)
-        self._tell_outcome(pending, "answered", 1, response)
+            current_request.reset(token)
+        self._report_outcome(pending, "answered", 1, response)
         if task is not None and task.cancelling() > cancelled:
             # nats-py, and asyncio before Python 3.12, lose a cancellation that arrives with the reply, so a
             # loop of requests would continue.
             raise asyncio.CancelledError
-        if _MAKES.fullmatch(subject):
+        if _STREAM_CHANGE.fullmatch(subject):
             # Stored messages must not carry a trace header, and the next publish may precede any stream
             # report.
-            self.hub.captured(_subjects(response.data))
+            self.hub.on_stream_subjects(_stream_subjects(response.data))
         return response
 
     async def gather(
@@ -626,11 +632,11 @@ class Client(Connection):
         responses: list[Msg] = []
         inbox = self.new_inbox()
         sub = await self.subscribe(inbox)
-        token = asking.set(pending)
+        token = current_request.set(pending)
         try:
             await self.publish(subject, payload, inbox, headers)
         finally:
-            asking.reset(token)
+            current_request.reset(token)
         deadline = time.monotonic() + timeout
         try:
             while not replies or len(responses) < replies:
@@ -641,7 +647,7 @@ class Client(Connection):
                     break
                 response = await sub.next_msg(remaining)
                 if not response.data and (response.headers or {}).get("Status") == "503":
-                    self._tell_outcome(pending, "no responders", 0)
+                    self._report_outcome(pending, "no responders", 0)
                     raise NoResponders(
                         f"Nobody subscribes to {subject}.", "Start a responder, for example: %nats reply"
                     )
@@ -656,10 +662,10 @@ class Client(Connection):
                     await sub.unsubscribe()
         enough = len(responses) >= max(1, replies)
         sole = responses[0] if len(responses) == 1 else None
-        self._tell_outcome(pending, "answered" if enough else "timeout", len(responses), sole)
+        self._report_outcome(pending, "answered" if enough else "timeout", len(responses), sole)
         return responses
 
-    def _tell_outcome(
+    def _report_outcome(
         self, request: PendingRequest, outcome: Any, count: int, reply: Msg | None = None
     ) -> None:
         """Report how a request ended, with `count` replies; "error" if `reply` has service error headers.
@@ -674,11 +680,11 @@ class Client(Connection):
             str(headers[name])
             for name in ("Nats-Service-Error-Code", "Nats-Service-Error")
             if name in headers
-        )[:KEPT]
+        )[:MAX_REPORTED_PAYLOAD]
         if error and outcome == "answered":
             outcome = "error"
         now = time.time()
-        self.hub.tell(
+        self.hub.add_report(
             records.Outcome(
                 at=now,
                 client=self.label,
@@ -698,10 +704,10 @@ class Client(Connection):
         `options` are those of nats-py's `jetstream`, such as `domain` and `timeout`.
         """
         from natslab.clients.js_context import (
-            Context,  # nats.js is slow to import
+            ReportingContext,  # nats.js is slow to import
         )
 
-        return Context(self, self.tell_stored, self.tell_refused, **options)
+        return ReportingContext(self, self.tell_stored, self.tell_refused, **options)
 
     async def store(
         self,
@@ -719,24 +725,26 @@ class Client(Connection):
 
     def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
         """Report or count that a stream acknowledged the publish `ask`, whose payload had `size` bytes."""
-        published, stream = ask.told, self.hub.called(ack.domain, ack.stream)
+        published, stream = ask.report, self.hub.stream_label(ack.domain, ack.stream)
         if published is not None:
-            self.hub.tell(js_publish.stored(published, stream, ack.seq, duplicate=ack.duplicate))
+            self.hub.add_report(
+                js_publish.make_stored_report(published, stream, ack.seq, duplicate=ack.duplicate)
+            )
         elif ack.duplicate:
-            self._stores.other(stream, 0, "")
+            self._store_meter.add_unstored(stream, 0, "")
         else:
-            self._stores.add(stream, subject, ack.seq, size)
+            self._store_meter.add(stream, subject, ack.seq, size)
 
     def tell_refused(self, ask: PendingRequest, stream: str, code: int, error: str) -> None:
         """Report or count that a stream refused the publish `ask`, with the server's code and description."""
-        published = ask.told
+        published = ask.report
         if published is not None:
-            self.hub.tell(js_publish.stored(published, stream, 0, code=code, error=error))
+            self.hub.add_report(js_publish.make_stored_report(published, stream, 0, code=code, error=error))
         else:
-            self._stores.other(stream, code, error)
+            self._store_meter.add_unstored(stream, code, error)
 
 
-def _subjects(reply: bytes) -> list[str]:
+def _stream_subjects(reply: bytes) -> list[str]:
     """Return the stream's subjects from a JetStream API reply; [] if it has none or is malformed."""
     try:
         info = load_json(reply)

@@ -17,8 +17,8 @@ from nats.aio.client import Client as NatsClient
 
 from natslab._util.listeners import Listeners
 from natslab.clients import records
-from natslab.clients.authenticating import Authenticating
-from natslab.clients.headers import read_lines
+from natslab.clients.authenticating import AuthenticatingClient
+from natslab.clients.headers import parse_header_lines
 from natslab.clients.tls import limit_shutdown, raise_alert
 from natslab.clients.tls_errors import handshake_error
 from natslab.clients.usage import Usage
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from natslab.clients.registry import ClientRegistry
 
 
-class _GiveUp(Exception):
+class _AbortConnect(Exception):
     """Raised in the error callback to end nats-py's endless retries of the first connect."""
 
     def __init__(self, cause: Exception) -> None:
@@ -36,7 +36,7 @@ class _GiveUp(Exception):
         super().__init__(str(cause))
 
 
-Raw = Callable[[bytes, bytes], None]
+RawHandler = Callable[[bytes, bytes], None]
 
 # Excludes violations by a trace header: the lab's client resends that message without one.
 _VIOLATION = re.compile(
@@ -44,24 +44,24 @@ _VIOLATION = re.compile(
 )
 
 
-async def _nothing() -> None:
+async def _noop() -> None:
     """Do nothing; the awaitable for a message that has already been handled."""
 
 
-class Plain(Authenticating):
+class BaseClient(AuthenticatingClient):
     """A nats-py client with faster header parsing, raw reply inboxes and workarounds for its close bugs."""
 
-    _parse_header_lines = staticmethod(read_lines)
+    _parse_header_lines = staticmethod(parse_header_lines)
     proxy = ""  # the SOCKS proxy that every connection has to use
 
     def __init__(self) -> None:
         super().__init__()
-        self._raw: dict[bytes, Raw] = {}
+        self._raw_handlers: dict[bytes, RawHandler] = {}
         self.dropped = 0  # messages dropped as a slow consumer
         self.usage = Usage()  # filled in only by a lab's clients
         self.last_reply = ""  # the reply subject of its last request; likewise
         #: Notified with the client and the server's message at each permissions violation.
-        self.refused: Listeners[[Plain, str]] = Listeners()
+        self.refused: Listeners[[BaseClient, str]] = Listeners()
 
     @property
     def inbox_prefix(self) -> str:
@@ -82,13 +82,13 @@ class Plain(Authenticating):
         await super()._process_err(err_msg)
 
     @contextlib.asynccontextmanager
-    async def answered(self, came: Raw) -> AsyncIterator[str]:
+    async def answered(self, came: RawHandler) -> AsyncIterator[str]:
         """Subscribe to a new inbox for the block, and yield its subject. For very many replies.
 
         Each reply goes unparsed to `came(header block, payload)`.
         """
         inbox = self.new_inbox()
-        self._raw[inbox.encode()] = came
+        self._raw_handlers[inbox.encode()] = came
         sub = await self.subscribe(inbox)
         try:
             yield inbox
@@ -96,7 +96,7 @@ class Plain(Authenticating):
             if not self.is_closed:
                 with contextlib.suppress(nats.errors.Error):
                     await sub.unsubscribe()
-            del self._raw[inbox.encode()]
+            del self._raw_handlers[inbox.encode()]
 
     async def _process_connect_init(self) -> None:
         """Do the connect handshake, then shorten the TLS shutdown timeout.
@@ -154,14 +154,14 @@ class Plain(Authenticating):
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Coroutine[Any, Any, None]:
         """Pass a message to its raw inbox handler or else to nats-py; return a coroutine to await."""
-        handler = self._raw.get(subject)
+        handler = self._raw_handlers.get(subject)
         if handler is None:
             return super()._process_msg(sid, subject, reply, data, cast(bytes, headers))
         handler(headers or b"", data)
-        return _nothing()
+        return _noop()
 
 
-class Connection(Plain):
+class LabConnection(BaseClient):
     """A lab client's connection: has a label and number, reports its state, and reconnects forever."""
 
     def __init__(self, hub: ClientRegistry, label: str, account: str) -> None:
@@ -176,10 +176,10 @@ class Connection(Plain):
         self.thread = threading.get_ident()
         #: The last asynchronous errors from nats-py, newest last.
         self.mishaps: deque[Exception] = deque(maxlen=20)
-        self._user: dict[str, Callable[..., Awaitable[None]]] = {}
+        self._user_callbacks: dict[str, Callable[..., Awaitable[None]]] = {}
         self._phase = "connecting"
-        self._tries = 0
-        self._why = ""
+        self._failed_attempts = 0
+        self._disconnect_reason = ""
 
     def __repr__(self) -> str:
         state = "closed" if self.is_closed else "open" if self.is_connected else "not connected"
@@ -194,15 +194,15 @@ class Connection(Plain):
 
     # Hooks that Client implements.
 
-    def _admit(self) -> None:
+    def _register(self) -> None:
         """Register the client after its first connect. Subclasses implement this."""
         raise NotImplementedError
 
-    def _dropped(self, e: nats.errors.SlowConsumerError) -> None:
+    def _on_slow_consumer(self, e: nats.errors.SlowConsumerError) -> None:
         """Handle a message that was dropped because its handler is too slow. Subclasses implement this."""
         raise NotImplementedError
 
-    async def _complained(self, reason: str) -> None:
+    async def _on_server_error(self, reason: str) -> None:
         """Handle an error that leaves the connection open. Subclasses implement this."""
         raise NotImplementedError
 
@@ -213,7 +213,7 @@ class Connection(Plain):
         """
         for name in ("error_cb", "disconnected_cb", "closed_cb"):
             if options.get(name) is not None:
-                self._user[name] = options[name]
+                self._user_callbacks[name] = options[name]
         # A lab's servers are killed and restarted often, so retry quickly and forever. Try them in order, so
         # that views are deterministic.
         merged: dict[str, Any] = {
@@ -229,12 +229,12 @@ class Connection(Plain):
         }
         try:
             await self.connect(**merged)
-        except _GiveUp as aborted:
+        except _AbortConnect as aborted:
             await self._abandon()
-            raise self.refusal or self._refusal(aborted.cause, merged) from None
+            raise self.refusal or self._connect_error(aborted.cause, merged) from None
         except (TimeoutError, OSError, nats.errors.Error) as e:
             await self._abandon()
-            raise self.refusal or self._refusal(e, merged) from None
+            raise self.refusal or self._connect_error(e, merged) from None
         except BaseException:
             await self._abandon()
             raise
@@ -246,7 +246,7 @@ class Connection(Plain):
         with contextlib.suppress(Exception):
             await self._close(NatsClient.CLOSED, False)
 
-    def _refusal(self, cause: Exception, options: dict[str, Any]) -> ClientError:
+    def _connect_error(self, cause: Exception, options: dict[str, Any]) -> ClientError:
         """Return a ClientError that explains why the first connect failed with `cause`."""
         addresses = (
             " or ".join(sorted({f"{uri.hostname}:{uri.port}" for uri in self.servers})) or "an unknown place"
@@ -284,15 +284,15 @@ class Connection(Plain):
         """Do the handshake, apply the account's payload limit, register if new, and report "open"."""
         await super()._process_connect_init()
         # nats-py knows only the server's limit, but a trace header must not exceed the account's either.
-        if (limit := self.hub.payloads.get(self.account, -1)) > 0:
+        if (limit := self.hub.max_payloads.get(self.account, -1)) > 0:
             self._max_payload = min(self._max_payload, limit)
         if not self.no:
-            self._admit()
-        self._tell_state("open")
+            self._register()
+        self._report_state("open")
 
     def _process_op_err(self, e: Exception) -> Coroutine[Any, Any, None]:
         """Remember `e` as the reason for the disconnect, and return nats-py's coroutine that handles it."""
-        self._why = words(e)
+        self._disconnect_reason = format_error(e)
         return super()._process_op_err(e)
 
     async def _on_error(self, e: Exception) -> None:
@@ -301,36 +301,36 @@ class Connection(Plain):
         During the first connect, raise _AbortConnect instead, for any non-OSError or once every server has
         failed.
         """
-        callback = self._user.get("error_cb")
+        callback = self._user_callbacks.get("error_cb")
         if callback is not None:
             await callback(e)
         if self._phase == "connecting":
             # nats-py would retry its servers for minutes, but the user wants the error now.
-            self._tries += 1
-            if self._tries >= max(1, len(self._server_pool)) or not isinstance(e, OSError):
-                raise _GiveUp(e)
+            self._failed_attempts += 1
+            if self._failed_attempts >= max(1, len(self._server_pool)) or not isinstance(e, OSError):
+                raise _AbortConnect(e)
             return
         if isinstance(e, nats.errors.SlowConsumerError):
-            self._dropped(e)
+            self._on_slow_consumer(e)
             return
         self.mishaps.append(e)
         if isinstance(e, OSError | nats.errors.UnexpectedEOF) or self._phase != "open":
             return  # a lost connection is reported by _on_disconnected
-        await self._complained(words(e))
+        await self._on_server_error(format_error(e))
 
     async def _on_disconnected(self) -> None:
         """Release the connection ID, report "lost" unless closed, and call the user's disconnected_cb."""
         self.hub.release(self)
         if not self.is_closed:
-            self._tell_state("lost", self._why)
-        callback = self._user.get("disconnected_cb")
+            self._report_state("lost", self._disconnect_reason)
+        callback = self._user_callbacks.get("disconnected_cb")
         if callback is not None:
             await callback()
 
     async def _on_closed(self) -> None:
         """Report the close and unregister the client, then call the user's closed_cb."""
-        self._end()
-        callback = self._user.get("closed_cb")
+        self._mark_closed()
+        callback = self._user_callbacks.get("closed_cb")
         if callback is not None:
             await callback()
 
@@ -340,11 +340,11 @@ class Connection(Plain):
             await super()._close(status, do_cbs)
         finally:
             if self.is_closed:
-                self._end()
+                self._mark_closed()
 
     async def sever(self) -> None:
         """Abort the connection permanently, as if the program had been killed. Data in flight is lost."""
-        self._cut()
+        self._prepare_sever()
         if self._reading_task is not None:
             self._reading_task.cancel()  # nothing may be counted after the close is reported
         transport = getattr(self._transport, "_io_writer", None)
@@ -358,7 +358,7 @@ class Connection(Plain):
 
         The server notices at once; the rest of `sever` is scheduled on the client's loop.
         """
-        self._cut()
+        self._prepare_sever()
         transport = getattr(self._transport, "_io_writer", None)
         if transport is not None:
             with contextlib.suppress(OSError):
@@ -366,28 +366,28 @@ class Connection(Plain):
         with contextlib.suppress(RuntimeError):  # its loop has ended
             asyncio.run_coroutine_threadsafe(self.sever(), self.loop)
 
-    def _cut(self) -> None:
+    def _prepare_sever(self) -> None:
         """Disable reconnecting, report the client as closed, and discard its unsent data."""
         self.options["allow_reconnect"] = False
-        self._end("its connection was cut")
+        self._mark_closed("its connection was cut")
         self._pending.clear()
         self._pending_data_size = 0
 
     def orphaned(self) -> None:
         """Report the client as closed and unregister it, because its event loop was closed."""
-        self._end("its event loop was closed")
+        self._mark_closed("its event loop was closed")
 
-    def _end(self, reason: str = "") -> None:
+    def _mark_closed(self, reason: str = "") -> None:
         """Report "closed" and unregister the client, unless that is done already or it never connected."""
         if self.no and self._phase != "closed":
             self._phase = "closed"
-            self._tell_state("closed", reason or (words(self._err) if self._err else ""))
-            self.hub.dismiss(self)
+            self._report_state("closed", reason or (format_error(self._err) if self._err else ""))
+            self.hub.unregister(self)
 
-    def _tell_state(self, state: Any, reason: str = "") -> None:
+    def _report_state(self, state: Any, reason: str = "") -> None:
         """Report the connection's state (open, lost or closed) to the registry, after any pending counts."""
-        self.hub.turn()
-        self.hub.tell(
+        self.hub.flush_counts()
+        self.hub.add_report(
             records.Connection(
                 at=time.time(),
                 client=self.label,
@@ -401,7 +401,7 @@ class Connection(Plain):
         )
 
 
-def words(e: Exception) -> str:
+def format_error(e: Exception) -> str:
     """Return an error's message on one line without "nats: "; unexpected types are prefixed by name."""
     text = str(e).removeprefix("nats: ").strip().replace("\n", " ")
     return (

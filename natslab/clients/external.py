@@ -18,8 +18,8 @@ from nats.aio.client import Srv
 from natslab.auth.logins.attempt import REFUSED, Attempt
 from natslab.auth.logins.refusal import LoginRefused, review
 from natslab.clients.address import Address
-from natslab.clients.connection import Plain
-from natslab.clients.socks import port_to
+from natslab.clients.connection import BaseClient
+from natslab.clients.socks import open_tunnel
 from natslab.errors import ClientError
 
 _GREETING_WAIT = 0.5  # seconds; a full server sends its error right behind INFO
@@ -61,7 +61,7 @@ class Credentials:
         return fields
 
 
-class Guest(Plain):
+class ExternalClient(BaseClient):
     """A connection that no lab traces. If `permit` is set, it vets each subject before a publish."""
 
     permit: Callable[[str], Awaitable[None]] | None = None
@@ -99,7 +99,7 @@ class Guest(Plain):
                     "Use the server's tls:// address, or leave out --socks-proxy.",
                 )
             host, timeout = s.uri.hostname or "", self.options["connect_timeout"]
-            port = await port_to(self.proxy, host, s.uri.port or 4222, timeout)
+            port = await open_tunnel(self.proxy, host, s.uri.port or 4222, timeout)
             s = Srv(s.uri._replace(netloc=f"127.0.0.1:{port}"))
         await super()._connect_to_server(s)
 
@@ -110,19 +110,19 @@ class Guest(Plain):
         self._tls_required = self._tls_required or self._transport_encrypted
 
 
-class _GiveUp(Exception):
+class _AbortConnect(Exception):
     """Ends nats-py's own retries at the first error."""
 
 
 async def connect(
     addresses: Sequence[Address], credentials: Credentials, *, timeout: float, proxy: str = "", **options: Any
-) -> Guest:
+) -> ExternalClient:
     """Connect to the first address and return the client; the other addresses are for failover.
 
     `options` are those of `nats.connect`. Raises LoginRefused if the reason for a refusal is known, and
     otherwise the error of the first attempt.
     """
-    client = Guest(addresses, credentials, proxy)
+    client = ExternalClient(addresses, credentials, proxy)
     problems: list[Exception] = []
     connecting = True
 
@@ -132,7 +132,7 @@ async def connect(
             client.dropped += 1
         elif connecting:
             problems.append(error)
-            raise _GiveUp
+            raise _AbortConnect
         elif "authorization violation" in str(error).lower():  # each retry is an error in the server's log
             client.options["max_reconnect_attempts"] = 1
 
@@ -147,14 +147,14 @@ async def connect(
             raise
         cause = problems[0] if problems else error  # later problems come from closing
         refusal = client.refusal
-        if refusal is None and not proxy and _interrupted_handshake(client, cause):
-            refusal = await _refusal_in_greeting(addresses[0])
+        if refusal is None and not proxy and _is_interrupted_handshake(client, cause):
+            refusal = await _probe_refusal(addresses[0])
         raise refusal or cause from None
     connecting = False
     return client
 
 
-def _interrupted_handshake(client: Guest, error: Exception) -> bool:
+def _is_interrupted_handshake(client: ExternalClient, error: Exception) -> bool:
     """Return whether a TLS handshake met plain text or a closed connection, as it does at a full server."""
     if client._transport_encrypted or isinstance(error, ConnectionRefusedError):
         return False
@@ -162,7 +162,7 @@ def _interrupted_handshake(client: Guest, error: Exception) -> bool:
     return plain_text or isinstance(error, ConnectionError | ssl.SSLEOFError)
 
 
-async def _refusal_in_greeting(address: Address) -> LoginRefused | None:
+async def _probe_refusal(address: Address) -> LoginRefused | None:
     """Connect without sending anything, and return the refusal that the server sends at once, or None."""
     if address.websocket:
         return None

@@ -11,10 +11,10 @@ from natslab.errors import ClientError
 
 TRACE = "Nats-Trace-Dest"  # names the subject for a message's traces (ADR-41)
 TRACE_PREFIX = "_NATSLAB."
-LOST_IN_STORE = "trace disabled"  # the server's replacement value in a stored or imported message
-HEAD = 12  # bytes: NATS/1.0 and two line ends
+TRACE_DISABLED = "trace disabled"  # the server's replacement value in a stored or imported message
+EMPTY_BLOCK_SIZE = 12  # bytes: NATS/1.0 and two line ends
 
-_KEY = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")  # as nats-py requires it
+_HEADER_NAME = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")  # as nats-py requires it
 _LINE_ENDS = str.maketrans({"\r": " ", "\n": " "})
 
 
@@ -22,7 +22,7 @@ class TooLarge(ClientError, nats.errors.MaxPayloadError):
     """A message is larger than the server's max_payload."""
 
 
-def too_large(payload: int, block: int, limit: int) -> TooLarge:
+def too_large_error(payload: int, block: int, limit: int) -> TooLarge:
     """Return the TooLarge error for these payload and header block sizes in bytes; `limit` is max_payload."""
     problem = f"The payload has {payload} bytes"
     if block:
@@ -35,12 +35,12 @@ def too_large(payload: int, block: int, limit: int) -> TooLarge:
 
 def header_size(headers: dict[str, Any]) -> int:
     """Return the size in bytes of the header block that nats-py will send; -1 if it will refuse them."""
-    size = HEAD
+    size = EMPTY_BLOCK_SIZE
     try:
         for k, v in headers.items():
             key = k.strip()
             if key:
-                if not _KEY.fullmatch(key):
+                if not _HEADER_NAME.fullmatch(key):
                     return -1
                 size += len(key) + len(v.strip().encode()) + 4
     except (AttributeError, TypeError, UnicodeError):
@@ -48,11 +48,11 @@ def header_size(headers: dict[str, Any]) -> int:
     return size
 
 
-def header_block(headers: dict[str, str]) -> bytes:
+def encode_headers(headers: dict[str, str]) -> bytes:
     """Return the headers as a NATS/1.0 header block. Raises ClientError for an invalid name."""
     lines = ["NATS/1.0"]
     for k, v in headers.items():
-        if not _KEY.fullmatch(k.strip()):
+        if not _HEADER_NAME.fullmatch(k.strip()):
             raise ClientError(
                 f"The header name {k!r} cannot be sent.", "Use letters, digits and dashes, as in Nats-Msg-Id."
             )
@@ -60,7 +60,7 @@ def header_block(headers: dict[str, str]) -> bytes:
     return ("\r\n".join(lines) + "\r\n\r\n").encode()
 
 
-def read_lines(raw: bytes) -> dict[str, str]:
+def parse_header_lines(raw: bytes) -> dict[str, str]:
     """Parse the lines of a header block into a dict, as nats-py does but five times faster."""
     headers: dict[str, str] = {}
     for line in raw.split(b"\r\n"):
@@ -73,7 +73,7 @@ def read_lines(raw: bytes) -> dict[str, str]:
     return headers
 
 
-def without_trace(block: bytes) -> tuple[bytes, str]:
+def strip_trace(block: bytes) -> tuple[bytes, str]:
     """Return (the header block without natslab's trace headers, the message's ID or "")."""
     if b"Nats-Trace-" not in block:
         return block, ""
@@ -87,7 +87,7 @@ def without_trace(block: bytes) -> tuple[bytes, str]:
             if text.startswith(TRACE_PREFIX):
                 stripped, message_id = True, "c/" + text.removeprefix(TRACE_PREFIX).replace(".", "/")
                 continue
-            if text == LOST_IN_STORE:
+            if text == TRACE_DISABLED:
                 stripped = True
                 continue
         kept.append(line)

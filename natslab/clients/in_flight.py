@@ -19,24 +19,24 @@ class PendingRequest:
     stored: whether a stream is to store it. It then carries no trace header, which would be stored too.
     """
 
-    __slots__ = ("at", "stored", "timeout", "told", "used")
+    __slots__ = ("at", "report", "reported", "stored", "timeout")
 
     def __init__(self, timeout: float = 0.0, stored: bool = False) -> None:
         self.timeout = timeout
         self.stored = stored
         self.at = time.time()
         #: The message's report; None until it is sent, or if it was only counted.
-        self.told: Published | None = None
-        self.used = False
+        self.report: Published | None = None
+        self.reported = False
 
     @property
     def id(self) -> str:
         """The message's ID; "" unless it was reported individually."""
-        return self.told.id if self.told is not None else ""
+        return self.report.id if self.report is not None else ""
 
 
 # Both carry context from a public method to `Client._send_publish`, which every message passes.
-asking: ContextVar[PendingRequest | None] = ContextVar("natslab_asking", default=None)
+current_request: ContextVar[PendingRequest | None] = ContextVar("natslab_asking", default=None)
 _untraced: ContextVar[bool] = ContextVar("natslab_untraced", default=False)
 
 

@@ -15,11 +15,11 @@ from nats.js.api import PubAck as NatsPubAck
 from nats.js.errors import APIError, NoStreamResponseError
 
 from natslab._util.files import load_json
-from natslab.clients.in_flight import PendingRequest, asking
+from natslab.clients.in_flight import PendingRequest, current_request
 from natslab.clients.js_publish import DECODER, PubAck
 
 
-class Context(nats.js.JetStreamContext):
+class ReportingContext(nats.js.JetStreamContext):
     """A JetStream context whose publishes carry no trace header; their PubAcks are reported instead."""
 
     def __init__(
@@ -49,7 +49,7 @@ class Context(nats.js.JetStreamContext):
         if msg_ttl is not None:
             all_headers["Nats-TTL"] = str(int(msg_ttl))
         request = PendingRequest(stored=True)
-        token = asking.set(request)
+        token = current_request.set(request)
         try:
             reply = await self._nc.request(
                 subject, payload, self._timeout if timeout is None else timeout, headers=all_headers or None
@@ -57,13 +57,13 @@ class Context(nats.js.JetStreamContext):
         except nats.errors.NoRespondersError:
             raise NoStreamResponseError from None
         finally:
-            asking.reset(token)
+            current_request.reset(token)
         try:
-            ack = _acknowledged(reply.data)
+            ack = _parse_ack(reply.data)
         except APIError as e:
             self._on_refused(request, e.stream or "", e.err_code or 0, e.description or "")
             raise
-        self._tell(request, subject, len(payload), ack)
+        self._report_ack(request, subject, len(payload), ack)
         return ack
 
     async def publish_async(
@@ -71,11 +71,11 @@ class Context(nats.js.JetStreamContext):
     ) -> asyncio.Future[NatsPubAck]:
         """Publish to a stream and return a future of the PubAck; report the ack or refusal later."""
         request = PendingRequest(stored=True)
-        token = asking.set(request)
+        token = current_request.set(request)
         try:
             future = await super().publish_async(subject, payload, *args, **options)
         finally:
-            asking.reset(token)
+            current_request.reset(token)
 
         def on_done(done: asyncio.Future[NatsPubAck]) -> None:
             """Report the finished future's PubAck or APIError; ignore other outcomes."""
@@ -83,7 +83,7 @@ class Context(nats.js.JetStreamContext):
                 return
             error = done.exception()
             if error is None:
-                self._tell(request, subject, len(payload), done.result())
+                self._report_ack(request, subject, len(payload), done.result())
             elif isinstance(error, APIError):
                 self._on_refused(request, error.stream or "", error.err_code or 0, error.description or "")
 
@@ -99,17 +99,17 @@ class Context(nats.js.JetStreamContext):
         if future is None or future.done():
             return
         try:
-            future.set_result(_acknowledged(msg.data))
+            future.set_result(_parse_ack(msg.data))
         except APIError as e:
             future.set_exception(e)
 
-    def _tell(self, ask: PendingRequest, subject: str, size: int, ack: NatsPubAck) -> None:
+    def _report_ack(self, ask: PendingRequest, subject: str, size: int, ack: NatsPubAck) -> None:
         """Convert nats-py's PubAck to natslab's, and pass it to `on_stored`."""
         converted = PubAck(ack.stream, ack.seq, bool(ack.duplicate), ack.domain or "", ack.val or "")
         self._on_stored(ask, subject, size, converted)
 
 
-def _acknowledged(data: bytes) -> NatsPubAck:
+def _parse_ack(data: bytes) -> NatsPubAck:
     """Parse a stream's reply into nats-py's PubAck. For anything else, raise what nats-py would."""
     try:
         reply = DECODER.decode(data)

@@ -13,14 +13,14 @@ from nats.aio.client import Client as NatsClient
 from nats.aio.msg import Msg
 
 from natslab.clients import records
-from natslab.clients.in_flight import PendingRequest, asking
-from natslab.clients.jsapi import JetStreamError, refusal
+from natslab.clients.in_flight import PendingRequest, current_request
+from natslab.clients.jsapi import JetStreamError, make_api_error
 from natslab.clients.publish_errors import explain
 from natslab.errors import ClientError, NoResponders, Timeout
 
 
 @runtime_checkable
-class Tells(Protocol):
+class AckReporter(Protocol):
     """A lab's client, which reports the streams' replies to its registry."""
 
     def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
@@ -45,7 +45,7 @@ class PubAck(msgspec.Struct, frozen=True, omit_defaults=True):
     count: int = 0
 
 
-class _Answer(msgspec.Struct):
+class _PublishReply(msgspec.Struct):
     """The JSON reply to a stream publish: the fields of a PubAck, or an `error`."""
 
     stream: str = ""
@@ -59,16 +59,16 @@ class _Answer(msgspec.Struct):
 
 
 T = TypeVar("T")
-FEW = 100  # up to this many messages, each waits for the previous reply
-AT_ONCE = 100  # with more messages, this many are sent together
+MAX_SEQUENTIAL = 100  # up to this many messages, each waits for the previous reply
+MAX_IN_FLIGHT = 100  # with more messages, this many are sent together
 
-Heard = Callable[[str, bytes, bytes], None]  # subject, payload, reply
+ExchangeCallback = Callable[[str, bytes, bytes], None]  # subject, payload, reply
 
-DECODER = msgspec.json.Decoder(_Answer)
-_HEEDED = ("nats-", "kv-operation")  # prefixes of the headers that a stream acts on
+DECODER = msgspec.json.Decoder(_PublishReply)
+_STREAM_HEADERS = ("nats-", "kv-operation")  # prefixes of the headers that a stream acts on
 
 
-def stored(
+def make_stored_report(
     published: records.Published,
     stream: str,
     seq: int,
@@ -87,7 +87,7 @@ def stored(
         seq=seq,
         size=published.size,
         payload=published.payload,
-        headers=tuple((k, v) for k, v in published.headers if k.lower().startswith(_HEEDED)),
+        headers=tuple((k, v) for k, v in published.headers if k.lower().startswith(_STREAM_HEADERS)),
         duplicate=duplicate,
         code=code,
         error=error,
@@ -100,18 +100,18 @@ async def store(
     payload: bytes = b"",
     headers: dict[str, str] | None = None,
     timeout: float = 5.0,
-    heard: Heard | None = None,
+    on_exchange: ExchangeCallback | None = None,
 ) -> PubAck:
     """Publish to a stream with any client and return the PubAck; a lab's client also reports it.
 
     `on_exchange` receives the raw subject, payload and reply. Raises as `Client.store` does.
     """
     request = PendingRequest(stored=True)
-    reply = await _ask(client, request, subject, payload, headers, timeout)
-    if heard is not None:
-        heard(subject, payload, reply.data)
-    ack = _read(client, request, subject, headers or {}, reply.data)
-    if isinstance(client, Tells):
+    reply = await _request(client, request, subject, payload, headers, timeout)
+    if on_exchange is not None:
+        on_exchange(subject, payload, reply.data)
+    ack = _parse_reply(client, request, subject, headers or {}, reply.data)
+    if isinstance(client, AckReporter):
         client.tell_stored(request, subject, len(payload), ack)
     return ack
 
@@ -121,7 +121,7 @@ async def store_batch(
     messages: Sequence[tuple[str, bytes, dict[str, str]]],
     batch: str,
     timeout: float = 5.0,
-    on_exchange: Heard | None = None,
+    on_exchange: ExchangeCallback | None = None,
 ) -> PubAck:
     """Publish (subject, payload, headers) messages as an atomic batch, and return the commit's PubAck.
 
@@ -137,13 +137,13 @@ async def store_batch(
         all_headers = {**headers, "Nats-Batch-Id": batch, "Nats-Batch-Sequence": str(number + 1)}
         if last:
             all_headers["Nats-Batch-Commit"] = "1"
-        reply = await _ask(client, requests[number], subject, payload, all_headers, timeout)
+        reply = await _request(client, requests[number], subject, payload, all_headers, timeout)
         if on_exchange is not None:
             on_exchange(subject, payload, reply.data)
         # For all but the last message, the stream replies with an empty message or an error.
         if not (last or reply.data):
             return None
-        ack = _read(client, requests[number], subject, all_headers, reply.data)
+        ack = _parse_reply(client, requests[number], subject, all_headers, reply.data)
         if last:
             return ack
         raise ClientError(
@@ -152,13 +152,13 @@ async def store_batch(
         )
 
     ack = None
-    async for replies in in_turn(send, len(messages)):
+    async for replies in send_in_groups(send, len(messages)):
         for reply in replies:
             if isinstance(reply, BaseException):
                 raise reply
             ack = reply
     assert ack is not None
-    if isinstance(client, Tells):
+    if isinstance(client, AckReporter):
         for seq, request, (subject, payload, _) in zip(
             range(ack.seq - len(requests) + 1, ack.seq + 1), requests, messages, strict=True
         ):
@@ -166,8 +166,8 @@ async def store_batch(
     return ack
 
 
-async def in_turn(
-    send: Callable[[int], Awaitable[T]], count: int, alone: bool = False
+async def send_in_groups(
+    send: Callable[[int], Awaitable[T]], count: int, sequential: bool = False
 ) -> AsyncIterator[list[T | BaseException]]:
     """Call `send(i)` for i below `count` in groups, and yield each group's results or exceptions in order.
 
@@ -176,13 +176,13 @@ async def in_turn(
     """
     sent = 0
     while sent < count:
-        size = 1 if not sent or alone or count <= FEW else min(AT_ONCE, count - sent)
+        size = 1 if not sent or sequential or count <= MAX_SEQUENTIAL else min(MAX_IN_FLIGHT, count - sent)
         tasks = [asyncio.ensure_future(send(number)) for number in range(sent, sent + size)]
         yield await asyncio.gather(*tasks, return_exceptions=True)
         sent += size
 
 
-async def _ask(
+async def _request(
     client: NatsClient,
     ask: PendingRequest,
     subject: str,
@@ -191,7 +191,7 @@ async def _ask(
     timeout: float,
 ) -> Msg:
     """Send a stream publish, tracked by `ask`, and return the reply. Raises NoResponders or Timeout."""
-    token = asking.set(ask)
+    token = current_request.set(ask)
     try:
         return await client.request(subject, payload, timeout=timeout, headers=headers)
     except nats.errors.NoRespondersError:
@@ -207,10 +207,10 @@ async def _ask(
             subject,
         ) from None
     finally:
-        asking.reset(token)
+        current_request.reset(token)
 
 
-def _read(
+def _parse_reply(
     client: NatsClient, request: PendingRequest, subject: str, headers: dict[str, str], data: bytes
 ) -> PubAck:
     """Parse a stream's reply `data` into a PubAck.
@@ -227,16 +227,18 @@ def _read(
             "A subscriber answers there. Publish without -J.",
         ) from None
     if reply.error is not None:
-        error = refused(subject, headers, reply.error, reply.stream)
-        if isinstance(client, Tells):
+        error = make_publish_error(subject, headers, reply.error, reply.stream)
+        if isinstance(client, AckReporter):
             client.tell_refused(request, reply.stream, error.code, error.description)
         raise error
     return PubAck(reply.stream, reply.seq, reply.duplicate, reply.domain, reply.val, reply.batch, reply.count)
 
 
-def refused(subject: str, headers: dict[str, str], error: dict[str, Any], stream: str) -> JetStreamError:
+def make_publish_error(
+    subject: str, headers: dict[str, str], error: dict[str, Any], stream: str
+) -> JetStreamError:
     """Return the JetStreamError for the `error` with which `stream` refused a message with these headers."""
-    exc = refusal(subject, dict(headers), error)
+    exc = make_api_error(subject, dict(headers), error)
     explanation = explain(exc.code, subject, headers, exc.description)
     if explanation is None:
         # The generic hints have a placeholder for the stream's name.

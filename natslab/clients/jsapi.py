@@ -21,11 +21,11 @@ from natslab._util.files import load_json
 from natslab._util.text import available_hint as there_are
 from natslab._util.text import closest, command, format_size, join_names
 from natslab.clients.in_flight import untraced
-from natslab.clients.jserrors import explain, named_in
+from natslab.clients.jserrors import explain, parse_api_subject
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 
 PREFIX = "$JS.API"
-_PAUSE = 0.2  # seconds before a transient error is retried
+_RETRY_DELAY = 0.2  # seconds before a transient error is retried
 
 _LIST_PAGE, _SUBJECTS_PAGE = 256, 100_000  # the server's fixed page sizes
 _INFO_SIZE = 2048  # bytes assumed for the info of one stream or consumer
@@ -89,14 +89,14 @@ class Api:
         client: Client,
         prefix: str = PREFIX,
         timeout: float = 5.0,
-        heard: Callable[[str, bytes, bytes], None] | None = None,
-        again: Callable[[JetStreamError], bool] | None = None,
+        on_exchange: Callable[[str, bytes, bytes], None] | None = None,
+        should_retry: Callable[[JetStreamError], bool] | None = None,
     ) -> None:
         self.client = client
         self.prefix = prefix
         self.timeout = timeout
-        self.heard = heard
-        self.again = again
+        self.on_exchange = on_exchange
+        self.should_retry = should_retry
 
     async def call(
         self, subject: str, body: dict[str, Any] | None = None, *, timeout: float | None = None
@@ -149,7 +149,7 @@ class Api:
         data = b"" if body is None else json.dumps(body).encode()
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
         while True:
-            message = await self.raw(subject, data, timeout=timeout)
+            message = await self.call_raw(subject, data, timeout=timeout)
             try:
                 reply: dict[str, Any] = load_json(message.data)
             except ValueError:
@@ -158,31 +158,31 @@ class Api:
                 ) from None
             if "error" not in reply:
                 return reply
-            error = refusal(subject, body or {}, reply["error"])
-            if self.again is None or not self.again(error) or time.monotonic() >= deadline:
-                raise await self.named(error, subject, body or {})
-            await asyncio.sleep(_PAUSE)
+            error = make_api_error(subject, body or {}, reply["error"])
+            if self.should_retry is None or not self.should_retry(error) or time.monotonic() >= deadline:
+                raise await self.enrich_error(error, subject, body or {})
+            await asyncio.sleep(_RETRY_DELAY)
 
-    async def named(self, error: JetStreamError, subject: str, body: dict[str, Any]) -> JetStreamError:
+    async def enrich_error(self, error: JetStreamError, subject: str, body: dict[str, Any]) -> JetStreamError:
         """Improve an error's message in place with existing or conflicting names, and return the error.
 
         `subject` and `body` are those of the request. This makes further API requests; if they fail, the
         error is unchanged.
         """
-        explainer = _WHAT_IS_THERE.get(error.code)
+        explainer = _EXPLAINERS.get(error.code)
         if explainer is not None:
-            callback, self.heard = self.heard, None
+            callback, self.on_exchange = self.on_exchange, None
             try:
                 explanation = await explainer(self, error, subject, body)
             except NatslabError:
                 explanation = None
             finally:
-                self.heard = callback
+                self.on_exchange = callback
             if explanation is not None:
                 error.what, error.hint = error.args = explanation
         return error
 
-    async def raw(
+    async def call_raw(
         self,
         subject: str,
         data: bytes = b"",
@@ -211,11 +211,11 @@ class Api:
                 "Is the server frozen or without a leader? %natslab status shows.",
                 subject,
             ) from None
-        if self.heard is not None:
-            self.heard(full_subject, data, reply.data)
+        if self.on_exchange is not None:
+            self.on_exchange(full_subject, data, reply.data)
         return reply
 
-    async def pages(
+    async def list_all(
         self,
         subject: str,
         key: str,
@@ -231,7 +231,7 @@ class Api:
         offset = 0
 
         async def names(subject: str) -> list[str]:
-            return await self.pages(subject, key, body)
+            return await self.list_all(subject, key, body)
 
         async def info(subject: str) -> dict[str, Any] | None:
             """Return the reply to an INFO request; None on a timeout or a JetStream error."""
@@ -244,8 +244,8 @@ class Api:
         while True:
             reply = assembled or await self.call(subject, {**(body or {}), "offset": offset})
             page, missing = reply.get(key) or [], reply.get("missing") or []
-            infos = {entry if isinstance(entry, str) else _name(entry): entry for entry in page}
-            infos |= {name: _unheard(key, name, infos.get(name)) for name in missing}
+            infos = {entry if isinstance(entry, str) else _config_name(entry): entry for entry in page}
+            infos |= {name: _leaderless_info(key, name, infos.get(name)) for name in missing}
             entries += infos.values()
             if leaderless is not None:
                 leaderless += missing
@@ -299,7 +299,7 @@ async def list_singly(
 
 
 #: The fields that only the leader of a stream or consumer knows, set to None.
-_LED: dict[str, dict[str, Any]] = {
+_LEADER_FIELDS: dict[str, dict[str, Any]] = {
     "streams": {
         "state": dict.fromkeys(
             ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "num_deleted", "consumer_count")
@@ -313,22 +313,22 @@ _LED: dict[str, dict[str, Any]] = {
 }
 
 
-def _name(info: dict[str, Any]) -> str:
+def _config_name(info: dict[str, Any]) -> str:
     """Return the name of a stream or consumer from the config in its info."""
     config = info["config"]
     return str(config.get("name") or config.get("durable_name"))
 
 
-def _unheard(key: str, name: str, info: dict[str, Any] | None) -> dict[str, Any]:
+def _leaderless_info(key: str, name: str, info: dict[str, Any] | None) -> dict[str, Any]:
     """Return the info of a leaderless stream or consumer, with None instead of 0 for unknown counters.
 
     `key` is "streams" or "consumers". `info` is None if the server has not yet noticed the leader's loss.
     """
     name_field = {} if key == "streams" else {"name": name}
-    return {"config": {"name": name}, **(info or {}), **name_field, **_LED[key]}
+    return {"config": {"name": name}, **(info or {}), **name_field, **_LEADER_FIELDS[key]}
 
 
-def refusal(subject: str, body: dict[str, Any], error: dict[str, Any]) -> JetStreamError:
+def make_api_error(subject: str, body: dict[str, Any], error: dict[str, Any]) -> JetStreamError:
     """Return the JetStreamError for the `error` object of an API reply.
 
     `subject` and `body` are those of the request; the explanation uses the names in them.
@@ -339,10 +339,10 @@ def refusal(subject: str, body: dict[str, Any], error: dict[str, Any]) -> JetStr
     return JetStreamError(problem, hint, code, status, description, subject, body)
 
 
-_Sentence = tuple[str, str] | None
+_Explanation = tuple[str, str] | None
 
 
-def nearest(name: str, names: list[str], kind: str, list_command: str) -> str:
+def suggest_name(name: str, names: list[str], kind: str, list_command: str) -> str:
     """Return a hint for an unknown `name`: a close match, up to 8 existing `names`, or `list_command`.
 
     `kind` is the noun for them, such as "stream".
@@ -357,39 +357,45 @@ def nearest(name: str, names: list[str], kind: str, list_command: str) -> str:
     return f"Which there are: {list_command}"
 
 
-async def _streams(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_missing_stream(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint naming existing streams or buckets); None if the request names no stream."""
-    stream = named_in(subject)[0]
+    stream = parse_api_subject(subject)[0]
     if not stream:
         return None
-    names = await api.pages("STREAM.NAMES", "streams")
+    names = await api.list_all("STREAM.NAMES", "streams")
     for prefix, kind, group in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
         if stream.startswith(prefix):
             buckets = [n.removeprefix(prefix) for n in names if n.startswith(prefix)]
-            return error.what, nearest(stream.removeprefix(prefix), buckets, kind, f"%js {group} ls")
-    return error.what, nearest(stream, names, "stream", "%js stream ls")
+            return error.what, suggest_name(stream.removeprefix(prefix), buckets, kind, f"%js {group} ls")
+    return error.what, suggest_name(stream, names, "stream", "%js stream ls")
 
 
-async def _consumers(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_missing_consumer(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint naming the stream's consumers); None if the request names no consumer."""
-    stream, consumer = named_in(subject)
+    stream, consumer = parse_api_subject(subject)
     if not consumer:
         return None
-    names = await api.pages(f"CONSUMER.NAMES.{stream}", "consumers")
+    names = await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers")
     if not names:
         return error.what, f"It has none yet: {command('%js consumer add', stream, consumer)}"
-    return error.what, nearest(consumer, names, "consumer", command("%js consumer ls", stream))
+    return error.what, suggest_name(consumer, names, "consumer", command("%js consumer ls", stream))
 
 
-async def _overlapping(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_overlap(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint) naming the stream whose subjects overlap the request's; None if not found."""
-    stream = named_in(subject)[0]
+    stream = parse_api_subject(subject)[0]
     for wanted in body.get("subjects") or [stream]:
-        for name in await api.pages("STREAM.NAMES", "streams", {"subject": wanted}):
+        for name in await api.list_all("STREAM.NAMES", "streams", {"subject": wanted}):
             if name == stream:
                 continue
             config = (await api.call(f"STREAM.INFO.{name}"))["config"]
-            taken = next((s for s in config.get("subjects") or [] if _overlap(s, wanted)), "")
+            taken = next((s for s in config.get("subjects") or [] if _subjects_overlap(s, wanted)), "")
             clause = f"which overlaps with {wanted}" if taken != wanted else "too"
             return (
                 f"Stream {name} takes {taken or wanted}, {clause}, and a message can be in one stream only "
@@ -399,29 +405,35 @@ async def _overlapping(api: Api, error: JetStreamError, subject: str, body: dict
     return None
 
 
-async def _filtered(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_filter(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint listing the stream's subjects) for a filter that matches none of them."""
-    stream = named_in(subject)[0]
+    stream = parse_api_subject(subject)[0]
     config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
     subjects = config.get("subjects") or []
     return error.what, f"The stream takes {', '.join(subjects)}." if subjects else error.hint
 
 
-async def _sharers(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_work_queue(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint naming the work queue's existing consumers); None if it has none."""
-    stream = named_in(subject)[0]
-    names = sorted(await api.pages(f"CONSUMER.NAMES.{stream}", "consumers"))
+    stream = parse_api_subject(subject)[0]
+    names = sorted(await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers"))
     if not names:
         return None
     return error.what, f"{there_are(names)} {error.hint}"
 
 
-async def _reserved(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+async def _explain_reservations(
+    api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
+) -> _Explanation:
     """Return (message, hint) naming up to three streams with the largest max_bytes; None if none has one."""
     storage = "memory" if error.code == 10028 else "file"
     sizes = {
         str(config["name"]): int(config["max_bytes"])
-        for config in (info["config"] for info in await api.pages("STREAM.LIST", "streams"))
+        for config in (info["config"] for info in await api.list_all("STREAM.LIST", "streams"))
         if config["storage"] == storage and int(config.get("max_bytes") or 0) > 0
     }
     if not sizes:
@@ -440,22 +452,22 @@ async def _reserved(api: Api, error: JetStreamError, subject: str, body: dict[st
     )
 
 
-_WHAT_IS_THERE: dict[
+_EXPLAINERS: dict[
     int, Callable[[Api, JetStreamError, str, dict[str, Any]], Awaitable[tuple[str, str] | None]]
 ] = {
-    10014: _consumers,
-    10028: _reserved,
-    10047: _reserved,
-    10059: _streams,
-    10065: _overlapping,
-    10093: _filtered,
-    10099: _sharers,
-    10100: _sharers,
-    10149: _consumers,
+    10014: _explain_missing_consumer,
+    10028: _explain_reservations,
+    10047: _explain_reservations,
+    10059: _explain_missing_stream,
+    10065: _explain_overlap,
+    10093: _explain_filter,
+    10099: _explain_work_queue,
+    10100: _explain_work_queue,
+    10149: _explain_missing_consumer,
 }
 
 
-def _overlap(first: str, second: str) -> bool:
+def _subjects_overlap(first: str, second: str) -> bool:
     """Return whether a message could match both subjects."""
     a, b = first.split("."), second.split(".")
     for x, y in zip(a, b, strict=False):

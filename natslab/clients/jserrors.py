@@ -13,8 +13,8 @@ from typing import Any
 
 from natslab._util.text import command, quoted
 
-_NOTHING = "Nothing was changed."
-_CLUSTER = (
+_UNCHANGED_HINT = "Nothing was changed."
+_NEEDS_CLUSTER = (
     "Only a cluster can do that, and this server is alone",
     "A lab of three servers: %natslab down, and then %natslab up --servers 3",
 )
@@ -31,14 +31,14 @@ MEANINGS: dict[int, tuple[str, str]] = {
         "No server can hold {place} with {replicas} replicas: {said}",
         "There must be as many servers as replicas, with the tags and the cluster asked for.",
     ),
-    10006: _CLUSTER,
+    10006: _NEEDS_CLUSTER,
     10007: ("{Place} is not on this server", "%natslab status shows which servers are up."),
     10008: (
         "JetStream cannot decide anything now: its servers have no leader",
         "More than half of the servers must be up; %natslab status shows.",
     ),
     10009: ("This server is not the leader and cannot do it", "Wait a moment, and do it again."),
-    10010: _CLUSTER,
+    10010: _NEEDS_CLUSTER,
     10011: ("Tags cannot be used for that", "Leave out the tags."),
     10012: (
         "The consumer {consumer} of {place} cannot be made: {said}",
@@ -138,8 +138,8 @@ MEANINGS: dict[int, tuple[str, str]] = {
     ),
     10048: ("{Place} cannot be placed: {said}", "%natslab status shows the servers."),
     10049: ("{Place} cannot be made: {said}", "Change what the sentence names, and do it again."),
-    10050: ("{Place} cannot be removed: {said}", _NOTHING),
-    10051: ("{Place} cannot do that: {said}", _NOTHING),
+    10050: ("{Place} cannot be removed: {said}", _UNCHANGED_HINT),
+    10051: ("{Place} cannot do that: {said}", _UNCHANGED_HINT),
     10052: (
         "{Place} cannot be like that: {said}",
         "Change the field that the sentence names; nothing was done.",
@@ -178,7 +178,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     10066: ("The stream template cannot be made: {said}", "Templates are gone: make a stream."),
     10067: ("The stream template cannot be removed: {said}", "Templates are gone: remove streams."),
     10068: ("There is no such stream template", "Templates are gone: use streams."),
-    10069: ("{Place} cannot be changed like that: {said}", _NOTHING),
+    10069: ("{Place} cannot be changed like that: {said}", _UNCHANGED_HINT),
     10070: (
         "The last Nats-Msg-Id of the stream is another than was expected: {said}",
         "Read the last message, and publish with its id.",
@@ -304,7 +304,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     ),
     10127: ("A consumer's name holds no / and no \\", "Use letters, digits, - and _."),
     10128: ("A stream's name holds no / and no \\", "Use letters, digits, - and _."),
-    10129: ("{Place} is not being changed, so there is nothing to cancel", _NOTHING),
+    10129: ("{Place} is not being changed, so there is nothing to cancel", _UNCHANGED_HINT),
     10130: (
         "{Place} is there already, and a backup is restored only where none is",
         "Remove it first: %js stream rm {stream} -f",
@@ -356,7 +356,10 @@ MEANINGS: dict[int, tuple[str, str]] = {
     ),
     10155: ("What is to be transformed is no subject: {said}", "Write it like orders.*"),
     10156: ("Subjects cannot be changed like that: {said}", "For example orders.* to shop.{{wildcard(1)}}"),
-    10157: ("The server would have changed the request silently, and was told not to: {said}", _NOTHING),
+    10157: (
+        "The server would have changed the request silently, and was told not to: {said}",
+        _UNCHANGED_HINT,
+    ),
     10158: ("A message with that Nats-Msg-Id is being stored now", "Wait a moment, and publish it again."),
     10159: ("A priority policy needs a priority group", "Name one: --pinned-groups jobs"),
     10160: (
@@ -465,7 +468,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     10221: ("The ack policy flow_control has no ack wait", "Leave out --wait and --backoff."),
     10222: ("The ack policy flow_control has no limit of deliveries", "Leave out --max-deliver."),
     10223: ("There is no such time zone", "Write it like Europe/Berlin."),
-    10224: ("The cluster was not rescued: {said}", _NOTHING),
+    10224: ("The cluster was not rescued: {said}", _UNCHANGED_HINT),
     10225: ("The consumer {consumer} belongs to an earlier stream of that name: {said}", "Make it again."),
     10226: ("{Place} is being changed already", "Wait until it is done: %js stream info {stream}"),
     10227: (
@@ -488,33 +491,33 @@ def explain(code: int, subject: str, body: dict[str, Any], description: str) -> 
     text = " ".join(description.split()).rstrip(".")
     if code not in MEANINGS:
         suffix = f" (error {code})" if code else ""
-        return f"JetStream refused: {text}{suffix}.", _NOTHING
+        return f"JetStream refused: {text}{suffix}.", _UNCHANGED_HINT
     problem, hint = MEANINGS[code]
-    names = _names(subject, body) | {"said": text}
-    for pattern, specific in _BY_WORDS.get(code, ()):
+    names = _placeholders(subject, body) | {"said": text}
+    for pattern, specific in _BY_DESCRIPTION.get(code, ()):
         if (match := pattern.search(text)) is not None:
             problem, hint = specific
             names |= match.groupdict()
-    return f"{_fill(problem, names)} (error {code}).", _hint(hint, names)
+    return f"{_fill(problem, names)} (error {code}).", _format_hint(hint, names)
 
 
 #: A command in a hint: its words, its placeholders for untrusted names, and its flags.
-_LINE = re.compile(r"(%js [a-z-]+ [a-z-]+)((?: \{(?:stream|consumer)\})+)((?: --?[a-z-]+(?: \w+)?)*)")
+_COMMAND = re.compile(r"(%js [a-z-]+ [a-z-]+)((?: \{(?:stream|consumer)\})+)((?: --?[a-z-]+(?: \w+)?)*)")
 
 
-def _hint(text: str, names: Mapping[str, str]) -> str:
+def _format_hint(text: str, names: Mapping[str, str]) -> str:
     """Return a hint with its placeholders filled from `names`, quoted where they are command arguments."""
     subject = {"subject": quoted(names["subject"])}
-    return _fill(_LINE.sub(partial(_line, names), text), {**names, **subject})
+    return _fill(_COMMAND.sub(partial(_format_command, names), text), {**names, **subject})
 
 
-def _line(names: Mapping[str, str], match: re.Match[str]) -> str:
+def _format_command(names: Mapping[str, str], match: re.Match[str]) -> str:
     """Return a matched `%js` command with its placeholders replaced by safely quoted `names`."""
     return command(match[1], *(names[key] for key in re.findall(r"\w+", match[2])), flags=match[3].strip())
 
 
 #: Codes with several causes, which only the server's description distinguishes.
-_BY_WORDS: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
+_BY_DESCRIPTION: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
     10005: [
         # The server lists every reason; the last match decides, so the most specific ones come last.
         *(
@@ -549,7 +552,7 @@ _BY_WORDS: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
 }
 
 #: Replacements for problems that would say too little without the server's description.
-_ALONE = {
+_GENERIC_PROBLEMS = {
     10012: "A consumer cannot be made as it was asked for; the refusal says which field it is",
     10049: "A stream cannot be made as it was asked for; the refusal says which field it is",
     10051: "The server cannot do with the stream what was asked; the refusal says why",
@@ -561,39 +564,42 @@ _ALONE = {
     10157: "The server would have changed the request silently, and was told not to (pedantic)",
 }
 #: The placeholder for the server's description.
-_SAID = re.compile(r":? ?\{said\}")
+_DESCRIPTION_SLOT = re.compile(r":? ?\{said\}")
 
 
-def meaning(code: int) -> tuple[str, str] | None:
+def look_up(code: int) -> tuple[str, str] | None:
     """Return generic (problem, hint) sentences for an error code; None if the code is unknown."""
     if code not in MEANINGS:
         return None
-    problem, hint = (_SAID.sub("", text) for text in (_ALONE.get(code, MEANINGS[code][0]), MEANINGS[code][1]))
-    names = _names("", {})
+    problem, hint = (
+        _DESCRIPTION_SLOT.sub("", text)
+        for text in (_GENERIC_PROBLEMS.get(code, MEANINGS[code][0]), MEANINGS[code][1])
+    )
+    names = _placeholders("", {})
     return f"{_fill(problem, names)}.", _fill(hint, names)
 
 
 #: The number of tokens before the stream's name in an API subject, where it is not 2.
-_BEFORE = {
+_STREAM_POSITION = {
     ("STREAM", "MSG"): 3, ("CONSUMER", "MSG"): 3, ("CONSUMER", "DURABLE"): 3, ("CONSUMER", "LEADER"): 3,
     ("STREAM", "LEADER"): 3, ("STREAM", "PEER"): 3,
 }  # fmt: skip
 
 
-def named_in(subject: str) -> tuple[str, str]:
+def parse_api_subject(subject: str) -> tuple[str, str]:
     """Return the (stream, consumer) names in an API subject without its prefix; "" for a missing one."""
     tokens = subject.split(".")
     if tokens[0] not in ("STREAM", "CONSUMER", "DIRECT"):
         return "", ""
-    index = _BEFORE.get((tokens[0], tokens[1] if len(tokens) > 1 else ""), 2)
+    index = _STREAM_POSITION.get((tokens[0], tokens[1] if len(tokens) > 1 else ""), 2)
     stream = tokens[index] if len(tokens) > index else ""
     return stream, tokens[index + 1] if tokens[0] == "CONSUMER" and len(tokens) > index + 1 else ""
 
 
-def _names(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
+def _placeholders(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
     """Return the value of each placeholder in MEANINGS for a request, with generic words for missing ones."""
     config: Mapping[str, Any] = body.get("config") or body
-    stream, consumer = named_in(subject)
+    stream, consumer = parse_api_subject(subject)
     if subject.startswith("CONSUMER."):
         consumer = consumer or str(config.get("durable_name") or config.get("name") or "")
     published = "" if subject.startswith(("STREAM.", "CONSUMER.", "DIRECT.")) else subject

@@ -7,22 +7,22 @@ import re
 from typing import Any
 
 from natslab._util.text import command
-from natslab.clients.direct_get import Kept, Reader
+from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.headers import header_size
 from natslab.clients.js_publish import store
 from natslab.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.errors import ClientError, CommandError
 
-STREAM = "KV_"
-OPERATION = "KV-Operation"
-MARKER = "Nats-Marker-Reason"
+STREAM_PREFIX = "KV_"
+OPERATION_HEADER = "KV-Operation"
+MARKER_HEADER = "Nats-Marker-Reason"
 PUT, DEL, PURGE, EXPIRED = "PUT", "DEL", "PURGE", "EXPIRED"
 
 _BUCKET = re.compile(r"[A-Za-z0-9_-]+")
 _KEY = re.compile(r"[-/_=.A-Za-z0-9]+")
 _PATTERN = re.compile(r"[-/_=.A-Za-z0-9*>]+")
-_OLD = datetime.timedelta(minutes=30)  # compaction also removes delete markers older than this
-_LAST = "Nats-Expected-Last-Subject-Sequence"
+_MARKER_RETENTION = datetime.timedelta(minutes=30)  # compaction also removes delete markers older than this
+_EXPECTED_HEADER = "Nats-Expected-Last-Subject-Sequence"
 
 
 class Entry:
@@ -31,12 +31,12 @@ class Entry:
     `operation` is PUT, DEL, PURGE, or EXPIRED for the marker that the server leaves when a value expires.
     """
 
-    def __init__(self, bucket: str, key: str, message: Kept) -> None:
+    def __init__(self, bucket: str, key: str, message: StoredMessage) -> None:
         self.bucket = bucket
         self.key = key
         self.value = message.data
         self.revision = message.seq
-        self.operation = operation(message.headers)
+        self.operation = parse_operation(message.headers)
         self.created = message.time
         self.headers = message.headers
         self.pending = message.pending
@@ -47,7 +47,7 @@ class Entry:
         return self.value.decode("utf-8", "backslashreplace")
 
     @property
-    def there(self) -> bool:
+    def has_value(self) -> bool:
         """Whether this revision is a value (PUT) rather than a delete, purge or expiry marker."""
         return self.operation == PUT
 
@@ -55,12 +55,12 @@ class Entry:
         return f"Entry({self.key!r}, {self.value!r}, revision={self.revision}, operation={self.operation!r})"
 
 
-def operation(headers: dict[str, str]) -> str:
+def parse_operation(headers: dict[str, str]) -> str:
     """Return the operation (PUT, DEL, PURGE or EXPIRED) of a bucket's message with these headers."""
-    explicit = headers.get(OPERATION, "")
+    explicit = headers.get(OPERATION_HEADER, "")
     if explicit:
         return explicit.upper()
-    return {"": PUT, "MaxAge": EXPIRED, "Remove": DEL}.get(headers.get(MARKER, ""), PURGE)
+    return {"": PUT, "MaxAge": EXPIRED, "Remove": DEL}.get(headers.get(MARKER_HEADER, ""), PURGE)
 
 
 def check_bucket(name: str, kind: str = "bucket") -> str:
@@ -68,7 +68,7 @@ def check_bucket(name: str, kind: str = "bucket") -> str:
     article = "an" if kind[0] in "aeiou" else "a"
     if not _BUCKET.fullmatch(name) or len(name) > 200:
         raise CommandError(
-            f"{_short(name)} cannot be the name of {article} {kind}.",
+            f"{_quote_short(name)} cannot be the name of {article} {kind}.",
             "Use letters, digits, - and _: CONFIG",
         )
     return name
@@ -84,13 +84,13 @@ def check_key(key: str, *, pattern: bool = False) -> str:
     if invalid:
         reason = "wildcards name no single key" if re.search(r"[*>]", key) and not pattern else ""
         raise CommandError(
-            f"{_short(key)} cannot be a key{f': {reason}' if reason else ''}.",
+            f"{_quote_short(key)} cannot be a key{f': {reason}' if reason else ''}.",
             "Use letters, digits and - _ = / and dots between words: sue.color",
         )
     return key
 
 
-def _short(text: str) -> str:
+def _quote_short(text: str) -> str:
     """Return the repr of `text`, cut to 60 characters."""
     return repr(text if len(text) <= 60 else text[:59] + "…")
 
@@ -103,22 +103,22 @@ class KeyValue:
         self.name = name
         self.info = info
         self.config: dict[str, Any] = info["config"]
-        self.reader = Reader(api, self.config)
+        self.reader = StreamReader(api, self.config)
         mirror = self.config.get("mirror") or {}
-        origin = str(mirror.get("name", "")).removeprefix(STREAM) or name
+        origin = str(mirror.get("name", "")).removeprefix(STREAM_PREFIX) or name
         #: The subject prefix of the keys; a mirror keeps that of its origin.
         self.prefix = f"$KV.{origin}."
         external_api = (mirror.get("external") or {}).get("api", "")
-        self._into = f"{external_api}.{self.prefix}" if external_api else self.prefix
+        self._write_prefix = f"{external_api}.{self.prefix}" if external_api else self.prefix
         if api.prefix != PREFIX and not external_api:
-            self._into = f"{api.prefix}.{self.prefix}"
+            self._write_prefix = f"{api.prefix}.{self.prefix}"
 
     @classmethod
     async def open(cls, api: Api, name: str) -> KeyValue:
         """Return the bucket of that name. Raises JetStreamError if there is none."""
         check_bucket(name)
         try:
-            info = await api.call(f"STREAM.INFO.{STREAM}{name}")
+            info = await api.call(f"STREAM.INFO.{STREAM_PREFIX}{name}")
         except JetStreamError as e:
             if e.code != 10059:
                 raise
@@ -131,13 +131,13 @@ class KeyValue:
             ) from None
         return cls(api, name, info)
 
-    def _entry(self, message: Kept) -> Entry:
+    def _make_entry(self, message: StoredMessage) -> Entry:
         return Entry(self.name, message.subject.removeprefix(self.prefix), message)
 
     async def last(self, key: str) -> Entry | None:
         """Return the newest revision of a key, even if it is a delete marker; None if there is none."""
         message = await self.reader.last(self.prefix + check_key(key))
-        return self._entry(message) if message is not None else None
+        return self._make_entry(message) if message is not None else None
 
     async def get(self, key: str, revision: int = 0) -> Entry:
         """Return the entry with a key's current value, or with its value at `revision`.
@@ -146,13 +146,13 @@ class KeyValue:
         """
         if revision:
             check_key(key)
-            message = await self.reader.at(revision)
+            message = await self.reader.get(revision)
             if message is None or message.subject != self.prefix + key:
                 raise ClientError(
                     f"{key} has no revision {revision} in bucket {self.name}.",
                     f"Which there are: {command('%js kv history', self.name, key)}",
                 )
-            entry = self._entry(message)
+            entry = self._make_entry(message)
         else:
             latest = await self.last(key)
             if latest is None:
@@ -161,7 +161,7 @@ class KeyValue:
                     f"Which there are: {command('%js kv ls', self.name)}",
                 )
             entry = latest
-        if not entry.there:
+        if not entry.has_value:
             fate = {DEL: "was deleted", PURGE: "was purged", EXPIRED: "has expired"}[entry.operation]
             raise ClientError(
                 f"The key {key} {fate} (revision {entry.revision} of bucket {self.name}).",
@@ -171,17 +171,19 @@ class KeyValue:
 
     async def _write(self, key: str, value: bytes, headers: dict[str, str] | None = None) -> int:
         """Publish a value with these headers to a key's subject, and return the new revision."""
-        subject = self._into + check_key(key)
+        subject = self._write_prefix + check_key(key)
         try:
-            ack = await store(self.api.client, subject, value, headers, self.api.timeout, self.api.heard)
+            ack = await store(
+                self.api.client, subject, value, headers, self.api.timeout, self.api.on_exchange
+            )
         except JetStreamError as e:
-            raise self._full(e, len(value), header_size(headers) if headers else 0) from None
+            raise self._explain_size_error(e, len(value), header_size(headers) if headers else 0) from None
         return ack.seq
 
-    def _full(self, error: JetStreamError, size: int, header_bytes: int) -> JetStreamError:
+    def _explain_size_error(self, error: JetStreamError, size: int, header_bytes: int) -> JetStreamError:
         """Return `error` reworded if the bucket is full or the value too large; otherwise unchanged."""
         if error.code == 10077:
-            return _changed(
+            return _reword(
                 error,
                 f"The bucket {self.name} is full ({self.config['max_bytes']:,} bytes): nothing was written.",
                 f"Raise its limit: {command('%js kv edit', self.name, flags='--max-bucket-size SIZE')}; "
@@ -190,7 +192,7 @@ class KeyValue:
         if error.code == 10054:
             # The server counts the headers towards the limit.
             headers = f" and its headers {header_bytes:,}" if header_bytes else ""
-            return _changed(
+            return _reword(
                 error,
                 f"The value has {size:,} bytes{headers}, and the bucket {self.name} takes "
                 f"{self.config['max_msg_size']:,}: nothing was written.",
@@ -207,18 +209,18 @@ class KeyValue:
 
         The value expires after `ttl` seconds; 0 means never.
         """
-        ttl_header = {"Nats-TTL": _ttl(ttl)} if ttl else {}
+        ttl_header = {"Nats-TTL": _format_ttl(ttl)} if ttl else {}
         expected = 0
         while True:
             try:
-                return await self._write(key, value, {_LAST: str(expected), **ttl_header})
+                return await self._write(key, value, {_EXPECTED_HEADER: str(expected), **ttl_header})
             except JetStreamError as e:
                 if e.code not in (10071, 10164):
-                    raise _no_ttl(e, self.name) from None
+                    raise _explain_ttl_error(e, self.name) from None
                 latest = await self.last(key)
-                if latest is None or latest.there or latest.revision == expected:
+                if latest is None or latest.has_value or latest.revision == expected:
                     revision = latest.revision if latest is not None else "another"
-                    raise _changed(
+                    raise _reword(
                         e,
                         f"The key {key} is there already: {self.name} > {key} has revision {revision}.",
                         "Somebody was first, and what is there was not touched; read it: "
@@ -232,19 +234,19 @@ class KeyValue:
         Otherwise raises JetStreamError, which names both revisions.
         """
         try:
-            return await self._write(key, value, {_LAST: str(revision)})
+            return await self._write(key, value, {_EXPECTED_HEADER: str(revision)})
         except JetStreamError as e:
             if e.code not in (10071, 10164):
                 raise
             latest = await self.last(key)
             if latest is None:
-                raise _changed(
+                raise _reword(
                     e,
                     f"Revision {revision} was given, and the key {key} was never written in {self.name}.",
                     f"Write it first: {command('%js kv create', self.name, key, 'VALUE')}",
                 ) from None
-            note = "" if latest.there else ", where it is gone"
-            raise _changed(
+            note = "" if latest.has_value else ", where it is gone"
+            raise _reword(
                 e,
                 f"Revision {revision} was given, but {self.name} > {key} is at revision "
                 f"{latest.revision}{note}: nothing was written.",
@@ -255,34 +257,34 @@ class KeyValue:
 
     async def delete(self, key: str) -> int:
         """Write a delete marker for a key, keeping its older revisions; return the marker's revision."""
-        return await self._write(key, b"", {OPERATION: DEL})
+        return await self._write(key, b"", {OPERATION_HEADER: DEL})
 
     async def purge(self, key: str, ttl: float = 0.0) -> int:
         """Replace all revisions of a key with a purge marker, and return the marker's revision.
 
         The marker expires after `ttl` seconds; 0 means never.
         """
-        ttl_header = {"Nats-TTL": _ttl(ttl)} if ttl else {}
+        ttl_header = {"Nats-TTL": _format_ttl(ttl)} if ttl else {}
         try:
-            return await self._write(key, b"", {OPERATION: PURGE, "Nats-Rollup": "sub", **ttl_header})
+            return await self._write(key, b"", {OPERATION_HEADER: PURGE, "Nats-Rollup": "sub", **ttl_header})
         except JetStreamError as e:
-            raise _no_ttl(e, self.name) from None
+            raise _explain_ttl_error(e, self.name) from None
 
     async def history(self, key: str) -> list[Entry]:
         """Return all stored revisions of a key, oldest first. Raises ClientError if there is none."""
-        messages = await self.reader.all(self.prefix + check_key(key))
+        messages = await self.reader.list_messages(self.prefix + check_key(key))
         if not messages:
             raise ClientError(
                 f"There is no key {key} in bucket {self.name}.",
                 f"Which there are: {command('%js kv ls', self.name)}",
             )
-        return [self._entry(message) for message in messages]
+        return [self._make_entry(message) for message in messages]
 
     async def entries(self, pattern: str = ">") -> list[Entry]:
         """Return the newest revision of each matching key, sorted by key, including delete markers."""
         return [
-            self._entry(message)
-            for message in await self.reader.lasts(self.prefix + check_key(pattern, pattern=True))
+            self._make_entry(message)
+            for message in await self.reader.last_per_subject(self.prefix + check_key(pattern, pattern=True))
         ]
 
     async def compact(self) -> tuple[list[str], int]:
@@ -293,33 +295,33 @@ class KeyValue:
         keys, removed = [], 0
         now = datetime.datetime.now(datetime.UTC)
         for entry in await self.entries():
-            if not entry.there:
+            if not entry.has_value:
                 body: dict[str, Any] = {"filter": self.prefix + entry.key}
-                if now - entry.created < _OLD:
+                if now - entry.created < _MARKER_RETENTION:
                     body["keep"] = 1
-                reply = await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", body)
+                reply = await self.api.call(f"STREAM.PURGE.{STREAM_PREFIX}{self.name}", body)
                 keys.append(entry.key)
                 removed += int(reply.get("purged", 0))
         return keys, removed
 
 
-def _ttl(seconds: float) -> str:
+def _format_ttl(seconds: float) -> str:
     """Return a Nats-TTL value such as "5s": whole seconds, at least 1."""
     return f"{max(1, round(seconds))}s"
 
 
-def _changed(error: JetStreamError, problem: str, hint: str) -> JetStreamError:
+def _reword(error: JetStreamError, problem: str, hint: str) -> JetStreamError:
     """Return a new JetStreamError with the codes of `error`, but this `problem` and `hint`."""
     return JetStreamError(
         f"{problem.rstrip('.')} (error {error.code}).", hint, error.code, error.status, error.description
     )
 
 
-def _no_ttl(error: JetStreamError, bucket: str) -> JetStreamError:
+def _explain_ttl_error(error: JetStreamError, bucket: str) -> JetStreamError:
     """Return `error` reworded if the bucket does not allow per-key TTLs; otherwise unchanged."""
     if error.code != 10166:
         return error
-    return _changed(
+    return _reword(
         error,
         f"The bucket {bucket} does not allow a lifetime for single keys.",
         f"Allow it: {command('%js kv edit', bucket, flags='--marker-ttl 1m')}",

@@ -10,10 +10,15 @@ from natslab.errors import ClientError, Timeout
 
 _CONNECT, _CONNACK, _PUBLISH, _PUBACK = 0x10, 0x20, 0x30, 0x40
 _SUBSCRIBE, _SUBACK, _PINGREQ, _PINGRESP, _DISCONNECT = 0x82, 0x90, 0xC0, 0xD0, 0xE0
-_ID = b"\0\1"  # constant, because only one packet is in flight at a time
-_WAIT = 15.0  # seconds; the server creates five streams at the first login
-_REFUSED = {2: "identifier rejected", 3: "server unavailable", 4: "bad user or password", 5: "not authorized"}
-_LOG = "The server's log says why: %natslab log"
+_PACKET_ID = b"\0\1"  # constant, because only one packet is in flight at a time
+_TIMEOUT = 15.0  # seconds; the server creates five streams at the first login
+_CONNACK_ERRORS = {
+    2: "identifier rejected",
+    3: "server unavailable",
+    4: "bad user or password",
+    5: "not authorized",
+}
+_LOG_HINT = "The server's log says why: %natslab log"
 
 
 class MqttMessage(NamedTuple):
@@ -30,51 +35,55 @@ class MqttClient:
     def __init__(self, name: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.name = name
         self._reader, self._writer = reader, writer
-        self._came: list[MqttMessage] = []
+        self._inbox: list[MqttMessage] = []
 
     def __repr__(self) -> str:
         return f"MQTT client {self.name}"
 
     async def log_in(self, user: str, password: str, *, clean: bool) -> None:
         """Send CONNECT, without keep-alive. Unless `clean`, the server keeps the session for this name."""
-        header = _string("MQTT") + bytes([4, 0xC0 | clean << 1, 0, 0])
-        self._write(_CONNECT, header + _string(self.name) + _string(user) + _string(password))
-        if code := (await self._until(_CONNACK))[1]:
-            raise ClientError(f"The server refused {self}: {_REFUSED.get(code, code)}.", _LOG)
+        header = _encode_string("MQTT") + bytes([4, 0xC0 | clean << 1, 0, 0])
+        self._write_packet(
+            _CONNECT, header + _encode_string(self.name) + _encode_string(user) + _encode_string(password)
+        )
+        if code := (await self._read_until(_CONNACK))[1]:
+            raise ClientError(f"The server refused {self}: {_CONNACK_ERRORS.get(code, code)}.", _LOG_HINT)
 
     async def publish(self, topic: str, payload: str | bytes, *, qos: int = 0, retain: bool = False) -> None:
         """Publish a message and wait until the server has it. With `retain`, later subscribers get it too."""
         data = payload if isinstance(payload, bytes) else str(payload).encode()
-        self._write(_PUBLISH | _qos(qos) << 1 | retain, _string(topic) + _ID * qos + data)
-        await (self._until(_PUBACK) if qos else self._ping())
+        self._write_packet(
+            _PUBLISH | _check_qos(qos) << 1 | retain, _encode_string(topic) + _PACKET_ID * qos + data
+        )
+        await (self._read_until(_PUBACK) if qos else self._ping())
 
     async def subscribe(self, topic: str, *, qos: int = 0) -> None:
         """Subscribe to a topic filter, in which + matches one level and # all remaining levels."""
-        self._write(_SUBSCRIBE, _ID + _string(topic) + bytes([_qos(qos)]))
-        if (await self._until(_SUBACK))[2] == 0x80:
-            raise ClientError(f"The server refused the subscription to {topic!r}.", _LOG)
+        self._write_packet(_SUBSCRIBE, _PACKET_ID + _encode_string(topic) + bytes([_check_qos(qos)]))
+        if (await self._read_until(_SUBACK))[2] == 0x80:
+            raise ClientError(f"The server refused the subscription to {topic!r}.", _LOG_HINT)
 
     async def received(self, at_least: int = 0) -> list[MqttMessage]:
         """Return the messages received since the last call, after waiting for `at_least` that many."""
-        while len(self._came) < at_least:
-            await self._until(_PUBLISH)
+        while len(self._inbox) < at_least:
+            await self._read_until(_PUBLISH)
         await self._ping()
-        messages, self._came = self._came, []
+        messages, self._inbox = self._inbox, []
         return messages
 
     async def close(self) -> None:
         """Send DISCONNECT, wait up to 2 s for the server to hang up, and close the socket."""
         with contextlib.suppress(OSError, ClientError):
-            self._write(_DISCONNECT, b"")
+            self._write_packet(_DISCONNECT, b"")
             await asyncio.wait_for(self._reader.read(), 2)
         self._writer.close()
 
     async def _ping(self) -> None:
         """Send PINGREQ and wait for PINGRESP, collecting any messages that arrive first."""
-        self._write(_PINGREQ, b"")
-        await self._until(_PINGRESP)
+        self._write_packet(_PINGREQ, b"")
+        await self._read_until(_PINGRESP)
 
-    def _write(self, first: int, body: bytes) -> None:
+    def _write_packet(self, first: int, body: bytes) -> None:
         """Send a packet whose first header byte is `first`. Raises ClientError if the socket is closed."""
         if self._writer.is_closing():
             raise ClientError(f"{self} is closed.", "Connect again: await lab.mqtt.connect(NAME)")
@@ -84,25 +93,25 @@ class MqttClient:
             length >>= 7
         self._writer.write(bytes([*header, length]) + body)
 
-    async def _until(self, kind: int) -> bytes:
+    async def _read_until(self, kind: int) -> bytes:
         """Read packets until one of type `kind`, and return its body. PUBLISH packets are collected.
 
         Raises Timeout after 15 s, and ClientError if the server disconnects.
         """
         try:
-            async with asyncio.timeout(_WAIT):
+            async with asyncio.timeout(_TIMEOUT):
                 while True:
-                    first, body = await self._packet()
+                    first, body = await self._read_packet()
                     if first & 0xF0 == _PUBLISH:
-                        self._take(first >> 1 & 3, body)
+                        self._handle_publish(first >> 1 & 3, body)
                     if first & 0xF0 == kind:
                         return body
         except TimeoutError:
-            raise Timeout(f"Nothing came for {self} in {_WAIT:.0f} s.", "See: %natslab log") from None
+            raise Timeout(f"Nothing came for {self} in {_TIMEOUT:.0f} s.", "See: %natslab log") from None
         except (OSError, EOFError):
-            raise ClientError(f"The server closed the connection of {self}.", _LOG) from None
+            raise ClientError(f"The server closed the connection of {self}.", _LOG_HINT) from None
 
-    async def _packet(self) -> tuple[int, bytes]:
+    async def _read_packet(self) -> tuple[int, bytes]:
         """Read one packet, and return (its first header byte, its body)."""
         (first,) = await self._reader.readexactly(1)
         length = 0
@@ -113,23 +122,23 @@ class MqttClient:
                 break
         return first, await self._reader.readexactly(length)
 
-    def _take(self, qos: int, body: bytes) -> None:
+    def _handle_publish(self, qos: int, body: bytes) -> None:
         """Append a received PUBLISH to the inbox, and acknowledge it if its QoS is above 0."""
         end = 2 + int.from_bytes(body[:2])
         topic, payload = body[2:end], body[end:]
         if qos:
-            self._write(_PUBACK, payload[:2])
+            self._write_packet(_PUBACK, payload[:2])
             payload = payload[2:]
-        self._came.append(MqttMessage(topic.decode(errors="replace"), payload.decode(errors="replace"), qos))
+        self._inbox.append(MqttMessage(topic.decode(errors="replace"), payload.decode(errors="replace"), qos))
 
 
-def _string(text: str) -> bytes:
+def _encode_string(text: str) -> bytes:
     """Return `text` as an MQTT string: a two-byte length followed by UTF-8."""
     data = text.encode()
     return len(data).to_bytes(2) + data
 
 
-def _qos(qos: int) -> int:
+def _check_qos(qos: int) -> int:
     """Return `qos` if it is 0 or 1, else raise ClientError."""
     if qos not in (0, 1):
         raise ClientError(f"This client has no QoS {qos!r}.", "Take 0 or 1; a library like paho-mqtt has 2.")

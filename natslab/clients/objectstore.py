@@ -19,14 +19,14 @@ from nats.nuid import NUID
 
 from natslab._util.files import load_json
 from natslab._util.text import command
-from natslab.clients.direct_get import Kept, Reader
+from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.js_publish import store
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import check_bucket
 from natslab.errors import ClientError, CommandError, NatslabError
 
-STREAM = "OBJ_"
-CHUNK = 128 * 1024  # bytes; the default of all NATS clients
+STREAM_PREFIX = "OBJ_"
+CHUNK_SIZE = 128 * 1024  # bytes; the default of all NATS clients
 _BATCH = 64  # chunks fetched per request
 _ROLLUP = {"Nats-Rollup": "sub"}
 
@@ -42,7 +42,7 @@ class ObjectInfo:
         self, bucket: str, fields: dict[str, Any], modified: datetime.datetime, seq: int = 0
     ) -> None:
         self.bucket = bucket
-        self.facts = fields
+        self.fields = fields
         self.name = str(fields.get("name", ""))
         self.description = str(fields.get("description") or "")
         self.size = int(fields.get("size") or 0)
@@ -85,14 +85,14 @@ class ObjectStore:
         self.name = name
         self.info = info
         self.config: dict[str, Any] = info["config"]
-        self.reader = Reader(api, self.config)
+        self.reader = StreamReader(api, self.config)
 
     @classmethod
     async def open(cls, api: Api, name: str) -> ObjectStore:
         """Return the object store of that name. Raises JetStreamError if there is none."""
         check_bucket(name, "object store")
         try:
-            info = await api.call(f"STREAM.INFO.{STREAM}{name}")
+            info = await api.call(f"STREAM.INFO.{STREAM_PREFIX}{name}")
         except JetStreamError as e:
             if e.code != 10059:
                 raise
@@ -106,35 +106,35 @@ class ObjectStore:
         return cls(api, name, info)
 
     @property
-    def chunk(self) -> int:
+    def default_chunk_size(self) -> int:
         """The default chunk size in bytes: 128 KiB, or the server's max_payload if that is smaller."""
-        return min(CHUNK, self.api.client.max_payload)
+        return min(CHUNK_SIZE, self.api.client.max_payload)
 
-    def _meta(self, name: str) -> str:
+    def _meta_subject(self, name: str) -> str:
         """Return the subject of the named object's metadata."""
         return f"$O.{self.name}.M.{base64.urlsafe_b64encode(name.encode()).decode()}"
 
-    def _chunks(self, nuid: str) -> str:
+    def _chunk_subject(self, nuid: str) -> str:
         """Return the subject of the chunks of the object with this `nuid`."""
         return f"$O.{self.name}.C.{nuid}"
 
-    def described(self, message: Kept) -> ObjectInfo:
+    def parse_info(self, message: StoredMessage) -> ObjectInfo:
         """Parse an object's metadata message. Raises DamagedDescription if it is invalid."""
         with contextlib.suppress(ValueError, TypeError, AttributeError, OverflowError):
             info = ObjectInfo(self.name, load_json(message.data), message.time, message.seq)
-            link = (info.facts.get("options") or {}).get("link") or {}
+            link = (info.fields.get("options") or {}).get("link") or {}
             # A wildcard in the id would select the chunks of other objects, also for a purge.
             if info.name and isinstance(link, dict) and not re.search(r"[*>\s]", info.nuid):
                 return info
         raise DamagedDescription(
             f"Message {message.seq} of the object store {self.name} is not a valid description of an object.",
-            f"Remove it: {command('%js stream rmm', STREAM + self.name, message.seq, flags='-f')}",
+            f"Remove it: {command('%js stream rmm', STREAM_PREFIX + self.name, message.seq, flags='-f')}",
         )
 
     async def find(self, name: str) -> ObjectInfo | None:
         """Return an object's metadata, even if it is deleted; None if it never existed."""
-        message = await self.reader.last(self._meta(check_name(name)))
-        return self.described(message) if message is not None else None
+        message = await self.reader.last(self._meta_subject(check_name(name)))
+        return self.parse_info(message) if message is not None else None
 
     async def get(self, name: str) -> ObjectInfo:
         """Return an object's metadata. Raises ClientError if it does not exist or is deleted."""
@@ -153,9 +153,9 @@ class ObjectStore:
         Damaged metadata is skipped, and an explanation is appended to `problems`.
         """
         objects = []
-        for message in await self.reader.lasts(f"$O.{self.name}.M.>"):
+        for message in await self.reader.last_per_subject(f"$O.{self.name}.M.>"):
             try:
-                objects.append(self.described(message))
+                objects.append(self.parse_info(message))
             except DamagedDescription as e:
                 if problems is not None:
                     problems.append(f"{e.what} {e.hint}")
@@ -168,7 +168,7 @@ class ObjectStore:
         *,
         description: str = "",
         headers: dict[str, str] | None = None,
-        chunk: int = CHUNK,
+        chunk: int = CHUNK_SIZE,
     ) -> ObjectInfo:
         """Store an object, replacing any of that name, and return its metadata.
 
@@ -179,8 +179,8 @@ class ObjectStore:
         nuid = NUID().next().decode()
         digest, size, chunks = hashlib.sha256(), 0, 0
         try:
-            async for piece in pieces if isinstance(pieces, AsyncIterable) else _asynchronous(pieces):
-                await self._store(self._chunks(nuid), piece)
+            async for piece in pieces if isinstance(pieces, AsyncIterable) else _to_async(pieces):
+                await self._publish(self._chunk_subject(nuid), piece)
                 digest.update(piece)
                 size += len(piece)
                 chunks += 1
@@ -192,17 +192,19 @@ class ObjectStore:
                 "bucket": self.name,
                 "nuid": nuid,
                 "size": size,
-                "mtime": _now(),
+                "mtime": _now_rfc3339(),
                 "chunks": chunks,
                 "digest": "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode(),
             }
-            await self._store(self._meta(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP)
+            await self._publish(
+                self._meta_subject(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP
+            )
         except BaseException:
             with contextlib.suppress(NatslabError):
-                await self._purge(nuid)
+                await self._purge_chunks(nuid)
             raise
         if previous is not None and previous.nuid and not previous.deleted:
-            await self._purge(previous.nuid)
+            await self._purge_chunks(previous.nuid)
         return await self.get(name)
 
     async def read(self, info: ObjectInfo) -> AsyncIterator[bytes]:
@@ -212,7 +214,7 @@ class ObjectStore:
         case.
         """
         digest, size = hashlib.sha256(), 0
-        async for message in self.reader.each(self._chunks(info.nuid), _BATCH):
+        async for message in self.reader.iter_messages(self._chunk_subject(info.nuid), _BATCH):
             digest.update(message.data)
             size += len(message.data)
             yield message.data
@@ -228,26 +230,35 @@ class ObjectStore:
     async def delete(self, name: str) -> ObjectInfo:
         """Mark an object as deleted, purge its chunks, and return its former metadata."""
         info = await self.get(name)
-        fields = {**info.facts, "deleted": True, "size": 0, "chunks": 0, "digest": "", "mtime": _now()}
-        await self._store(self._meta(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP)
-        await self._purge(info.nuid)
+        fields = {
+            **info.fields,
+            "deleted": True,
+            "size": 0,
+            "chunks": 0,
+            "digest": "",
+            "mtime": _now_rfc3339(),
+        }
+        await self._publish(
+            self._meta_subject(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP
+        )
+        await self._purge_chunks(info.nuid)
         return info
 
-    async def _store(self, subject: str, data: bytes, headers: dict[str, str] | None = None) -> None:
+    async def _publish(self, subject: str, data: bytes, headers: dict[str, str] | None = None) -> None:
         """Publish a message to the bucket's stream, and wait for its PubAck."""
-        await store(self.api.client, subject, data, headers, self.api.timeout, self.api.heard)
+        await store(self.api.client, subject, data, headers, self.api.timeout, self.api.on_exchange)
 
-    async def _purge(self, nuid: str) -> None:
+    async def _purge_chunks(self, nuid: str) -> None:
         """Purge the chunks of the object with this `nuid`."""
-        await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", {"filter": self._chunks(nuid)})
+        await self.api.call(f"STREAM.PURGE.{STREAM_PREFIX}{self.name}", {"filter": self._chunk_subject(nuid)})
 
 
-async def _asynchronous(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
+async def _to_async(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
     """Yield the pieces of an ordinary iterable asynchronously."""
     for piece in pieces:
         yield piece
 
 
-def _now() -> str:
+def _now_rfc3339() -> str:
     """Return the current UTC time in RFC 3339 format."""
     return datetime.datetime.now(datetime.UTC).isoformat().replace("+00:00", "Z")

@@ -35,7 +35,7 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
             contrast = f"but there is no{target.removeprefix('the last')}"
         return (
             f"Sequence {expected} was expected, {contrast}: the message was not stored (error {code}).",
-            _what_to_do(expected, actual),
+            _sequence_hint(expected, actual),
         )
     if code == 10070:
         last = description.rpartition(":")[2].strip()
@@ -55,7 +55,7 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
     return None
 
 
-def _what_to_do(expected: str, actual: str) -> str:
+def _sequence_hint(expected: str, actual: str) -> str:
     """Return the hint for a sequence mismatch; `actual` is "" if the server did not state it."""
     retry = "Read again, and publish with the sequence that is there now."
     if not (expected.isdecimal() and actual):

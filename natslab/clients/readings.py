@@ -14,17 +14,17 @@ from typing import Any, NamedTuple
 
 from nats.aio.subscription import Subscription
 
-from natslab.clients.connection import Connection
+from natslab.clients.connection import LabConnection
 
-BRIEF = 0.05  # seconds; shorter waits occur in any burst and are not a backlog
-MOST = 32  # subscriptions; those that drop messages are always tracked
+MIN_BACKLOG_TIME = 0.05  # seconds; shorter waits occur in any burst and are not a backlog
+MAX_TRACKED = 32  # subscriptions; those that drop messages are always tracked
 
 
 class Reading(NamedTuple):
     """Values read from a client at the time `at` (time.time())."""
 
     at: float
-    client: Connection
+    client: LabConnection
     data: dict[str, Any]
 
 
@@ -32,68 +32,72 @@ class Reading(NamedTuple):
 class _Backlog:
     """The tracking state of one subscription's backlog; `reported` is the data last yielded."""
 
-    client: Connection
+    client: LabConnection
     first: Reading | None = None  # the reading at its start; reported once it counts as a backlog
     dropped: int = 0
     # taken at the first drop since the last reading, which may find the queue empty again
-    full: Reading | None = None
-    told: dict[str, Any] = field(default_factory=dict)
+    at_drop: Reading | None = None
+    reported: dict[str, Any] = field(default_factory=dict)
 
 
 class Backlogs:
     """Tracks the pending messages of subscriptions whose handlers are behind."""
 
     def __init__(self) -> None:
-        self._followed: dict[Subscription, _Backlog] = {}
+        self._tracked: dict[Subscription, _Backlog] = {}
 
-    def waits(self, client: Connection, sub: Subscription) -> None:
+    def track(self, client: LabConnection, sub: Subscription) -> None:
         """Start tracking a subscription that got a message while others are pending, unless 32 are tracked.
 
         Inboxes are ignored, because their messages just wait to be fetched.
         """
-        if sub not in self._followed and len(self._followed) < MOST and not sub.subject.startswith("_INBOX."):
+        if (
+            sub not in self._tracked
+            and len(self._tracked) < MAX_TRACKED
+            and not sub.subject.startswith("_INBOX.")
+        ):
             backlog = _Backlog(client)
-            backlog.first = _backlog(sub, backlog)
-            self._followed[sub] = backlog
+            backlog.first = _read_backlog(sub, backlog)
+            self._tracked[sub] = backlog
 
-    def dropped(self, client: Connection, sub: Subscription) -> None:
+    def record_drop(self, client: LabConnection, sub: Subscription) -> None:
         """Count a message that nats-py dropped because the subscription's queue was full, and track it."""
-        backlog = self._followed.get(sub) or self._followed.setdefault(sub, _Backlog(client))
+        backlog = self._tracked.get(sub) or self._tracked.setdefault(sub, _Backlog(client))
         backlog.dropped += 1
-        backlog.full = backlog.full or _backlog(sub, backlog)
+        backlog.at_drop = backlog.at_drop or _read_backlog(sub, backlog)
 
     def read(self, *, exact: bool) -> Iterator[Reading]:
         """Yield readings of the backlogs that have changed, and stop tracking closed or idle subscriptions.
 
         With `exact`, a change in the received count alone counts too.
         """
-        for sub, backlog in self._followed.copy().items():
-            at_drop, backlog.full = backlog.full, None
-            now = _backlog(sub, backlog)
+        for sub, backlog in self._tracked.copy().items():
+            at_drop, backlog.at_drop = backlog.at_drop, None
+            now = _read_backlog(sub, backlog)
             pending, closed = now.data["pending_msgs"], now.data["gone"]
             behind = (
-                backlog.told
+                backlog.reported
                 or backlog.dropped
-                or (pending and backlog.first and now.at - backlog.first.at >= BRIEF)
+                or (pending and backlog.first and now.at - backlog.first.at >= MIN_BACKLOG_TIME)
             )
-            previous = backlog.told if exact else backlog.told | {"received": now.data["received"]}
+            previous = backlog.reported if exact else backlog.reported | {"received": now.data["received"]}
             if behind and now.data != previous:
                 yield from filter(None, (backlog.first, at_drop, now))
-                backlog.first, backlog.told = None, now.data
-            evictable = not backlog.told or len(self._followed) >= MOST
+                backlog.first, backlog.reported = None, now.data
+            evictable = not backlog.reported or len(self._tracked) >= MAX_TRACKED
             if closed or (evictable and not pending and not backlog.dropped):
-                del self._followed[sub]
+                del self._tracked[sub]
 
 
-def _over(client: Connection, sub: Subscription) -> bool:
+def _is_closed(client: LabConnection, sub: Subscription) -> bool:
     """Return whether the subscription or its client is closed."""
     return sub._closed or client._phase == "closed"
 
 
-def _backlog(sub: Subscription, backlog: _Backlog) -> Reading:
+def _read_backlog(sub: Subscription, backlog: _Backlog) -> Reading:
     """Return a Reading of a subscription's pending, dropped and received counts and its limits."""
     data = {
-        "gone": _over(backlog.client, sub),  # read first: if it is closed, the counts are final
+        "gone": _is_closed(backlog.client, sub),  # read first: if it is closed, the counts are final
         "name": f"{backlog.client.no}.{sub._id}",
         "client": backlog.client.label,
         "subject": sub.subject,
@@ -108,53 +112,55 @@ def _backlog(sub: Subscription, backlog: _Backlog) -> Reading:
 
 
 @dataclass
-class _Instance:
+class _ServiceInstance:
     """A tracked service instance; `reported` is the data last yielded."""
 
-    client: Connection
+    client: LabConnection
     # a stopped service forgets its own
     endpoints: dict[Subscription, Any] = field(default_factory=dict)
-    told: dict[str, Any] = field(default_factory=dict)
+    reported: dict[str, Any] = field(default_factory=dict)
 
 
 class Services:
     """Tracks the `nats.micro` services on the lab's clients, and what they would reply to $SRV.STATS."""
 
     def __init__(self) -> None:
-        self._instances: dict[Any, _Instance] = {}
+        self._instances: dict[Any, _ServiceInstance] = {}
         #: Whether an endpoint was added since the last reading.
-        self.fresh = False
+        self.has_new_endpoint = False
 
-    def subscribed(self, client: Connection, sub: Subscription) -> None:
+    def track(self, client: LabConnection, sub: Subscription) -> None:
         """Start tracking a subscription if it is a service's endpoint."""
         micro = sys.modules.get("nats.micro.service")  # already imported if any service exists
         owner: Any = getattr(sub._cb, "__self__", None)
         if micro is not None and isinstance(owner, micro.Endpoint):
-            self._instances.setdefault(owner._service, _Instance(client, {sub: owner})).endpoints[sub] = owner
-            self.fresh = True
+            self._instances.setdefault(owner._service, _ServiceInstance(client, {sub: owner})).endpoints[
+                sub
+            ] = owner
+            self.has_new_endpoint = True
 
     def read(self) -> Iterator[Reading]:
         """Yield a reading for each service instance whose counters have changed, and forget stopped ones."""
-        self.fresh = False
+        self.has_new_endpoint = False
         for service, instance in self._instances.copy().items():
             endpoints = instance.endpoints.copy()
-            stopped = all(_over(instance.client, sub) for sub in endpoints)
+            stopped = all(_is_closed(instance.client, sub) for sub in endpoints)
             # Not service.stats(): that calls the learner's stats_handler.
             stats = {
                 "name": service._name,
                 "id": service.id,
                 "version": service._version,
-                "endpoints": [_endpoint(sub, endpoint) for sub, endpoint in endpoints.items()],
+                "endpoints": [_endpoint_stats(sub, endpoint) for sub, endpoint in endpoints.items()],
             }
             data = {"name": service.id, "instances": [stats], "gone": stopped}
-            if data != instance.told:
-                instance.told = data
+            if data != instance.reported:
+                instance.reported = data
                 yield Reading(time.time(), instance.client, data)
             if stopped:
                 del self._instances[service]
 
 
-def _endpoint(sub: Subscription, endpoint: Any) -> dict[str, Any]:
+def _endpoint_stats(sub: Subscription, endpoint: Any) -> dict[str, Any]:
     """Return an endpoint's subscription ID, subject, queue group and request counters."""
     return {
         "sid": sub._id,

@@ -10,17 +10,17 @@ from typing import Literal, TypeAlias
 import msgspec
 
 # "drop": delivered, but discarded by the client because its handler is too slow.
-Way: TypeAlias = Literal["pub", "recv", "drop"]
+Direction: TypeAlias = Literal["pub", "recv", "drop"]
 
 
-class Base(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+class BaseReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
     """The fields of every report."""
 
     at: float  # time.time()
     client: str
 
 
-class Connection(Base, frozen=True, kw_only=True, gc=False):
+class Connection(BaseReport, frozen=True, kw_only=True, gc=False):
     """A connection opened, was lost, or closed permanently. "open" with a `why` is a non-fatal error.
 
     Subscriptions survive "lost", and end with "closed".
@@ -34,7 +34,7 @@ class Connection(Base, frozen=True, kw_only=True, gc=False):
     why: str = ""
 
 
-class Subscription(Base, frozen=True, kw_only=True, gc=False):
+class Subscription(BaseReport, frozen=True, kw_only=True, gc=False):
     """A subscription was opened, got a message limit, or was closed."""
 
     sid: int
@@ -44,7 +44,7 @@ class Subscription(Base, frozen=True, kw_only=True, gc=False):
     limit: int = 0
 
 
-class Published(Base, frozen=True, kw_only=True, gc=False):
+class Published(BaseReport, frozen=True, kw_only=True, gc=False):
     """One message was published. `dry` means Nats-Trace-Only: it is traced but not delivered."""
 
     id: str
@@ -58,7 +58,7 @@ class Published(Base, frozen=True, kw_only=True, gc=False):
     dry: bool = False
 
 
-class Delivered(Base, frozen=True, kw_only=True, gc=False):
+class Delivered(BaseReport, frozen=True, kw_only=True, gc=False):
     """One message arrived for the subscription (client, sid)."""
 
     id: str
@@ -73,7 +73,7 @@ class Delivered(Base, frozen=True, kw_only=True, gc=False):
     overheard: bool = False  # a consumer delivery that was meant for another client
 
 
-class Stored(Base, frozen=True, kw_only=True, gc=False):
+class Stored(BaseReport, frozen=True, kw_only=True, gc=False):
     """A stream replied to a publish: it stored the message, found it a duplicate, or refused it.
 
     For a fast publisher, one report covers the `count` messages from `seq - count + 1` to `seq`.
@@ -92,10 +92,10 @@ class Stored(Base, frozen=True, kw_only=True, gc=False):
     error: str = ""
 
 
-class Bulk(Base, frozen=True, kw_only=True, gc=False):
+class Bulk(BaseReport, frozen=True, kw_only=True, gc=False):
     """The exact number of messages between `since` and `at`. `first` has up to three sample subjects."""
 
-    way: Way
+    way: Direction
     subject: str
     sid: int = 0
     queue: str = ""
@@ -105,7 +105,7 @@ class Bulk(Base, frozen=True, kw_only=True, gc=False):
     first: tuple[str, ...] = ()
 
 
-class Outcome(Base, frozen=True, kw_only=True, gc=False):
+class Outcome(BaseReport, frozen=True, kw_only=True, gc=False):
     """How the request `id` ended, with `count` replies, `took` seconds after it was sent."""
 
     id: str

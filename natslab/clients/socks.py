@@ -9,15 +9,15 @@ from urllib.parse import unquote, urlsplit
 from natslab.clients.address import without_credentials
 from natslab.errors import ClientError
 
-_WHY = {
+_REPLY_ERRORS = {
     1: "it failed there", 2: "its rules forbid it", 3: "the network cannot be reached",
     4: "the host cannot be reached", 5: "nothing listens there", 6: "it took too long",
 }  # fmt: skip
-_PART = 64 * 1024  # bytes
-_going: set[asyncio.Task[None]] = set()
+_READ_SIZE = 64 * 1024  # bytes
+_tasks: set[asyncio.Task[None]] = set()
 
 
-async def port_to(proxy: str, host: str, port: int, timeout: float) -> int:
+async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
     """Connect to `host:port` through the proxy; return a port on 127.0.0.1 for one connection to it.
 
     `timeout` is in seconds, for each step. Raises ClientError.
@@ -42,7 +42,7 @@ async def port_to(proxy: str, host: str, port: int, timeout: float) -> int:
     try:
         async with asyncio.timeout(timeout):
             login = unquote(url.username or ""), unquote(url.password or "")
-            await _ask(reader, writer, login, host, port)
+            await _negotiate(reader, writer, login, host, port)
     except (OSError, EOFError, TimeoutError):
         writer.close()
         raise ClientError(f"{address[0]}:{address[1]} is no SOCKS5 proxy.", hint) from None
@@ -52,7 +52,7 @@ async def port_to(proxy: str, host: str, port: int, timeout: float) -> int:
     return await _listen(reader, writer, timeout)
 
 
-async def _ask(
+async def _negotiate(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, login: tuple[str, str], host: str, port: int
 ) -> None:
     """Authenticate to the SOCKS5 proxy and have it connect to `host:port`. Raises ClientError if refused."""
@@ -73,7 +73,7 @@ async def _ask(
     writer.write(b"\5\1\0\3" + bytes([len(name)]) + name + port.to_bytes(2, "big"))
     _, status, _, kind = await reader.readexactly(4)
     if status != 0:
-        reason = _WHY.get(status, f"it says {status}")
+        reason = _REPLY_ERRORS.get(status, f"it says {status}")
         raise ClientError(f"The proxy does not connect to {host}:{port}: {reason}.", "Is the address right?")
     size = (await reader.readexactly(1))[0] if kind == 3 else 16 if kind == 4 else 4
     await reader.readexactly(size + 2)
@@ -89,10 +89,10 @@ async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, ti
         """Stop listening, and start copying data between the client and the tunnel."""
         timer.cancel()
         server.close()
-        for copy in (_pass(client_reader, writer), _pass(reader, client_writer)):
+        for copy in (_copy(client_reader, writer), _copy(reader, client_writer)):
             task = asyncio.ensure_future(copy)
-            _going.add(task)
-            task.add_done_callback(_going.discard)
+            _tasks.add(task)
+            task.add_done_callback(_tasks.discard)
 
     def on_timeout() -> None:
         """Close the listener and the tunnel."""
@@ -104,10 +104,10 @@ async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, ti
     return int(server.sockets[0].getsockname()[1])
 
 
-async def _pass(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """Copy data from `reader` to `writer` until either ends, then close `writer`."""
     with contextlib.suppress(OSError):
-        while data := await reader.read(_PART):
+        while data := await reader.read(_READ_SIZE):
             writer.write(data)
             await writer.drain()
     writer.close()

@@ -8,9 +8,9 @@ from natslab.errors import CommandError
 
 # Bytes. The server closes a connection whose protocol line exceeds 4096 bytes (max_control_line), and the
 # rest of the line, including a reply subject, must fit too.
-LONGEST = 3500
+MAX_LENGTH = 3500
 
-_BLANK = re.compile(r"\s|\x00")
+_WHITESPACE = re.compile(r"\s|\x00")
 
 
 def check_subject(subject: str, wildcards: bool = False) -> None:
@@ -24,15 +24,15 @@ def check_subject(subject: str, wildcards: bool = False) -> None:
     """
     if not subject:
         raise CommandError("The subject is empty.", "Give a subject, for example orders.new")
-    if _BLANK.search(subject):
+    if _WHITESPACE.search(subject):
         raise CommandError(
             f"The subject {subject!r} contains white space.",
-            f"Separate the words of a subject with dots: {_BLANK.sub('.', subject.strip())}",
+            f"Separate the words of a subject with dots: {_WHITESPACE.sub('.', subject.strip())}",
         )
-    if len(subject.encode()) > LONGEST:
+    if len(subject.encode()) > MAX_LENGTH:
         raise CommandError(
             f"The subject is {len(subject.encode())} bytes long.",
-            f"Use at most {LONGEST} bytes; 256 are plenty.",
+            f"Use at most {MAX_LENGTH} bytes; 256 are plenty.",
         )
     parts = subject.split(".")
     if "" in parts:

@@ -25,7 +25,7 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
     """
     if key and not cert:
         raise ClientError("A private key is given without its certificate.", "Add --tlscert FILE")
-    logging.getLogger("asyncio").addFilter(_worth_logging)
+    logging.getLogger("asyncio").addFilter(_should_log)
     context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
     context.files = {name: str(path) for name, path in (("ca", ca), ("cert", cert), ("key", key)) if path}
     try:
@@ -77,6 +77,6 @@ def limit_shutdown(transport: Any) -> None:
         transport._io_writer.transport._ssl_protocol._ssl_shutdown_timeout = 1.0
 
 
-def _worth_logging(record: logging.LogRecord) -> bool:
+def _should_log(record: logging.LogRecord) -> bool:
     """Return False for asyncio's warning at the end of each nats-py TLS connection, else True."""
     return not str(record.msg).startswith("returning true from eof_received()")

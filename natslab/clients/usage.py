@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-MOST = 2000  # distinct subjects kept per client, and likewise requests that it may still reply to
+MAX_SUBJECTS = 2000  # distinct subjects kept per client, and likewise requests that it may still reply to
 
 
 class Usage:
@@ -21,17 +21,17 @@ class Usage:
         self.subscribed: set[tuple[str, str]] = set()  # subject and queue group
         self.inboxes: dict[str, str] = {}  # one inbox subject per prefix
         self.replies: dict[str, int] = {}  # reply subject of a received request -> replies sent
-        self.responses = 0  # the largest number of replies to one request
-        self.request = ""  # the subject of its last request
+        self.max_responses = 0  # the largest number of replies to one request
+        self.last_request = ""  # the subject of its last request
         self.complete = True
 
-    def asked(self, reply: str) -> None:
+    def record_request(self, reply: str) -> None:
         """Record the reply subject of a received request; at the limit, forget the older half."""
-        if len(self.replies) >= MOST:
-            self.replies = dict(list(self.replies.items())[MOST // 2 :])
+        if len(self.replies) >= MAX_SUBJECTS:
+            self.replies = dict(list(self.replies.items())[MAX_SUBJECTS // 2 :])
         self.replies[reply] = 0
 
-    def answers(self, subject: str) -> bool:
+    def is_reply(self, subject: str) -> bool:
         """Return whether a publish to `subject` is a reply to a received request.
 
         After any request every _INBOX subject counts, because a fast subscription does not record all
@@ -39,30 +39,30 @@ class Usage:
         """
         return subject in self.replies or (bool(self.replies) and subject.startswith("_INBOX"))
 
-    def ack(self, subject: str) -> None:
+    def record_ack(self, subject: str) -> None:
         """Record an ack subject, replacing the previous one of the same consumer."""
         self.acks[subject.rsplit(".", 5)[0]] = subject
 
-    def publish(self, subject: str, count: int = 1) -> None:
+    def record_publish(self, subject: str, count: int = 1) -> None:
         """Record `count` publishes to a subject: as an ack, as replies, or in `published`."""
         if subject in self.published:
             return
         if subject.startswith("$JS.ACK."):
-            self.ack(subject)
-        elif self.answers(subject):
+            self.record_ack(subject)
+        elif self.is_reply(subject):
             if subject in self.replies:
                 count = self.replies[subject] = self.replies[subject] + count
-            self.responses = max(self.responses, count)
-        elif len(self.published) < MOST:
+            self.max_responses = max(self.max_responses, count)
+        elif len(self.published) < MAX_SUBJECTS:
             self.published.add(subject)
         else:
             self.complete = False
 
-    def subscribe(self, subject: str, queue: str, inbox_prefix: str) -> None:
+    def record_subscription(self, subject: str, queue: str, inbox_prefix: str) -> None:
         """Record a subscription: in `inboxes` if it is under `inbox_prefix`, else in `subscribed`."""
         if subject.startswith(f"{inbox_prefix}."):
             self.inboxes[inbox_prefix] = subject
-        elif len(self.subscribed) < MOST:
+        elif len(self.subscribed) < MAX_SUBJECTS:
             self.subscribed.add((subject, queue))
         else:
             self.complete = False

@@ -18,13 +18,15 @@ from natslab.auth.logins.attempt import CLOSED, REFUSED, Attempt
 from natslab.auth.logins.refusal import review
 from natslab.errors import ClientError, Timeout
 
-_WAIT = 5.0  # seconds
+_TIMEOUT = 5.0  # seconds
 
 
 async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) -> WebSocketClientConnection:
     """Open and return a WebSocket to `url`, with `origin` as its Origin header. Raises ClientError."""
     headers = {"Origin": origin} if origin else {}
-    request = HTTPRequest(url, headers=headers, ssl_options=tls, connect_timeout=_WAIT, request_timeout=_WAIT)
+    request = HTTPRequest(
+        url, headers=headers, ssl_options=tls, connect_timeout=_TIMEOUT, request_timeout=_TIMEOUT
+    )
     try:
         return await websocket_connect(request)
     except (HTTPClientError, WebSocketError, OSError, ValueError) as e:
@@ -57,7 +59,7 @@ class WebSocketClient:
     def __init__(self, socket: WebSocketClientConnection) -> None:
         self._socket = socket
         self._buffer = b""
-        self._came: list[str] = []
+        self._inbox: list[str] = []
         self.info: dict[str, Any] = {}
 
     def __repr__(self) -> str:
@@ -65,7 +67,7 @@ class WebSocketClient:
 
     async def log_in(self, name: str, login: dict[str, Any]) -> None:
         """Read the server's INFO into `info`, and send CONNECT. Raises ClientError if it is refused."""
-        self.info = json.loads((await self._line()).removeprefix("INFO"))
+        self.info = json.loads((await self._read_line()).removeprefix("INFO"))
         line = connect_line(name, login, self.info.get("nonce", ""))
         attempt = Attempt(self.info, json.loads(line.removeprefix("CONNECT")), "WEBSOCKET")
         try:
@@ -83,9 +85,9 @@ class WebSocketClient:
         await self._write(*lines, "PING")
         error = None
         try:
-            while (line := await self._line()) != "PONG":
+            while (line := await self._read_line()) != "PONG":
                 if line.startswith("MSG "):
-                    self._came += [line, await self._line(skip=int(line.rpartition(" ")[2]))]
+                    self._inbox += [line, await self._read_line(skip=int(line.rpartition(" ")[2]))]
                 elif line.startswith("-ERR"):
                     error = ClientError(f"The server said {line}.", "Its log says more: %natslab log")
                 elif line == "PING":
@@ -98,7 +100,7 @@ class WebSocketClient:
     async def received(self) -> list[str]:
         """Return the messages received since the last call, each as its MSG line followed by its payload."""
         await self.send()
-        lines, self._came = self._came, []
+        lines, self._inbox = self._inbox, []
         return lines
 
     async def close(self) -> None:
@@ -110,21 +112,21 @@ class WebSocketClient:
         try:
             await self._socket.write_message("".join(f"{line}\r\n" for line in lines).encode(), binary=True)
         except WebSocketError:
-            raise _closed() from None
+            raise _closed_error() from None
 
-    async def _line(self, skip: int = 0) -> str:
+    async def _read_line(self, skip: int = 0) -> str:
         """Read and return the text up to the first CRLF after `skip` bytes, as a payload may contain CRLF."""
         while (end := self._buffer.find(b"\r\n", skip)) < 0:  # a frame may end anywhere
             try:
-                frame = await asyncio.wait_for(self._socket.read_message(), _WAIT)
+                frame = await asyncio.wait_for(self._socket.read_message(), _TIMEOUT)
             except TimeoutError:
                 raise Timeout("The server does not answer.", "Has a PUB as many bytes as it says?") from None
             if not isinstance(frame, bytes):
-                raise _closed()
+                raise _closed_error()
             self._buffer += frame
         line, self._buffer = self._buffer[:end], self._buffer[end + 2 :]
         return line.decode(errors="replace")
 
 
-def _closed() -> ClientError:
+def _closed_error() -> ClientError:
     return ClientError("The WebSocket is closed.", "Open another: await lab.websocket.connect(NAME)")

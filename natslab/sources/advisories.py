@@ -176,12 +176,12 @@ class Advisories:
             return None
         client = data.get("client") or {}
         server = str(client.get("server") or data.get("server", ""))
-        label = self._hub.name_of(server, int(client["id"]), str(client.get("name", "")))
+        label = self._hub.get_label(server, int(client["id"]), str(client.get("name", "")))
         body: str | None = str(data.get("request") or "")
         if body and body.startswith("NATS/1.0"):  # in a cluster, with the headers that name host and user
             body = body.partition("\r\n\r\n")[2]
         if not body and len(self._fleet.servers) > 1:
-            recorded = self._hub.request_of(subject, label)
+            recorded = self._hub.pop_api_request(subject, label)
             body = recorded.decode(errors="replace") if recorded is not None else None
         response: dict[str, Any] = {}
         with contextlib.suppress(ValueError):

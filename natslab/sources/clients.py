@@ -81,11 +81,11 @@ class Clients:
         registry.
         """
         if self._fleet.callout:
-            self._hub.admitted = self._fleet.callout.admitted
+            self._hub.find_grant = self._fleet.callout.admitted
         accounts = self._fleet.accounts
         for account in accounts.tenants.values():
             for user in account.users:
-                self._hub.trust(
+                self._hub.register_login(
                     accounts.login(user.name),
                     account.name,
                     traced=may_trace(user),
@@ -132,7 +132,7 @@ class Clients:
                 self._waiting = [report, *drained]
                 return
             self._tape.append(self._event(report))
-            if self._hub.services.fresh:  # an endpoint is known before its first request
+            if self._hub.services.has_new_endpoint:  # an endpoint is known before its first request
                 self._snaps("services", self._hub.services.read())
             if isinstance(report, records.Delivered) and attempt is not None:
                 for hook in self.delivering:

@@ -82,7 +82,7 @@ class Links:
 
     def _heard(self, link: Wire) -> None:
         """Append a Link event with the link's current state, unless it equals the last one appended."""
-        status = (link.type, link.state, link.delay, link.connected, self._why(link))
+        status = (link.type, link.state, link.delay, link.connected, self._disconnect_reason(link))
         if self._told.get(link.names) == status:
             return
         self._told[link.names] = status

@@ -172,10 +172,10 @@ class Monitor:
         raises ServerError if no server responds. A new lab does not wait.
         """
         self._stopped = False
-        self._hub.traceable = self._traceable
-        self._hub.captured = self._captured
+        self._hub.is_traceable = self._traceable
+        self._hub.on_stream_subjects = self._captured
         self._fleet.accounts.look = self.poll
-        self._hub.called = self._merger.told_as
+        self._hub.stream_label = self._merger.told_as
         if self._fleet.store is not None:
             await self._listen()
             await self.poll()
@@ -507,7 +507,7 @@ class Monitor:
             subs = sorted(
                 conn.get("subscriptions_list_detail") or [], key=lambda sub: _sid(sub.get("sid", 0))
             )
-            if not self._hub.is_own(server, cid):
+            if not self._hub.is_managed(server, cid):
                 present.add((server, cid))
                 self._stranger(server, cid, name, conn, subs)
             kept = [{key: sub[key] for key in _SUB if key in sub} for sub in subs[: max(remaining, 0)]]
@@ -516,27 +516,27 @@ class Monitor:
             rows.append(
                 {key: conn[key] for key in _CONN if key in conn}
                 | ({"account": conn["account"]} if conn["account"] != LEARNER else {})
-                | {"client": self._hub.name_of(server, cid, name), "subscriptions": kept}
+                | {"client": self._hub.get_label(server, cid, name), "subscriptions": kept}
             )
         self._snap(server, "connz", {"connections": rows} | ({"left_out": omitted} if omitted else {}))
         gone = [key for key in self._strangers if key[0] == server and key not in present]
         reasons = await self._reasons(server) if gone else {}
         for key in gone:
             self._gone(key, reasons.get(key[1], ""), "observed")
-        for cid in self._hub.strangers(server):
+        for cid in self._hub.external_cids(server):
             if (server, cid) not in present:
-                self._hub.forget(server, cid)  # a trace named it, but it closed before this poll
+                self._hub.forget_external(server, cid)  # a trace named it, but it closed before this poll
 
     def _stranger(
         self, server: str, cid: int, name: str, conn: dict[str, Any], subs: list[dict[str, Any]]
     ) -> None:
         """Track an external client: append a Conn if it is new, and a Sub for each subscription change."""
         key = (server, cid)
-        label = self._hub.name_of(server, cid, name)
+        label = self._hub.get_label(server, cid, name)
         client = self._strangers.get(key)
         if client is not None and client.label != label:
             self._gone(key, "", "inferred")  # the server restarted and reuses connection ids
-            label = self._hub.name_of(server, cid, name)
+            label = self._hub.get_label(server, cid, name)
             client = None
         if client is None:
             client = self._strangers[key] = _Stranger(label, str(conn["account"]))
@@ -589,7 +589,7 @@ class Monitor:
     def _gone(self, key: _Cid, why: str, how: How) -> None:
         """Forget an external client, and append its closed Conn event."""
         client = self._strangers.pop(key)
-        self._hub.forget(*key)
+        self._hub.forget_external(*key)
         self._tape.append(
             Conn(
                 t=self._tape.now(),

@@ -61,10 +61,10 @@ class Traces:
             self._ended.clear()
             self._hub.flush()
             now = time.time()
-            pending = [at for at in tuple(self._hub.awaited.values()) if 0 <= now - at < PATIENCE]
+            pending = [at for at in tuple(self._hub.pending_traces.values()) if 0 <= now - at < PATIENCE]
             remaining = min(end - time.monotonic(), max((at + PATIENCE - now for at in pending), default=0.0))
             if not pending or remaining <= 0:
-                return not self._hub.awaited
+                return not self._hub.pending_traces
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(remaining):
                     await self._ended.wait()
@@ -96,7 +96,7 @@ class Traces:
         """Append the Hops of each waiting report whose cause is known, and finish the trace if it is
         complete.
         """
-        names = Names(self._hub.name_of, self._fleet.names.name)
+        names = Names(self._hub.get_label, self._fleet.names.name)
         progress = True
         while progress:
             progress = False
@@ -113,7 +113,7 @@ class Traces:
         """Append a trace's End if its outcome is known, stop awaiting the message, and wake any waiter."""
         if (end := trace.end(message, self._tape.started)) is not None:
             self._tape.append(end)
-        self._hub.awaited.pop(message, None)
+        self._hub.pending_traces.pop(message, None)
         self._ended.set()
 
     @property

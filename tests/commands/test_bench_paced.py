@@ -7,7 +7,7 @@ import json
 import pytest
 
 from natslab.bench.answers import ACK
-from natslab.clients.direct_get import moment
+from natslab.clients.direct_get import parse_time
 from natslab.loop import run
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.streams import Bench
@@ -19,7 +19,7 @@ PUBLISHERS = ["sync", "async --batch 50", "atomic --batch 2", "fast --batch 10"]
 
 def stored_seconds(go: Bench) -> float:
     state = go.api("STREAM.INFO.{S}")["state"]
-    return (moment(state["last_ts"]) - moment(state["first_ts"])).total_seconds()
+    return (parse_time(state["last_ts"]) - parse_time(state["first_ts"])).total_seconds()
 
 
 @pytest.mark.parametrize("way", PUBLISHERS)

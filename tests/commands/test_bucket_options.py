@@ -60,7 +60,7 @@ class TestKeyValue:
         assert (len(repr(value)), len(value.raw_bytes())) == (10_000, 20_000)
 
     def test_compact_removes_old_delete_markers(self, go, monkeypatch):
-        monkeypatch.setattr(keyvalue, "_OLD", datetime.timedelta(0))
+        monkeypatch.setattr(keyvalue, "_MARKER_RETENTION", datetime.timedelta(0))
         go("kv add B")
         go("kv put B k v")
         go("kv del B k -f")

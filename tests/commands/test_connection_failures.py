@@ -12,7 +12,7 @@ import pytest
 
 from natslab.clients import external
 from natslab.clients.address import parse_addresses
-from natslab.clients.direct_get import Reader
+from natslab.clients.direct_get import StreamReader
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Text
@@ -54,12 +54,12 @@ class TestFrozenServer:
 
     def test_direct_read_times_out(self, go, lab, snapshot):
         go.make(allow_direct=True)
-        reader = Reader(
+        reader = StreamReader(
             Api(lab.do(lab.client("you")), timeout=0.1), {"name": go.stream, "allow_direct": True}
         )
         lab.server("n1").freeze()
         with raises(Timeout, snapshot, go.stream):
-            lab.do(reader.all(">"))
+            lab.do(reader.list_messages(">"))
 
     def test_connecting_can_be_cancelled(self, lab):
         async def cancel_connect():

@@ -19,7 +19,7 @@ from natslab.auth import keys
 from natslab.auth.store import Operator
 from natslab.cli import nats_command
 from natslab.clients.address import parse_addresses, without_credentials
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.commands.run import parse
 from natslab.errors import ClientError
 from natslab.loop import run
@@ -394,7 +394,7 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
 
 def test_a_refusal_is_read_even_if_a_write_fails_first(tmp_path):
     async def attempt(address):
-        client = Plain()
+        client = BaseClient()
         with pytest.raises((OSError, nats.errors.Error)):
             await client.connect(address, allow_reconnect=False, error_cb=quiet)
         await client.close()

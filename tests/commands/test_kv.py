@@ -278,9 +278,11 @@ class TestKeys:
         self, go: Bench, lab: Lab, monkeypatch: pytest.MonkeyPatch, history: int, answers: int
     ) -> None:
         asked = []
-        several = direct_get.Reader._several
+        several = direct_get.StreamReader._get_batch
         monkeypatch.setattr(
-            direct_get.Reader, "_several", lambda self, body: asked.append(body) or several(self, body)
+            direct_get.StreamReader,
+            "_get_batch",
+            lambda self, body: asked.append(body) or several(self, body),
         )
         go(f"kv add MANY --history {history}")
 
@@ -296,7 +298,7 @@ class TestKeys:
         assert len(asked) == answers  # each request costs the server as much as thousands of keys
 
     def test_values_that_do_not_fit_one_answer(self, go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(direct_get, "_BYTES", 1000)
+        monkeypatch.setattr(direct_get, "_MAX_BATCH_BYTES", 1000)
         go("kv add BIG --history 3")
         for i in range(12):
             go(f"kv put BIG k{i:02} {'x' * 600}")

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from natslab.clients.jserrors import MEANINGS, meaning
+from natslab.clients.jserrors import MEANINGS, look_up
 from natslab.commands import parse
 from natslab.commands.catalogue import load
 from natslab.commands.common import registry
@@ -215,7 +215,7 @@ class TestCodes:
 
     def test_no_code_is_explained_by_what_the_server_would_say(self, go: Bench) -> None:
         for code in MEANINGS:
-            assert not re.search(r"\{said|the server says|:\s*\.", " ".join(meaning(code) or ())), code
+            assert not re.search(r"\{said|the server says|:\s*\.", " ".join(look_up(code) or ())), code
 
     def test_list(self, go: Bench, snapshot) -> None:
         found = go("errors ls atomic")

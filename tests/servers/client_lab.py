@@ -13,7 +13,7 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 
-R = TypeVar("R", bound=records.Base)
+R = TypeVar("R", bound=records.BaseReport)
 
 
 class Lab:
@@ -22,7 +22,7 @@ class Lab:
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
         self.hub = ClientRegistry()
-        self.hub.trust(fleet.login(), "A")
+        self.hub.register_login(fleet.login(), "A")
         self.said: list[records.Report] = []
 
     async def connect(self, name: str, **options: Any) -> Client:

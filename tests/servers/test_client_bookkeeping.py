@@ -6,11 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 from natslab.clients import meter, registry, usage
-from natslab.clients.batch import CHUNK, frames
-from natslab.clients.direct_get import moment
-from natslab.clients.headers import header_size, without_trace
+from natslab.clients.batch import CHUNK_SIZE, encode_chunks
+from natslab.clients.direct_get import parse_time
+from natslab.clients.headers import header_size, strip_trace
 from natslab.clients.jserrors import explain
-from natslab.clients.meter import Meter, Stores
+from natslab.clients.meter import Meter, StoreMeter
 from natslab.clients.publish_errors import explain as explain_publish
 from natslab.clients.registry import ClientRegistry
 from natslab.clients.usage import Usage
@@ -21,7 +21,7 @@ from tests.kit.wording import mentions
 def hot_meter(now):
     """A meter that has seen a burst, and so counts messages instead of reporting each."""
     counter = Meter("a", "pub")
-    while counter.single(now):
+    while counter.should_report(now):
         pass
     return counter
 
@@ -29,17 +29,17 @@ def hot_meter(now):
 class TestMeter:
     def test_only_the_first_messages_of_a_burst_are_reported_singly(self):
         counter, now = Meter("a", "pub"), time.time()
-        assert [counter.single(now) for _ in range(300)] == [True] * 200 + [False] * 100
+        assert [counter.should_report(now) for _ in range(300)] == [True] * 200 + [False] * 100
 
     def test_stays_hot_until_the_rate_drops(self):
         now = time.time()
         counter = hot_meter(now)
-        assert not counter.single(now + 1)
+        assert not counter.should_report(now + 1)
         counter.add("x", "x", 1, count=100_000)
         counter.collect(now + 1)
-        assert not counter.single(now + 1)
+        assert not counter.should_report(now + 1)
         counter.collect(now + 2)
-        assert counter.single(now + 2)
+        assert counter.should_report(now + 2)
 
     def test_idle_subject_is_not_reported_again(self):
         counter = Meter("a", "pub")
@@ -48,7 +48,7 @@ class TestMeter:
 
     def test_slow_messages_are_always_reported_singly(self):
         counter = Meter("a", "pub")
-        assert all(counter.single(number / 100) for number in range(1, 1000))
+        assert all(counter.should_report(number / 100) for number in range(1, 1000))
 
     def test_report_covers_the_time_since_the_first_message(self):
         counter = Meter("a", "pub")
@@ -67,7 +67,7 @@ class TestMeter:
         assert (report.count, report.first) == (1, ("x",))
 
     def test_stored_messages_are_reported_once_in_a_window(self):
-        stores, now = Stores("a"), time.time()
+        stores, now = StoreMeter("a"), time.time()
         stores.add("S", "s", 1, 1)
         assert stores.collect(now + meter.WINDOW / 2) == []
         assert len(stores.collect(now + 2 * meter.WINDOW)) == 1
@@ -76,78 +76,78 @@ class TestMeter:
 class TestUsage:
     def test_answers_and_acks_are_kept_apart_from_publishes(self):
         used = Usage()
-        used.asked("reply.1")
+        used.record_request("reply.1")
         for subject in ("orders", "reply.1", "reply.1", "$JS.ACK.S.C.1.2.3.4.5"):
-            used.publish(subject)
-        assert (used.published, used.responses, list(used.acks)) == ({"orders"}, 2, ["$JS.ACK.S.C"])
+            used.record_publish(subject)
+        assert (used.published, used.max_responses, list(used.acks)) == ({"orders"}, 2, ["$JS.ACK.S.C"])
 
     def test_inboxes_are_kept_apart_from_subscriptions(self):
         used = Usage()
         for subject in ("_INBOX.x.*", "orders"):
-            used.subscribe(subject, "q", "_INBOX")
+            used.record_subscription(subject, "q", "_INBOX")
         assert (used.subscribed, used.inboxes) == ({("orders", "q")}, {"_INBOX": "_INBOX.x.*"})
 
     def test_record_is_incomplete_only_beyond_its_limit(self):
         used = Usage()
-        for number in range(usage.MOST):
-            used.publish(f"s.{number}")
-        used.publish("s.0")
+        for number in range(usage.MAX_SUBJECTS):
+            used.record_publish(f"s.{number}")
+        used.record_publish("s.0")
         assert used.complete
-        used.publish("new")
-        assert not used.complete and len(used.published) == usage.MOST
+        used.record_publish("new")
+        assert not used.complete and len(used.published) == usage.MAX_SUBJECTS
 
     def test_old_reply_subjects_are_forgotten(self):
         used = Usage()
-        for number in range(usage.MOST + 1):
-            used.asked(f"r.{number}")
-        assert used.answers(f"r.{usage.MOST}") and not used.answers("r.0")
+        for number in range(usage.MAX_SUBJECTS + 1):
+            used.record_request(f"r.{number}")
+        assert used.is_reply(f"r.{usage.MAX_SUBJECTS}") and not used.is_reply("r.0")
 
 
 class TestRegistry:
     def test_external_connection_keeps_its_label(self):
         clients = ClientRegistry()
-        assert [clients.name_of("n1", cid, "app") for cid in (1, 2, 1)] == ["app", "app#2", "app"]
-        clients.forget("n1", 1)
-        assert clients.name_of("n1", 2, "app") == "app#2"
+        assert [clients.get_label("n1", cid, "app") for cid in (1, 2, 1)] == ["app", "app#2", "app"]
+        clients.forget_external("n1", 1)
+        assert clients.get_label("n1", 2, "app") == "app#2"
 
     @pytest.mark.parametrize("how", ["renamed", "forgotten", "claimed"])
     def test_label_of_an_external_connection_is_freed(self, how):
         clients = ClientRegistry()
-        clients.name_of("n1", 1, "app")
+        clients.get_label("n1", 1, "app")
         if how == "renamed":
-            clients.name_of("n1", 1, "other")
+            clients.get_label("n1", 1, "other")
         elif how == "forgotten":
-            clients.forget("n1", 1)
+            clients.forget_external("n1", 1)
         else:
             clients.claim("n1", 1, SimpleNamespace(label="own"))
-        assert clients.name_of("n1", 2, "app") == "app"
+        assert clients.get_label("n1", 2, "app") == "app"
 
     def test_closed_connection_is_known_for_a_grace_period(self, monkeypatch):
         clients, client = ClientRegistry(), SimpleNamespace(label="own")
         clients.claim("n1", 1, client)
         clients.release(client)
-        assert clients.name_of("n1", 1, "app") == "own"
-        monkeypatch.setattr(registry, "GRACE", -1.0)
+        assert clients.get_label("n1", 1, "app") == "own"
+        monkeypatch.setattr(registry, "CLOSED_GRACE", -1.0)
         clients.release(client)
         monkeypatch.undo()
-        assert not clients.is_own("n1", 1)
+        assert not clients.is_managed("n1", 1)
 
     def test_api_request_is_handed_out_once(self):
         clients = ClientRegistry()
-        clients.asked("$JS.API.X", "a", b"body")
-        assert [clients.request_of("$JS.API.X", name) for name in "baa"] == [None, b"body", None]
+        clients.record_api_request("$JS.API.X", "a", b"body")
+        assert [clients.pop_api_request("$JS.API.X", name) for name in "baa"] == [None, b"body", None]
 
     def test_traces_are_awaited_for_a_minute(self):
         clients = ClientRegistry()
-        clients.awaited |= {"old": time.time() - 61, "new": time.time()}
+        clients.pending_traces |= {"old": time.time() - 61, "new": time.time()}
         clients.drain_reports()
-        assert list(clients.awaited) == ["new"]
+        assert list(clients.pending_traces) == ["new"]
 
 
 def test_bulk_frames_are_handed_over_in_chunks():
-    chunks = list(frames("x", (b"." * 1000 for _ in range(300)), None, "", None, 2000))
+    chunks = list(encode_chunks("x", (b"." * 1000 for _ in range(300)), None, "", None, 2000))
     assert sum(count for _, count, _ in chunks) == 300
-    assert max(len(chunk) for chunk, _, _ in chunks) < CHUNK + 2000
+    assert max(len(chunk) for chunk, _, _ in chunks) < CHUNK_SIZE + 2000
 
 
 @pytest.mark.parametrize(
@@ -159,7 +159,7 @@ def test_bulk_frames_are_handed_over_in_chunks():
     ],
 )
 def test_only_the_trace_headers_of_the_lab_are_removed(headers, kept, message):
-    assert without_trace(b"NATS/1.0\r\n" + headers) == (b"NATS/1.0\r\n" + kept, message)
+    assert strip_trace(b"NATS/1.0\r\n" + headers) == (b"NATS/1.0\r\n" + kept, message)
 
 
 def test_header_size_is_negative_for_an_invalid_name():
@@ -167,7 +167,7 @@ def test_header_size_is_negative_for_an_invalid_name():
 
 
 def test_server_timestamps_are_cut_to_microseconds():
-    assert moment("2026-01-31T12:00:00.123456789Z").isoformat() == "2026-01-31T12:00:00.123456+00:00"
+    assert parse_time("2026-01-31T12:00:00.123456789Z").isoformat() == "2026-01-31T12:00:00.123456+00:00"
 
 
 @cases(

@@ -285,7 +285,7 @@ def test_fast_publisher_flushes_at_the_pending_size():
 
 
 def test_usage_is_kept_for_the_newest_names_only(monkeypatch):
-    monkeypatch.setattr("natslab.clients.registry.RECORDED", 2)
+    monkeypatch.setattr("natslab.clients.registry.MAX_USAGES", 2)
 
     async def scenario(lab):
         for name in "abc":

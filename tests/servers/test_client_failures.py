@@ -127,7 +127,7 @@ def test_losing_the_server_prints_nothing_and_tells_the_user(capfd: pytest.Captu
         await it.fleet.servers["n1"].kill()
         await until(lambda: not a.is_connected and not b.is_connected)
         await it.fleet.servers["n1"].start()
-        await it.hub.reconnected(5)
+        await it.hub.wait_reconnected(5)
         assert a.is_connected and b.is_connected
         await a.close()
         assert heard[0] == "error" and heard[-2:] == ["disconnected", "closed"]
@@ -196,7 +196,7 @@ def test_losing_the_right_to_ask_for_traces_loses_no_message() -> None:
             for u in account.users
         )
         await server.reload(server.config.with_account(_with(account, users)))
-        await it.hub.reconnected(5)
+        await it.hub.wait_reconnected(5)
         for i in range(20):
             await a.publish(f"x.{i}", b"%d" % i)
         await until(lambda: len(got) == 20)
@@ -219,7 +219,7 @@ def test_on_the_learners_loop() -> None:
     """A cell publishes and continues without awaiting; `push` still sends the message."""
     fleet = run(Fleet.start(single()))
     hub = ClientRegistry()
-    hub.trust(fleet.login(), "A")
+    hub.register_login(fleet.login(), "A")
     try:
 
         async def cell() -> None:
@@ -244,7 +244,7 @@ def test_on_the_learners_loop() -> None:
 
 
 async def _loops(hub: ClientRegistry) -> list[Client]:
-    return hub.on_this_loop()
+    return hub.clients_on_this_loop()
 
 
 def test_closing_reaches_clients_of_other_loops() -> None:
@@ -283,7 +283,7 @@ def test_a_subject_that_is_no_text_does_not_end_the_reading() -> None:
 
 
 def test_a_burst_into_a_frozen_server_ends(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
-    monkeypatch.setattr(clients, "STALLED", 0.5)
+    monkeypatch.setattr(clients, "STALL_TIMEOUT", 0.5)
 
     async def test(lab: Lab) -> None:
         client = await lab.connect("shop")

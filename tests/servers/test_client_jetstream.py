@@ -78,12 +78,12 @@ def test_duplicates_in_a_burst_are_counted():
 def test_registry_learns_of_requests_that_change_something():
     async def scenario(lab):
         captured = []
-        lab.hub.captured = captured.append
+        lab.hub.on_stream_subjects = captured.append
         js = await connect_with_stream(lab)
         await js.stream_info("S")
         assert captured == [["s.>"]]
-        assert json.loads(lab.hub.request_of("$JS.API.STREAM.CREATE.S", "a"))["name"] == "S"
-        assert lab.hub.request_of("$JS.API.STREAM.INFO.S", "a") is None
+        assert json.loads(lab.hub.pop_api_request("$JS.API.STREAM.CREATE.S", "a"))["name"] == "S"
+        assert lab.hub.pop_api_request("$JS.API.STREAM.INFO.S", "a") is None
 
     in_lab(scenario)
 
@@ -118,13 +118,13 @@ def test_only_a_wildcard_listener_overhears_the_deliveries_of_a_consumer():
 
 
 def test_api_replies_stay_unreported_after_many_requests(monkeypatch):
-    monkeypatch.setattr("natslab.clients.client.QUIET", 10)
+    monkeypatch.setattr("natslab.clients.client.MAX_MUTED", 10)
 
     async def scenario(lab):
         js = await connect_with_stream(lab)
         for _ in range(30):
             await js.stream_info("S")
-        assert len(lab.hub.clients["a"]._quiet) <= 10
+        assert len(lab.hub.clients["a"]._muted) <= 10
         assert lab.all(records.Delivered) == []
 
     in_lab(scenario)

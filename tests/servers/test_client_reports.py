@@ -12,8 +12,8 @@ from nats.aio.msg import Msg
 
 from natslab.clients import records
 from natslab.clients.client import untraced
-from natslab.clients.headers import read_lines
-from natslab.clients.meter import Stores
+from natslab.clients.headers import parse_header_lines
+from natslab.clients.meter import StoreMeter
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NoResponders
 from tests.kit.refusals import raises
@@ -93,9 +93,9 @@ def test_the_switch_and_what_is_never_traced() -> None:
         assert await headers() == {"Nats-Trace-Dest": "_NATSLAB.1.1"}
         with untraced():
             assert await headers() is None
-        it.hub.traceable = lambda subject: not subject.startswith("x.")
+        it.hub.is_traceable = lambda subject: not subject.startswith("x.")
         assert await headers() is None
-        it.hub.traceable = lambda subject: True
+        it.hub.is_traceable = lambda subject: True
         it.hub.trace = False
         assert await headers() is None
         assert await headers(headers={"K": "v"}) == {"K": "v"}
@@ -162,20 +162,20 @@ def test_what_is_held_says_so_and_who_acked_is_known() -> None:
 def test_not_every_ack_is_remembered() -> None:
     hub = ClientRegistry()
     for i in range(50_000):
-        hub.acked(f"$JS.ACK.S.C.1.{i}.{i}.0.0", "a")
+        hub.record_ack(f"$JS.ACK.S.C.1.{i}.{i}.0.0", "a")
     assert len(hub.ackers) <= 20_000
     assert "$JS.ACK.S.C.1.49999.49999.0.0" in hub.ackers
 
 
 def test_runs_of_stored_messages_are_exact() -> None:
-    stores = Stores("a")
+    stores = StoreMeter("a")
     for seq in (1, 2, 3, 7, 8, 20):
         stores.add("S", "s.1", seq, 10)
     stores.add("T", "t.1", 1, 5)
     stores.add("S", "s.2", 21, 1)
-    stores.other("S", 10077, "full")
-    stores.other("S", 10077, "full")
-    stores.other("S", 0, "")
+    stores.add_unstored("S", 10077, "full")
+    stores.add_unstored("S", 10077, "full")
+    stores.add_unstored("S", 0, "")
     told = stores.collect(time.time(), force=True)
     assert [(s.stream, s.subject, s.seq, s.count, s.size, s.code, s.duplicate) for s in told] == [
         ("S", "s.1", 3, 3, 30, 0, False),
@@ -329,10 +329,10 @@ def test_the_end_of_a_limited_subscription_in_a_rush() -> None:
 
 def test_headers_are_read_as_nats_py_reads_them() -> None:
     signs = random.Random(1)
-    theirs = getattr(nats.aio.client.Client, "_parse_header_lines", read_lines)
+    theirs = getattr(nats.aio.client.Client, "_parse_header_lines", parse_header_lines)
     for _ in range(20_000):
         block = bytes(signs.choices(b": \t\r\nab\xc3\xa4\x1c\x85\x0b-", k=signs.randrange(14)))
-        assert read_lines(block) == theirs(block)
+        assert parse_header_lines(block) == theirs(block)
 
 
 def test_answer_is_not_recorded_as_a_subject_that_the_responder_needs():
@@ -344,8 +344,8 @@ def test_answer_is_not_recorded_as_a_subject_that_the_responder_needs():
         await requester.publish("q", reply="answers.1")
         await until(lambda: got)
         await got[0].respond(b"")
-        assert (responder.usage.published, responder.usage.responses) == (set(), 1)
-        assert (requester.usage.request, requester.last_reply) == ("q", "answers.1")
+        assert (responder.usage.published, responder.usage.max_responses) == (set(), 1)
+        assert (requester.usage.last_request, requester.last_reply) == ("q", "answers.1")
 
     in_lab(scenario)
 
@@ -354,7 +354,7 @@ def test_traced_message_is_awaited():
     async def scenario(it):
         await (await it.connect("a")).publish("x")
         (published,) = it.all(records.Published)
-        assert list(it.hub.awaited) == [published.id]
+        assert list(it.hub.pending_traces) == [published.id]
 
     in_lab(scenario)
 

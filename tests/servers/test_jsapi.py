@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.clients.jserrors import MEANINGS, explain, meaning, named_in
+from natslab.clients.jserrors import MEANINGS, explain, look_up, parse_api_subject
 from natslab.errors import ClientError, NoResponders, ServerError, Timeout
 from natslab.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
@@ -129,7 +129,7 @@ class TestRefusals:
         heard: list[str] = []
 
         async def go() -> None:
-            api = Api(await lab.client("you"), heard=lambda subject, *_: heard.append(subject))
+            api = Api(await lab.client("you"), on_exchange=lambda subject, *_: heard.append(subject))
             with pytest.raises(JetStreamError):
                 await api.call("STREAM.INFO.ORDRS")
 
@@ -145,7 +145,9 @@ def test_pages(lab: Lab, call: Any) -> None:
                 f"STREAM.CREATE.P{n}", {"name": f"P{n}", "subjects": [f"p.{n}"], "storage": "memory"}
             )
         # STREAM.LIST returns 256 streams per page.
-        found = [s["config"]["name"] for s in await api.pages("STREAM.LIST", "streams", {"subject": "p.>"})]
+        found = [
+            s["config"]["name"] for s in await api.list_all("STREAM.LIST", "streams", {"subject": "p.>"})
+        ]
         for n in range(300):
             await api.call(f"STREAM.DELETE.P{n}")
         return found
@@ -193,7 +195,7 @@ def test_every_code_of_the_server_is_explained() -> None:
 
 def test_every_meaning_is_a_sentence() -> None:
     for code in MEANINGS:
-        for what, hint in (meaning(code) or ("", ""), explain(code, "STREAM.CREATE.S", {"name": "S"}, "why")):
+        for what, hint in (look_up(code) or ("", ""), explain(code, "STREAM.CREATE.S", {"name": "S"}, "why")):
             assert what[0].isupper()
             assert what.endswith((".", "?"))
             assert hint[0].isupper() or hint[0] == "%"
@@ -203,7 +205,7 @@ def test_every_meaning_is_a_sentence() -> None:
 
 def test_a_code_that_is_not_explained(snapshot) -> None:
     assert_message(explain(19999, "STREAM.CREATE.S", {}, "something odd."), snapshot, "something odd", 19999)
-    assert meaning(19999) is None
+    assert look_up(19999) is None
 
 
 def test_a_line_in_a_hint_can_be_typed_anywhere() -> None:
@@ -231,4 +233,4 @@ def test_foreign_words_stay_as_they_are() -> None:
     ],
 )
 def test_names_in_a_subject(subject: str, want: tuple[str, str]) -> None:
-    assert named_in(subject) == want
+    assert parse_api_subject(subject) == want

@@ -240,7 +240,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
             else:
                 await server.restart()
             up = w.tape.now()
-            await w.hub.reconnected(5)
+            await w.hub.wait_reconnected(5)
             again = await sub.fetch(2, timeout=5)
             assert w.tape.now() - up < 1.5
             for message in again:

@@ -133,7 +133,7 @@ def test_losing_and_finding_the_server_again() -> None:
             server = w.fleet.servers["n1"]
             await server.kill()
             await server.start()
-            await w.hub.reconnected(5)
+            await w.hub.wait_reconnected(5)
             assert a.is_connected
             await a.close()
             w.clients.flush()

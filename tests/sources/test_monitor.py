@@ -121,10 +121,14 @@ def test_mappings_and_streams() -> None:
             (stream,) = newest(w, "jsz")["streams"]
             assert stream["name"] == "S" and stream["subjects"] == ["s.>"]
             assert (stream["messages"], stream["last_seq"], stream["consumer_count"]) == (1, 1, 0)
-            assert w.hub.traceable("t") and not w.hub.traceable("s.1") and not w.hub.traceable("$JS.API.INFO")
+            assert (
+                w.hub.is_traceable("t")
+                and not w.hub.is_traceable("s.1")
+                and not w.hub.is_traceable("$JS.API.INFO")
+            )
             await js.delete_stream("S")
             await until(lambda: not newest(w, "jsz")["streams"])
-            assert w.hub.traceable("s.1")
+            assert w.hub.is_traceable("s.1")
 
     run(go())
 

@@ -51,9 +51,9 @@ def test_allowing_replies_keeps_what_was_allowed(before, after):
 
 def test_least_privilege_notes_what_its_command_cannot_express(snapshot):
     usage = Usage()
-    usage.subscribe("prices", "", "_INBOX")
-    usage.subscribe(INBOX, "", "_INBOX")
-    usage.responses, usage.complete = 2, False
+    usage.record_subscription("prices", "", "_INBOX")
+    usage.record_subscription(INBOX, "", "_INBOX")
+    usage.max_responses, usage.complete = 2, False
     needs = run(least.needs("pricer", usage))
     assert needs.permissions.responses == 2 and mentions(needs.notes[0], "_INBOX_pricer")
     assert needs.notes == snapshot
@@ -63,7 +63,7 @@ def test_too_many_permissions_are_not_tried(snapshot):
     usage = Usage()
     for first in "abcdefghijk":
         for second in "abcdefghij":
-            usage.publish(first + second)
+            usage.record_publish(first + second)
     with pytest.raises(LabError) as caught:
         run(least.needs("chatty", usage))
     assert mentions(caught.value, "chatty", 110)

@@ -276,7 +276,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
                 await server.start()
             else:
                 await server.restart()
-            await w.hub.reconnected(5)
+            await w.hub.wait_reconnected(5)
             await js.delete_msg(S, 7)
             await put(js, "s.21")
             await agree(w, js)

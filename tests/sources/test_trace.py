@@ -171,7 +171,7 @@ def test_a_stream_gets_no_traced_message() -> None:
             for seq in (1, 2):
                 assert (await a.jetstream().get_msg("S", seq)).headers is None
             # A message may be traced before the monitor knows the stream. The store is then one of its hops.
-            w.hub.traceable = lambda subject: True
+            w.hub.is_traceable = lambda subject: True
             await a.publish("s.3", b"")
             assert await w.settle()
             (stored,) = w.all(Hop, step="store")

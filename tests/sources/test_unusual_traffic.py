@@ -91,7 +91,7 @@ def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
 
 
 def test_a_fast_publisher_to_a_memory_stream_is_counted_once(monkeypatch):
-    monkeypatch.setattr("natslab.clients.meter.LIMIT", 10)
+    monkeypatch.setattr("natslab.clients.meter.MAX_REPORTED_RATE", 10)
 
     async def go():
         async with watching() as w:
@@ -123,7 +123,7 @@ def test_messages_that_a_crash_took_off_the_disk_are_dropped(monkeypatch):
             await server.kill()
             block.write_bytes(synced)
             await server.start()
-            await w.hub.reconnected(5)
+            await w.hub.wait_reconnected(5)
             async with asyncio.timeout(10):
                 while not w.all(Drop):
                     await w.monitor.poll()

@@ -42,7 +42,7 @@ def test_what_a_tap_reads(options: Any, expected: Any) -> None:
         assert (ann.tls, ann.readable, ann.secret) == expected
         assert ("card 4111" in ann.text) == (ann.tls == "none")
         assert lab.login.get("password", "eyJ") not in repr(lab.tape.between(0, lab.tape.head))
-        (url,) = lab.hub.detours["ann"].values()
+        (url,) = lab.hub.redirects["ann"].values()
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
 

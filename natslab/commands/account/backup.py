@@ -95,7 +95,7 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
     failures: list[NatslabError] = []
     folders = _streams_in(directory, failures)
     async with context.jetstream() as api:
-        taken = [name for name in await api.pages("STREAM.NAMES", "streams") if name in folders]
+        taken = [name for name in await api.list_all("STREAM.NAMES", "streams") if name in folders]
         if taken:
             raise CommandError(
                 f"{join_names(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing was restored.",

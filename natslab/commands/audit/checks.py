@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from natslab._util.text import format_size
-from natslab.clients.direct_get import moment
+from natslab.clients.direct_get import parse_time
 from natslab.commands.common import capture
 from natslab.commands.common.capture import Capture
 from natslab.commands.server.check_jetstream import consumer, judge_consumer, judge_stream, stream
@@ -393,7 +393,7 @@ def _certificates(archive: Capture, limits: Mapping[str, float]) -> Found:
             if expires.startswith("0001"):
                 continue
             has_certs = True
-            remaining = moment(expires) - moment(str(varz["now"]))
+            remaining = parse_time(expires) - parse_time(str(varz["now"]))
             if remaining < datetime.timedelta(days=limits["tls_expire_warning"]):
                 critical = remaining < datetime.timedelta(days=limits["tls_expire_critical"])
                 yield FAIL if critical else WARN, f"{server}, {part}: it ends on {expires[:10]}"

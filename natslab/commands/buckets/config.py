@@ -380,7 +380,7 @@ class BucketInfo(Info):
 
 async def streams_of(api: Api, prefix: str) -> list[dict[str, Any]]:
     """Fetch the info of every stream whose name starts with `prefix`, such as "KV_", sorted by name."""
-    streams = await api.pages("STREAM.LIST", "streams")
+    streams = await api.list_all("STREAM.LIST", "streams")
     matches = [s for s in streams if str(s["config"]["name"]).startswith(prefix)]
     return sorted(matches, key=lambda s: str(s["config"]["name"]))
 

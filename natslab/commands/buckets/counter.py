@@ -13,7 +13,7 @@ import click
 from natslab._util.files import load_json
 from natslab._util.text import available_hint as there_are
 from natslab._util.text import command, quoted
-from natslab.clients.direct_get import Kept, Reader
+from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.js_publish import store
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
@@ -95,7 +95,7 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
     Raises ClientError if there is none or it does not allow counters, CommandError if several match.
     """
     if name is None:
-        names = await api.pages("STREAM.NAMES", "streams", {"subject": subject})
+        names = await api.list_all("STREAM.NAMES", "streams", {"subject": subject})
         if not names:
             raise ClientError(
                 f"No stream takes the subject {one_line(subject, 60)}.",
@@ -116,7 +116,7 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
     return config
 
 
-def _value(message: Kept, stream: str) -> int:
+def _value(message: StoredMessage, stream: str) -> int:
     """Return the counter value in a stored message. Raises ClientError if the message is not a counter."""
     try:
         return int(load_json(message.data)["val"])
@@ -137,12 +137,12 @@ def _check(subject: str) -> None:
         )
 
 
-async def _last(context: Context, subject: str, stream: str | None) -> tuple[str, Kept]:
+async def _last(context: Context, subject: str, stream: str | None) -> tuple[str, StoredMessage]:
     """Return the stream name and the last message of a counter. Raises ClientError if there is no message."""
     _check(subject)
     async with context.jetstream() as api:
         config = await _stream(api, subject, stream)
-        message = await Reader(api, config).last(subject)
+        message = await StreamReader(api, config).last(subject)
     if message is None:
         raise ClientError(
             f"There is no counter {one_line(subject, 60)} in stream {config['name']} yet.",
@@ -242,7 +242,7 @@ async def _add(context: Context, subject: str, amount: str) -> Count:
         try:
             # The server does the addition, so nothing is read first and concurrent increments all count.
             ack = await store(
-                api.client, subject, b"", {"Nats-Incr": amount}, context.timeout, heard=api.heard
+                api.client, subject, b"", {"Nats-Incr": amount}, context.timeout, on_exchange=api.on_exchange
             )
         except JetStreamError as e:
             if e.code == 10168:
@@ -276,7 +276,7 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
         check_subject(subject, wildcards=True)
     async with context.jetstream() as api:
         if subject is None and stream is None:
-            streams = [s["config"] for s in await api.pages("STREAM.LIST", "streams")]
+            streams = [s["config"] for s in await api.list_all("STREAM.LIST", "streams")]
             names = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
             if len(names) != 1:
                 problem = "Which stream?" if names else "No stream counts yet."
@@ -286,7 +286,7 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
                 )
             stream = names[0]
         config = await _stream(api, subject or ">", stream)
-        messages = await Reader(api, config).lasts(subject or ">")
+        messages = await StreamReader(api, config).last_per_subject(subject or ">")
     name = str(config["name"])
     counters = [{"subject": message.subject, "value": str(_value(message, name))} for message in messages]
     empty = f"Stream {name} has no counter" + (f" that matches {one_line(subject)}" if subject else " yet")

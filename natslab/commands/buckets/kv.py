@@ -12,7 +12,7 @@ import click
 
 from natslab import frontend
 from natslab._util.text import available_hint, command, format_count, format_ns, format_size, pluralize
-from natslab.clients.keyvalue import DEL, PURGE, STREAM, KeyValue, check_bucket, check_key
+from natslab.clients.keyvalue import DEL, PURGE, STREAM_PREFIX, KeyValue, check_bucket, check_key
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -152,7 +152,7 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **fl
             config.pop("mirror", None)
             config.setdefault("subjects", [f"$KV.{bucket}.>"])
         await keep(kv.api, kv.info, config, f"bucket {bucket}", force)
-        after = await kv.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", config)
+        after = await kv.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
         diff = changes(seen_as("k", kv.config), seen_as("k", after["config"]), FIELDS)
     return Change(f"Bucket {bucket}", after, diff, FIELDS, STREAM_INFO)
 
@@ -281,17 +281,17 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
     """
     async with opened(context, bucket) as kv:
         if key is None:
-            count = 0 if force else sum(e.there for e in await kv.entries(">"))
+            count = 0 if force else sum(e.has_value for e in await kv.entries(">"))
             need_force(
                 force,
                 f"del without a key removes the bucket {bucket} for good, with "
                 f"{count:,} key{'s' * (count != 1)}.",
                 command("%js kv del", bucket, flags="-f"),
             )
-            await kv.api.call(f"STREAM.DELETE.{STREAM}{bucket}")
+            await kv.api.call(f"STREAM.DELETE.{STREAM_PREFIX}{bucket}")
             return Text(f"Bucket {bucket} was removed", bucket=bucket)
         if _is_pattern(key):
-            keys = [e.key for e in await kv.entries(key) if e.there]
+            keys = [e.key for e in await kv.entries(key) if e.has_value]
             return await _of_each(kv.delete, "del", "deleted", bucket, keys, key, force)
         check_key(key)
         need_force(
@@ -433,13 +433,15 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
     """Show how a bucket is configured, and what it holds."""
     async with context.jetstream() as api:
         if bucket is None:
-            names = [s["config"]["name"].removeprefix(STREAM) for s in await streams_of(api, STREAM)]
+            names = [
+                s["config"]["name"].removeprefix(STREAM_PREFIX) for s in await streams_of(api, STREAM_PREFIX)
+            ]
             if len(names) != 1:
                 hint = available_hint(names) if names else "Make one: %js kv add CONFIG"
                 raise CommandError("Which bucket?" if names else "There is no bucket yet.", hint)
             bucket = str(names[0])
         info = (await KeyValue.open(api, bucket)).info
-        return BucketInfo("k", bucket, await calm(api, f"STREAM.INFO.{STREAM}{bucket}", info, SOON))
+        return BucketInfo("k", bucket, await calm(api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", info, SOON))
 
 
 @KV.verb(
@@ -509,10 +511,10 @@ async def ls(
     """List the buckets, or the keys of one."""
     if bucket is None:
         async with context.jetstream() as api:
-            streams = await streams_of(api, STREAM)
+            streams = await streams_of(api, STREAM_PREFIX)
         return _list(streams, names)
     async with opened(context, bucket) as kv:
-        entries = [e for e in await kv.entries(key or ">") if e.there]
+        entries = [e for e in await kv.entries(key or ">") if e.has_value]
     empty = f"No keys found in bucket {bucket}" + (f" that match {key}" if key else "")
     if not verbose:
         return Keys(entries, empty)
@@ -524,7 +526,7 @@ async def ls(
 def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
     """Return a table of the key-value buckets with these stream infos, or only their names."""
     empty = "No Key-Value buckets found"
-    buckets = [str(s["config"]["name"]).removeprefix(STREAM) for s in streams]
+    buckets = [str(s["config"]["name"]).removeprefix(STREAM_PREFIX) for s in streams]
     if only_names:
         return Names(buckets, empty)
     rows = [

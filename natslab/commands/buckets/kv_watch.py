@@ -6,7 +6,7 @@ import datetime
 from collections import deque
 from typing import Any
 
-from natslab.clients.direct_get import Kept
+from natslab.clients.direct_get import StoredMessage
 from natslab.clients.jsapi import Api
 from natslab.clients.keyvalue import PUT, Entry, KeyValue
 from natslab.commands.buckets.kv_results import facts, shown
@@ -51,7 +51,9 @@ class Watch(Handle):
         entry = Entry(
             self.bucket,
             message.subject.removeprefix(self._prefix),
-            Kept(message.subject, message.seq, message.data, message.headers, when(message), message.pending),
+            StoredMessage(
+                message.subject, message.seq, message.data, message.headers, when(message), message.pending
+            ),
         )
         if entry.operation == PUT or self._deletes:
             self._entries.append(entry)

@@ -16,7 +16,7 @@ from natslab import frontend
 from natslab._util.files import rewriting
 from natslab._util.text import available_hint, command, format_size, quoted
 from natslab.clients.keyvalue import check_bucket
-from natslab.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
+from natslab.clients.objectstore import STREAM_PREFIX, ObjectInfo, ObjectStore, check_name
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -112,7 +112,7 @@ async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Chan
     async with opened(context, bucket) as objects:
         config = apply_object(objects.config, fields("o", bucket, context.body, flags))
         await keep(objects.api, objects.info, config, f"object store {bucket}", force)
-        after = await objects.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", config)
+        after = await objects.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
         diff = changes(seen_as("o", objects.config), seen_as("o", after["config"]), FIELDS)
     return Change(f"Object store {bucket}", after, diff, FIELDS, STREAM_INFO)
 
@@ -172,7 +172,7 @@ async def put(
     name = check_name(name if name is not None else _named(file))
     headers = dict(map(header_of, header))
     async with opened(context, bucket) as objects:
-        chunk = chunk_size or objects.chunk
+        chunk = chunk_size or objects.default_chunk_size
         existing = await objects.find(name)
         if existing is not None and not existing.deleted:
             need_force(
@@ -276,7 +276,7 @@ async def get(
     async with opened(context, bucket) as objects:
         entry = await objects.get(file)
         source, target = objects, entry
-        link = (entry.facts.get("options") or {}).get("link")
+        link = (entry.fields.get("options") or {}).get("link")
         if link:
             source, target = await _linked(objects, link)
         path = _target(entry, output)
@@ -363,7 +363,7 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
                 f"del without an object removes the object store {bucket} with all its objects for good.",
                 command("%js object del", bucket, flags="-f"),
             )
-            await objects.api.call(f"STREAM.DELETE.{STREAM}{bucket}")
+            await objects.api.call(f"STREAM.DELETE.{STREAM_PREFIX}{bucket}")
             return Text(f"Object store {bucket} was removed", bucket=bucket)
         entry = await objects.get(file)
         need_force(
@@ -390,14 +390,17 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
     """Show how a store is configured, or what it says of one object."""
     async with context.jetstream() as api:
         if bucket is None:
-            names = [str(s["config"]["name"]).removeprefix(STREAM) for s in await streams_of(api, STREAM)]
+            names = [
+                str(s["config"]["name"]).removeprefix(STREAM_PREFIX)
+                for s in await streams_of(api, STREAM_PREFIX)
+            ]
             if len(names) != 1:
                 hint = available_hint(names) if names else "Make one: %js object add FILES"
                 raise CommandError("Which object store?" if names else "There is no object store yet.", hint)
             bucket = names[0]
         objects = await ObjectStore.open(api, bucket)
         if file is None:
-            info = await calm(objects.api, f"STREAM.INFO.{STREAM}{bucket}", objects.info, SOON)
+            info = await calm(objects.api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", objects.info, SOON)
             return BucketInfo("o", bucket, info)
         return ObjectFacts(await objects.get(file))
 
@@ -417,9 +420,9 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
         async with opened(context, bucket) as objects:
             return Objects(bucket, await objects.objects(context.problems), names)
     async with context.jetstream() as api:
-        streams = await streams_of(api, STREAM)
+        streams = await streams_of(api, STREAM_PREFIX)
     empty = "No Object Store buckets found"
-    stores = [str(s["config"]["name"]).removeprefix(STREAM) for s in streams]
+    stores = [str(s["config"]["name"]).removeprefix(STREAM_PREFIX) for s in streams]
     if names:
         return Names(stores, empty)
     rows = [
@@ -450,7 +453,9 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
             f"seal would make the object store {bucket} read-only, and nothing undoes that.",
             command("%js object seal", bucket, flags="-f"),
         )
-        after = await objects.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", {**objects.config, "sealed": True})
+        after = await objects.api.call(
+            f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", {**objects.config, "sealed": True}
+        )
     return BucketInfo("o", bucket, after, f"{bucket} has been sealed")
 
 

@@ -20,7 +20,7 @@ class ObjectFacts(Info):
     """The details of one object: `.name`, `.size`, `.chunks`, `.digest`, …; `.object` is its ObjectInfo."""
 
     def __init__(self, info: ObjectInfo) -> None:
-        super().__init__({**info.facts, "modified": info.modified.isoformat()})
+        super().__init__({**info.fields, "modified": info.modified.isoformat()})
         self.object = info
 
     @property
@@ -71,7 +71,7 @@ class Objects(Rows):
         columns = ["Name"] if only_names else ["Name", "Size"]
         rows = [[o.name] if only_names else [o.name, format_size(o.size)] for o in objects]
         super().__init__(
-            "" if only_names else f"Contents of {bucket}", columns, rows, [o.facts for o in objects]
+            "" if only_names else f"Contents of {bucket}", columns, rows, [o.fields for o in objects]
         )
         self.objects = objects
         self._only_names = only_names

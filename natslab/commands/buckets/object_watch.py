@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
-from natslab.clients.direct_get import Kept
+from natslab.clients.direct_get import StoredMessage
 from natslab.clients.jsapi import Api
 from natslab.clients.objectstore import ObjectInfo, ObjectStore
 from natslab.commands.buckets.kv_watch import when
@@ -44,9 +44,9 @@ class ObjectWatch(Handle):
     async def _got(self, message: Message) -> None:
         """Record a delivered metadata message as an entry; one that cannot be parsed is ignored."""
         assert isinstance(message, StreamMessage)
-        stored = Kept(message.subject, message.seq, message.data, message.headers, when(message))
+        stored = StoredMessage(message.subject, message.seq, message.data, message.headers, when(message))
         try:
-            entry = self._objects.described(stored)
+            entry = self._objects.parse_info(stored)
         except ClientError:
             return  # the message is not valid object metadata
         self._entries.append(entry)
@@ -72,4 +72,4 @@ class ObjectWatch(Handle):
         """Return the handle's status, the store's name and all retained entries as a dict."""
         status: dict[str, Any] = super().json()
         del status["messages"]
-        return {**status, "bucket": self.bucket, "entries": [e.facts for e in self.entries]}
+        return {**status, "bucket": self.bucket, "entries": [e.fields for e in self.entries]}

@@ -63,7 +63,7 @@ async def maybe(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
 async def names(api: Api, stream: str) -> list[str]:
     """Return a stream's consumer names, sorted. Raises JetStreamError if there is no such stream."""
     try:
-        return sorted(await api.pages(f"CONSUMER.NAMES.{stream}", "consumers"))
+        return sorted(await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers"))
     except JetStreamError as e:
         raise await missing(api, stream, "", e) from None
 
@@ -71,7 +71,7 @@ async def names(api: Api, stream: str) -> list[str]:
 async def consumers(api: Api, stream: str) -> list[dict[str, Any]]:
     """Return the info of each consumer of a stream, sorted by name. Raises JetStreamError."""
     try:
-        infos = await api.pages(f"CONSUMER.LIST.{stream}", "consumers")
+        infos = await api.list_all(f"CONSUMER.LIST.{stream}", "consumers")
     except JetStreamError as e:
         raise await missing(api, stream, "", e) from None
     return sorted(infos, key=lambda c: str(c["name"]))
@@ -84,13 +84,13 @@ async def missing(api: Api, stream: str, consumer: str, error: JetStreamError) -
     """
     try:
         if error.code == NO_CONSUMER:
-            existing = await api.pages(f"CONSUMER.NAMES.{stream}", "consumers")
+            existing = await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers")
             message = f"{stream} has no consumer {consumer}."
             add_command = command("%js consumer add", stream, consumer, flags="--pull --defaults")
             empty_hint = f"{stream} has no consumers: {add_command}"
             guess = did_you_mean(consumer, existing)
         elif error.code == NO_STREAM:
-            existing = await api.pages("STREAM.NAMES", "streams")
+            existing = await api.list_all("STREAM.NAMES", "streams")
             message = f"There is no stream {stream}."
             if stream in existing:  # the leader accepted the deletion, but it is not committed yet
                 message = f"{stream} is being deleted: it is still listed, and cannot be used."

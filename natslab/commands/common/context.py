@@ -19,11 +19,11 @@ from natslab._util.redaction import MASK, redact
 from natslab._util.text import join_names, redact_urls
 from natslab.clients import external
 from natslab.clients.address import Address, parse_addresses, without_credentials
-from natslab.clients.connection import Plain
-from natslab.clients.external import Credentials, Guest
+from natslab.clients.connection import BaseClient
+from natslab.clients.external import Credentials, ExternalClient
 from natslab.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.clients.tls import client_context
-from natslab.clients.tls_errors import SILENT
+from natslab.clients.tls_errors import SILENT_HINT
 from natslab.commands.common import client_errors, locations, login_files, stored_context
 from natslab.commands.common.results import one_line
 from natslab.commands.common.server_names import place
@@ -118,7 +118,7 @@ class Context:
         self._shares = False  # it can reuse that observer's connection
         self.place = ""  # the server it last connected to
         #: Notified of each connection that the command uses, except those of an attached NATS's observers.
-        self.connected: Listeners[[Plain]] = Listeners()
+        self.connected: Listeners[[BaseClient]] = Listeners()
         #: Describes what has been received so far, for the error when the server goes down.
         self.came: Callable[[], str] = str
         #: Called repeatedly with what a slow command is waiting for; an interactive frontend shows it.
@@ -380,7 +380,7 @@ class Context:
         self.connected.notify(client)
         return client
 
-    async def _open(self, name: str, **options: Any) -> Plain:
+    async def _open(self, name: str, **options: Any) -> BaseClient:
         """Open and return a new connection to the command's target; `options` are passed to the client."""
         if self.common.get("inbox_prefix"):
             options["inbox_prefix"] = _inbox_prefix(self.common["inbox_prefix"])
@@ -481,7 +481,7 @@ class Context:
         on, servers = self.common.get("on"), self.lab.fleet.servers.values()
         return [Address("nats", "127.0.0.1", s.port) for s in servers if not on or s.name == on]
 
-    async def _foreign(self, name: str, **options: Any) -> Guest:
+    async def _foreign(self, name: str, **options: Any) -> ExternalClient:
         """Return a connection to the first server that accepts one, or raise the most informative error."""
         addresses, credentials = self.addresses(), self.credentials()
         options = {"name": name, **self.tls_options(), **options}
@@ -510,7 +510,7 @@ class Context:
         result = client_errors.sentence(error, doing="Connecting", where=server, timeout=timeout)
         uses_tls = address.secure or "tls" in options
         if isinstance(error, TimeoutError) and uses_tls and "tls_handshake_first" not in options:
-            return Timeout(result.what, SILENT)
+            return Timeout(result.what, SILENT_HINT)
         return result
 
     def credentials(self) -> Credentials:

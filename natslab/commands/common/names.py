@@ -58,7 +58,7 @@ async def pick_stream(api: Api, name: str | None, all: bool = False) -> str:
     """
     if name is not None:
         return check_name(name, "stream")
-    names = await api.pages("STREAM.NAMES", "streams")
+    names = await api.list_all("STREAM.NAMES", "streams")
     candidates = sorted(n for n in names if all or not is_internal(n)) or sorted(names)
     if len(candidates) == 1:
         return str(candidates[0])

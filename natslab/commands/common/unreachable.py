@@ -20,7 +20,7 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.clients.jsapi import JetStreamError
-from natslab.clients.jserrors import named_in
+from natslab.clients.jserrors import parse_api_subject
 from natslab.commands.common.context import Context
 from natslab.commands.common.quorum import away_from, other_side, reasons, remedies, sentence, voters
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, ServerError, Timeout
@@ -262,7 +262,7 @@ class Group:
 def _about(context: Context, error: NatslabError) -> tuple[str, str]:
     """Return (stream, "") for a failed request about a stream, else ("", the subject published to)."""
     subject = str(getattr(error, "subject", ""))
-    stream = named_in(subject)[0] or _named(context)
+    stream = parse_api_subject(subject)[0] or _named(context)
     return stream, "" if stream else subject
 
 
@@ -345,7 +345,7 @@ async def _unplaceable(context: Context, error: JetStreamError) -> JetStreamErro
     placement = config.get("placement") or {}
     count = int(config.get("num_replicas") or 1)
     unreachable = absent(context)
-    stream = named_in(error.subject)[0]
+    stream = parse_api_subject(error.subject)[0]
     name = f"Stream {stream}" if stream else "The stream"
     clusters = {n: context.lab.fleet.topology.cluster_of(n) for n in lab_states}
     wanted_cluster = placement.get("cluster", "")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 import nats.errors
 
 from natslab._util.files import load_json
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import plain
 from natslab.errors import ClientError, NatslabError, Timeout
@@ -30,17 +30,17 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     Then `work` is cancelled, and a ClientError explains the permissions violation.
     """
     task = asyncio.ensure_future(work)
-    refusals: list[tuple[Plain, str]] = []
-    used: list[Plain] = []
+    refusals: list[tuple[BaseClient, str]] = []
+    used: list[BaseClient] = []
 
-    def on_refused(client: Plain, text: str) -> None:
+    def on_refused(client: BaseClient, text: str) -> None:
         """Record the first refusal, and schedule the command's cancellation in 0.1 seconds."""
         if not refusals:
             refusals.append((client, text))
             # Cancel after a delay, so that a command that checks for errors itself can end cleanly.
             stack.callback(asyncio.get_running_loop().call_later(0.1, task.cancel).cancel)
 
-    def watch(client: Plain) -> None:
+    def watch(client: BaseClient) -> None:
         """Add a connection to those that the command used, and listen for its refusals."""
         used.append(client)
         stack.callback(client.refused.add(on_refused))
@@ -55,7 +55,7 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
                 if context.path.startswith("nats bench") and _VIOLATION.search(str(e)):
                     # Bench's connections are in other processes; this one has the same credentials.
                     async with context.client() as stand_in:
-                        raise await _error(context, cast(Plain, stand_in), str(e)) from None
+                        raise await _error(context, cast(BaseClient, stand_in), str(e)) from None
                 if isinstance(e, Exception) and any(_LIMIT in str(client.last_error) for client in used):
                     raise _at_limit(context) from None
                 if isinstance(e, Timeout):
@@ -74,7 +74,7 @@ def _at_limit(context: Context) -> ClientError:
     )
 
 
-def _blame_responder(error: Timeout, used: list[Plain]) -> None:
+def _blame_responder(error: Timeout, used: list[BaseClient]) -> None:
     """If the responder was denied publishing its reply, update the Timeout's message and hint to say so."""
     replies = [f'"{client.last_reply}"' for client in used if client.last_reply]
     lab = current_session().lab
@@ -87,7 +87,7 @@ def _blame_responder(error: Timeout, used: list[Plain]) -> None:
             return
 
 
-async def _error(context: Context, client: Plain, text: str) -> ClientError:
+async def _error(context: Context, client: BaseClient, text: str) -> ClientError:
     """Return a ClientError that explains the server's violation `text` from the user's permissions.
 
     Also records the violation in the lab, and closes the client if its inbox subscription was denied.

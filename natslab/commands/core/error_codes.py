@@ -7,7 +7,7 @@ import re
 
 import click
 
-from natslab.clients.jserrors import MEANINGS, meaning
+from natslab.clients.jserrors import MEANINGS, look_up
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.info import Info, Listing, Pairs
@@ -40,7 +40,7 @@ def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing
         pattern = re.compile(match or "", re.IGNORECASE)
     except re.error as e:
         raise CommandError(f"{match!r} is no pattern: {e}.", "Use a word: %nats errors ls consumer") from None
-    entries = [(code, *(meaning(code) or ("", ""))) for code in sorted(MEANINGS)]
+    entries = [(code, *(look_up(code) or ("", ""))) for code in sorted(MEANINGS)]
     entries = [row for row in entries if pattern.search(" ".join(map(str, row)))]
     entries.sort(key=lambda row: row[sort == "means"], reverse=reverse)
     return Listing(
@@ -68,7 +68,7 @@ def explain(context: Context, code: str) -> Meaning:
 
 def _lookup(code: str) -> Meaning:
     """Return the Meaning of an error code. Raises CommandError, with similar codes, if it is unknown."""
-    entry = meaning(int(code)) if re.fullmatch(r"\d{1,6}", code, re.ASCII) else None
+    entry = look_up(int(code)) if re.fullmatch(r"\d{1,6}", code, re.ASCII) else None
     if entry is None:
         similar = difflib.get_close_matches(code, map(str, MEANINGS), 3, 0.7)
         hint = f"Near it: {', '.join(similar)}" if similar else "All: %nats errors ls"

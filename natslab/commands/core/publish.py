@@ -12,7 +12,14 @@ from nats.aio.client import Client
 from nats.nuid import NUID
 
 from natslab.clients.client import Client as LabClient
-from natslab.clients.js_publish import FEW, Heard, PubAck, in_turn, store, store_batch
+from natslab.clients.js_publish import (
+    MAX_SEQUENTIAL,
+    ExchangeCallback,
+    PubAck,
+    send_in_groups,
+    store,
+    store_batch,
+)
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context, error_after
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
@@ -239,7 +246,7 @@ async def _stored(
         size += len(payload)
         return ack
 
-    async for outcomes in in_turn(send, count * outgoing.per_count, alone=bool(sleep)):
+    async for outcomes in send_in_groups(send, count * outgoing.per_count, sequential=bool(sleep)):
         acks += [_ack(outcome) for outcome in outcomes if isinstance(outcome, PubAck)]
         for error in outcomes:
             if isinstance(error, ClientError):
@@ -265,12 +272,12 @@ async def _unwanted(context: Context, client: Client, sent: Published) -> list[s
     if context.elsewhere:  # an external user may not be allowed to request stream info
         return []
     api = context.api(client)
-    api.heard = None
+    api.on_exchange = None
     with contextlib.suppress(NatslabError):
         config = (await api.call(f"STREAM.INFO.{sent.stream}"))["config"]
         if config.get("retention") != "interest" or config.get("subject_transform"):
             return []
-        for consumer in await api.pages(f"CONSUMER.LIST.{sent.stream}", "consumers"):
+        for consumer in await api.list_all(f"CONSUMER.LIST.{sent.stream}", "consumers"):
             filters = consumer["config"].get("filter_subjects") or [
                 consumer["config"].get("filter_subject") or ">"
             ]
@@ -281,7 +288,7 @@ async def _unwanted(context: Context, client: Client, sent: Published) -> list[s
     return []
 
 
-def _heard(context: Context) -> Heard | None:
+def _heard(context: Context) -> ExchangeCallback | None:
     """Return a callback that appends each publish's subject and reply to the trace; None without --trace."""
 
     def record(subject: str, _payload: bytes, reply: bytes) -> None:
@@ -294,7 +301,7 @@ def _so_far(error: ClientError, stored: int) -> ClientError:
     """Append to the error's hint how many messages were stored, if any were, and return the error."""
     if stored:
         count = f"{stored} message{'s' if stored != 1 else ''}"
-        progress = f"{count}{' before it' if stored <= FEW else ''} {'are' if stored != 1 else 'is'} stored."
+        progress = f"{count}{' before it' if stored <= MAX_SEQUENTIAL else ''} {'are' if stored != 1 else 'is'} stored."
         error.hint = f"{error.hint} {progress}".strip()
         error.args = (error.what, error.hint)
     return error

@@ -47,7 +47,12 @@ async def follow(
     async def on_report(msg: Msg) -> None:
         reports.put_nowait(msg)
 
-    if isinstance(client, LabClient) and client.trace and client.hub.trace and client.hub.traceable(subject):
+    if (
+        isinstance(client, LabClient)
+        and client.trace
+        and client.hub.trace
+        and client.hub.is_traceable(subject)
+    ):
         # A lab client requests a trace itself; listening on its subject keeps the trace on the tape too.
         listener: Client = await context.lab.fleet.watcher()
         destination = f"{TRACE_PREFIX}{client.no}.*"
@@ -60,7 +65,7 @@ async def follow(
             await sync(listener)
             before = client.last_error
             if isinstance(client, LabClient):
-                client.hub.cool()  # after a burst it would be sent untraced, and so be delivered
+                client.hub.reset_rates()  # after a burst it would be sent untraced, and so be delivered
             await client.publish(subject, payload, headers=headers or None)
             await sync(client)
         if (error := error_after(client, before)) is not None:

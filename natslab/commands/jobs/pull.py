@@ -13,7 +13,7 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.clients.direct_get import Kept
+from natslab.clients.direct_get import StoredMessage
 from natslab.clients.jsapi import Api
 from natslab.commands.common.results import Message
 from natslab.errors import ClientError, Timeout
@@ -52,7 +52,7 @@ class StreamMessage(Message):
         }
 
 
-def read(stream: str, stored: Kept, client: Any) -> StreamMessage:
+def read(stream: str, stored: StoredMessage, client: Any) -> StreamMessage:
     """Return a StreamMessage for a stored message that was read from `stream` without a consumer."""
     msg = Msg(client, stored.subject, "", stored.data, stored.headers)
     return StreamMessage(msg, Attempt(stream, "", 0, stored.seq, 0, 0.0, stored.pending))

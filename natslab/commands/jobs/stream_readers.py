@@ -416,7 +416,7 @@ class Direct(Reader):
                 f"Allow them: {command('%js stream edit', self.stream, flags='--allow-direct -f')}; "
                 "or leave out --direct.",
             )
-        self._stored = direct_get.Reader(self.api, details["config"])
+        self._stored = direct_get.StreamReader(self.api, details["config"])
         self._last = int(details["state"]["last_seq"])
         policy, subjects, options = self._start.policy, self._start.subjects, self._start.more
         if policy in ("new", "last_per_subject"):
@@ -447,13 +447,15 @@ class Direct(Reader):
         subjects = self._start.subjects or (">",)
         if self._start.policy == "last_per_subject" and self._last:
             lasts = [
-                stored for subject in subjects for stored in await self._stored.lasts(subject, self._last)
+                stored
+                for subject in subjects
+                for stored in await self._stored.last_per_subject(subject, self._last)
             ]
             for _, stored in sorted({stored.seq: stored for stored in lasts}.items()):
                 await self._give(read(self.stream, stored, self.api.client))
         while True:
             pattern = subjects[0] if len(subjects) == 1 else ">"
-            async for stored in self._stored.each(pattern, _AT_ONCE, self._from):
+            async for stored in self._stored.iter_messages(pattern, _AT_ONCE, self._from):
                 self._from = {"seq": stored.seq + 1}
                 if any(matches(subject, stored.subject) for subject in subjects):
                     await self._give(read(self.stream, stored, self.api.client))
@@ -466,7 +468,7 @@ async def stream_of(api: Api, subjects: tuple[str, ...]) -> str:
     """Return the name of the one stream that captures these subjects. Raises CommandError if not just one."""
     streams: set[str] = set()
     for subject in subjects:
-        streams |= set(await api.pages("STREAM.NAMES", "streams", {"subject": subject}))
+        streams |= set(await api.list_all("STREAM.NAMES", "streams", {"subject": subject}))
     if len(streams) == 1:
         return streams.pop()
     label = " and ".join(map(one_line, subjects))

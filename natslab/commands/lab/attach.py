@@ -14,7 +14,7 @@ import click
 from natslab._util.text import available_hint, join_names
 from natslab.attached import Attached
 from natslab.auth.read_only import INBOX, READ_ONLY
-from natslab.clients.external import Guest
+from natslab.clients.external import ExternalClient
 from natslab.commands.common import client_errors, stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, ENVIRONMENT, LOCATION, common, flag, switch, together
@@ -249,10 +249,10 @@ async def _observer(context: Context, undo: contextlib.AsyncExitStack) -> Observ
         async with asyncio.timeout(max(context.timeout, 5.0)):
             await observer.start()
             await observer.hear_lame_ducks()
-        assert isinstance(client, Guest)
+        assert isinstance(client, ExternalClient)
         client.permit = observer.permit
     except Exception as e:
-        if isinstance(client, Guest) and client.refusal:  # e.g. expired just after it was accepted
+        if isinstance(client, ExternalClient) and client.refusal:  # e.g. expired just after it was accepted
             raise client.refusal from None
         error = client_errors.sentence(e, doing="attach", where=context.where, timeout=context.timeout)
         if re.search(r"the lab|%natslab (status|log)", error.hint):  # a hint that assumes a lab

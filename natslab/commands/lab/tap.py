@@ -18,7 +18,7 @@ def tap(context: Context, clients: tuple[str, ...]) -> Text:
     if not clients:
         raise CommandError("Which client?", "For example: %natslab tap ann, then %nats pub a hi --as ann")
     lab = context.lab
-    connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.detours]
+    connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.redirects]
     lab.tap(*clients)
     result = Text(f"New connections of {one_line(join_names(clients))} pass a tap.", clients=list(clients))
     result.notes += [

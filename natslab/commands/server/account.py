@@ -101,7 +101,7 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     )
     subject = f"ACCOUNT.PURGE.{context.accounts.key(account)}"
     async with context.system() as system:
-        await Api(system, timeout=context.timeout, heard=context.heard()).call(subject)
+        await Api(system, timeout=context.timeout, on_exchange=context.heard()).call(subject)
     deadline = time.monotonic() + context.timeout
     while left := await _streams(servers, account):
         if time.monotonic() >= deadline:

@@ -13,7 +13,7 @@ from typing import Any
 import nats.errors
 
 from natslab._util.files import load_json
-from natslab.clients.direct_get import moment
+from natslab.clients.direct_get import parse_time
 from natslab.clients.subject import check_subject
 from natslab.commands.common import login_files
 from natslab.commands.common.context import Context
@@ -295,7 +295,7 @@ def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: f
     if not stamp or stamp.startswith("0001-"):
         check.say("critical", "it has no TLS certificate")
         return
-    remaining = moment(stamp).timestamp() - time.time()
+    remaining = parse_time(stamp).timestamp() - time.time()
     if remaining < 0:
         check.say("critical", "the TLS certificate has expired")
         return

@@ -7,7 +7,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from natslab.clients.direct_get import moment
+from natslab.clients.direct_get import parse_time
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import KeyValue, check_bucket, check_key
 from natslab.commands.common.consumer_lookup import info as consumer_info
@@ -219,7 +219,7 @@ def judge_consumer(
         ("last_ack", "ack_floor", "ack", "last_ack_critical"),
     ):
         stamp = (info.get(field) or {}).get("last_active")
-        ago = time.time() - moment(stamp).timestamp() if stamp else None
+        ago = time.time() - parse_time(stamp).timestamp() if stamp else None
         crit = flags[limit] or 0
         if ago is not None:
             check.perf.append(Perf(name, ago, f"Seconds since the last {label}", "s", 0, crit, steady=False))
@@ -267,7 +267,7 @@ async def message(
             check.say("critical", "no message found" if e.code == _NO_MESSAGE else e.what.rstrip("."))
             return check.done()
     data = base64.b64decode(stored.get("data") or "")
-    at = moment(stored["time"]).timestamp()
+    at = parse_time(stored["time"]).timestamp()
     if body_timestamp:
         try:
             at = float(int(data.strip()))

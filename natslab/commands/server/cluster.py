@@ -68,7 +68,7 @@ def _alone() -> CommandError:
 
 def _api(context: Context, system: Any) -> Api:
     """Return a JetStream API client on the system connection, which uses no prefix or domain."""
-    return Api(system, timeout=context.timeout, heard=context.heard())
+    return Api(system, timeout=context.timeout, on_exchange=context.heard())
 
 
 def _place(cluster: str | None, tags: tuple[str, ...], host: str | None, **_: Any) -> dict[str, Any] | None:

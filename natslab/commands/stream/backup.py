@@ -29,7 +29,7 @@ from natslab._util.files import (
 )
 from natslab._util.text import format_size, quoted
 from natslab.clients.client import untraced
-from natslab.clients.jsapi import Api, JetStreamError, refusal
+from natslab.clients.jsapi import Api, JetStreamError, make_api_error
 from natslab.clients.jserrors import explain
 from natslab.commands.common.config_schema import STREAM as FIELDS
 from natslab.commands.common.config_schema import read_file
@@ -313,7 +313,7 @@ async def _send(api: Api, stream: str, body: dict[str, Any], path: Path) -> dict
             reply = await api.client.request(subject, data, timeout=api.timeout)
         parsed = load_json(reply.data) if reply.data else {}
         if isinstance(parsed, dict) and "error" in parsed:
-            raise refusal(f"STREAM.RESTORE.{stream}", body, parsed["error"])
+            raise make_api_error(f"STREAM.RESTORE.{stream}", body, parsed["error"])
         return parsed if isinstance(parsed, dict) else {}
 
     with path.open("rb") as file:

@@ -298,7 +298,7 @@ async def list_streams(
 
     The names of streams without a leader are appended to `unavailable`; the numbers in their state are None.
     """
-    streams = await api.pages(
+    streams = await api.list_all(
         "STREAM.LIST", "streams", {"subject": subject} if subject else None, unavailable
     )
     return sorted(streams, key=lambda s: str(s["config"]["name"]))

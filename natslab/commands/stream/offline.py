@@ -33,4 +33,4 @@ async def removed(api: Api, stream: str, error: NatslabError) -> bool:
 
 async def _listed(api: Api, stream: str) -> bool:
     """Request the stream names and return whether `stream` is among them."""
-    return stream in await api.pages("STREAM.NAMES", "streams")
+    return stream in await api.list_all("STREAM.NAMES", "streams")

@@ -12,8 +12,8 @@ from typing import Any
 import click
 
 from natslab._util.text import quoted
-from natslab.clients.direct_get import Reader
-from natslab.clients.headers import without_trace
+from natslab.clients.direct_get import StreamReader
+from natslab.clients.headers import strip_trace
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
@@ -36,7 +36,7 @@ class StoredMessage(Message):
 
     def __init__(self, stored: dict[str, Any]) -> None:
         # The trace header was added by the lab, not by the publisher.
-        block, _ = without_trace(base64.b64decode(stored.get("hdrs") or ""))
+        block, _ = strip_trace(base64.b64decode(stored.get("hdrs") or ""))
         super().__init__(stored["subject"], base64.b64decode(stored.get("data") or ""), _headers(block))
         self.stored = stored
         self.seq = int(stored["seq"])
@@ -213,7 +213,7 @@ async def _matching(
         raise CommandError(f"--match is no regular expression: {e}.", "A word matches itself.") from None
     info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
-    async for candidate in Reader(api, info["config"]).each(body["next_by_subj"], first=start):
+    async for candidate in StreamReader(api, info["config"]).iter_messages(body["next_by_subj"], first=start):
         texts = [decoded(candidate.data), *(f"{k}: {v}" for k, v in candidate.headers.items())]
         if any(map(regex.search, texts)) and (message := await _next(api, stream, {"seq": candidate.seq})):
             yield message

@@ -271,7 +271,7 @@ async def matching(
     streams = await list_streams(api, None, unavailable)
     capturing = None
     if flags["subject"]:
-        capturing = set(await api.pages("STREAM.NAMES", "streams", {"subject": flags["subject"]}))
+        capturing = set(await api.list_all("STREAM.NAMES", "streams", {"subject": flags["subject"]}))
     tests = list(_tests(flags, capturing))
     if flags.get("holds"):
         check_subject(flags["holds"], wildcards=True)

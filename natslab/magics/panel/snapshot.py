@@ -199,9 +199,9 @@ class Facts:
                     int(connection.get("cid", 0)),
                     str(connection.get("name") or connection.get("mqtt_client", "")),
                 )
-                managed = registry.is_own(server, cid)
+                managed = registry.is_managed(server, cid)
                 rows.append(
-                    client_row(registry.name_of(server, cid, client_name), server, connection, own=managed)
+                    client_row(registry.get_label(server, cid, client_name), server, connection, own=managed)
                 )
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
         return cut(rows, CLIENTS, len(rows))

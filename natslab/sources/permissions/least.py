@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from natslab._util.subjects import covers
 from natslab._util.text import command, pluralize
-from natslab.clients.usage import MOST, Usage
+from natslab.clients.usage import MAX_SUBJECTS, Usage
 from natslab.errors import LabError
 from natslab.sources.permissions.patterns import lasting, merged
 from natslab.sources.permissions.trial import Trial, trials
@@ -67,7 +67,7 @@ async def needs(client: str, usage: Usage) -> Needs:
     or if the server refuses the activity even with all.
     """
     published = {*usage.published, *usage.acks.values()}
-    subscribed, inboxes, responses = set(usage.subscribed), dict(usage.inboxes), usage.responses
+    subscribed, inboxes, responses = set(usage.subscribed), dict(usage.inboxes), usage.max_responses
     rights = [
         *(Right("publish", subject) for subject in published),
         *(Right("subscribe", *sub) for sub in subscribed),
@@ -142,10 +142,10 @@ def _notes(client: str, usage: Usage) -> list[str]:
         notes.append(
             f"{INBOX}.> lets it read everybody's answers. Better: connect with the inbox prefix {prefix}."
         )
-    if usage.responses > 1:
+    if usage.max_responses > 1:
         notes.append(
             "It answers a request more than once, which the configuration can allow and the line cannot."
         )
     if not usage.complete:
-        notes.append(f"Only its first {MOST} subjects are on record.")
+        notes.append(f"Only its first {MAX_SUBJECTS} subjects are on record.")
     return notes

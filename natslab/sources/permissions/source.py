@@ -13,7 +13,7 @@ import msgspec
 
 from natslab._util.subjects import matches
 from natslab._util.text import available_hint
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.clients.registry import ClientRegistry
 from natslab.clients.subject import check_subject
 from natslab.clients.usage import Usage
@@ -68,7 +68,7 @@ class Authorization:
         """The permissions of each of the lab's users, by user name; natslab's internal users are left out."""
         return {name: user.permissions or Permissions() for name, user in of_lab(self._fleet).items()}
 
-    def explain(self, client: Plain, said: str, unheard: bool) -> str:
+    def explain(self, client: BaseClient, said: str, unheard: bool) -> str:
         """Record a permissions violation that a client received, and return its explanation as text.
 
         The lab calls this on the client's event loop.
@@ -232,7 +232,7 @@ class Authorization:
         usage.clear()
         for connection in tuple(self._hub.clients.values()):
             for sub in tuple(connection._subs.values()) if connection.usage is usage else ():
-                usage.subscribe(sub.subject, sub.queue, connection.inbox_prefix)
+                usage.record_subscription(sub.subject, sub.queue, connection.inbox_prefix)
 
     def _usage(self, client: str) -> Usage:
         """Return the recorded activity of the clients with this name, or raise CommandError."""

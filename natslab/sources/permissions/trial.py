@@ -7,7 +7,7 @@ import secrets
 from collections.abc import AsyncIterator, Mapping, Sequence
 
 from natslab._util.subjects import example
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import syntax
 from natslab.servers.config.topology import single
@@ -17,7 +17,7 @@ from natslab.tape.permissions import INBOX, Matrix, Outcome, Permissions, Right
 class Trial:
     """A connection with the permissions under test, and an unrestricted one that can send it requests."""
 
-    def __init__(self, permissions: Permissions, client: Plain, requester: Plain) -> None:
+    def __init__(self, permissions: Permissions, client: BaseClient, requester: BaseClient) -> None:
         self._permissions = permissions
         self._client = client
         self._asker = requester
@@ -63,7 +63,7 @@ class Trial:
         return publish, "refused" if await self.refusal(right) else "allowed"
 
 
-async def _processed(client: Plain) -> None:
+async def _processed(client: BaseClient) -> None:
     """Wait until the server has processed everything that the client has sent."""
     for _ in range(2):  # the first PING overtakes what is still buffered
         await client.flush()
@@ -91,7 +91,7 @@ async def trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]
         settings = server.settings
         settings["accounts"]["TRIAL"] = {"users": users}
         await server.reload(syntax.dumps(settings))
-        requester, *clients = (Plain() for _ in users)
+        requester, *clients = (BaseClient() for _ in users)
         for n, client in enumerate([requester, *clients]):
             login = {**fleet.login(), "user": f"u{n}", "password": password}
             await client.connect(**login, error_cb=_expected, allow_reconnect=False)

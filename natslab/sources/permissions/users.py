@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout
@@ -53,7 +53,7 @@ def of_lab(fleet: Fleet) -> dict[str, User]:
     return {user.name: _as_written(user, fleet) for user in users if user.permissions is not None}
 
 
-def of_client(client: Plain, fleet: Fleet | None) -> User:
+def of_client(client: BaseClient, fleet: Fleet | None) -> User:
     """Return the user that a client is logged in as, with its permissions if they can be read.
 
     On a server outside the lab, only the client's own JWT can provide them.

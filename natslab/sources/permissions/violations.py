@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from natslab._util.files import load_json
 from natslab._util.subjects import matches
 from natslab._util.text import command, join_names
-from natslab.clients.connection import Plain
+from natslab.clients.connection import BaseClient
 from natslab.clients.usage import Usage
 from natslab.servers.config.server import TRACES
 from natslab.sources.permissions.patterns import inbox_of, lasting
@@ -36,7 +36,7 @@ def unquoted(text: str) -> str:
     return text[1:-1]
 
 
-def explain(error: str, client: Plain, user: User) -> Violation:
+def explain(error: str, client: BaseClient, user: User) -> Violation:
     """Return the explained Violation for the error text that a server sent to `client`."""
     return _explained(error, user, getattr(client, "label", ""), client.usage, client.inbox_prefix)
 
@@ -69,12 +69,12 @@ def _explained(error: str, user: User, client: str, usage: Usage, inbox_prefix: 
     unique = right != exact
     if exact.operation == "subscribe" and unique and exact.subject.startswith(f"{inbox_prefix}."):
         violation = replace(
-            violation, kind="inbox", right=inbox, wanted=inbox, request=lasting(usage.request)
+            violation, kind="inbox", right=inbox, wanted=inbox, request=lasting(usage.last_request)
         )
     elif exact.subject in usage.inboxes.values():  # its own inbox, as a trace destination: not a reply
         violation = replace(violation, right=inbox, wanted=inbox)
     elif exact.operation == "publish" and (
-        usage.answers(exact.subject) or (unique and exact.subject.startswith(INBOX))
+        usage.is_reply(exact.subject) or (unique and exact.subject.startswith(INBOX))
     ):
         violation = replace(violation, kind="answer", right=inbox, wanted=inbox)
     return advised(violation, user if rule else replace(user, permissions=None))

@@ -28,7 +28,7 @@ class Taps:
     async def add(self, *clients: str) -> None:
         """Open a tap to every server for each client name; their later connections go through it."""
         for client, server in itertools.product(clients, self._fleet.servers.values()):
-            detours = self._hub.detours.setdefault(client, {})
+            detours = self._hub.redirects.setdefault(client, {})
             if (url := f"nats://127.0.0.1:{server.port}") not in detours:
                 tap = Tap(server.port, functools.partial(self._called, client, server.name))
                 detours[url] = f"nats://127.0.0.1:{await tap.open()}"
