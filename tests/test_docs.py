@@ -111,7 +111,7 @@ def test_every_capability_is_proved_by_its_cell() -> None:
 
 
 def test_the_page_of_commands_is_of_these_commands() -> None:
-    assert text_of(ROOT / "docs" / "commands.md") == reference.page(), "`make docs` writes it anew"
+    assert text_of(ROOT / "docs" / "commands.md") == reference.build_page(), "`make docs` writes it anew"
 
 
 @pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])

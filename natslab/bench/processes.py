@@ -38,7 +38,7 @@ class Run:
     """
 
     def __init__(self, on_progress: Callable[[int], None] = lambda count: None) -> None:
-        self._heard = on_progress
+        self._on_progress = on_progress
         self._leader: asyncio.subprocess.Process | None = None
         #: The server's connection id of each client.
         self.cids: list[int] = []
@@ -78,7 +78,7 @@ class Run:
         while line := await self._leader.stdout.readline():
             message: dict[str, Any] = json.loads(line)
             if "count" in message:
-                self._heard(message["count"])
+                self._on_progress(message["count"])
             elif "trouble" in message:
                 problem, hint = message["trouble"]
                 raise ClientError(problem, hint) if hint else Refused(problem)

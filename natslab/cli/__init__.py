@@ -232,11 +232,11 @@ def test(
 def progress(folders: tuple[Path, ...]) -> None:
     """Show learners by bets and tasks, and which bets split the room; each has a folder of lessons."""
     from natslab.commands.common.results import one_line
-    from natslab.commands.learning.roster_report import report
+    from natslab.commands.learning.roster_report import format_report
     from natslab.learning import roster
 
     learners = roster.read(folders)
-    click.echo(escape_controls(report(learners)))
+    click.echo(escape_controls(format_report(learners)))
     for problem in learners.partly_read + learners.unread:
         click.echo(one_line(problem, 999), err=True)
     if learners.unread:
@@ -275,11 +275,11 @@ def doctor(words: tuple[str, ...]) -> None:
         from natslab.cli import nats_command
 
         nats_command.main(["natslab", "doctor", *words])
-    from natslab.commands.common.results import rows_text
-    from natslab.commands.doctor import examine
+    from natslab.commands.common.results import format_table
+    from natslab.commands.doctor import check_requirements
 
-    checks = examine()
-    click.echo(rows_text(["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]))
+    checks = check_requirements()
+    click.echo(format_table(["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]))
     missing = [c.name for c in checks if c.essential and not c.ok]
     if missing:
         raise NatslabError(f"Missing: {', '.join(missing)}.", "The table says what to do.")

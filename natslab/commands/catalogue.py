@@ -11,62 +11,64 @@ import threading
 from functools import cache
 from pathlib import Path
 
-from natslab.commands.common.registry import JETSTREAM, JS, NATS, NATSLAB, Group, Verb
+from natslab.commands.common.registry import JETSTREAM_GROUPS, JS, NATS, NATSLAB, Group, Verb
 
 #: The commands that help lists first, by group. All others follow them.
-_FIRST = {
+_LISTED_FIRST = {
     NATS: (
-        "publish", "subscribe", "request", "reply", "trace", "rtt", "events", "server", "account", *JETSTREAM,
+        "publish", "subscribe", "request", "reply", "trace", "rtt", "events", "server", "account", *JETSTREAM_GROUPS,
     ),
     NATSLAB: (
         "up", "super", "leaf", "status", "add", "remove", "down", "kill", "term", "freeze", "thaw", "restart",
         "cut", "hold", "delay", "heal", "attach", "detach", "use",
     ),
-    JS: tuple(JETSTREAM),
+    JS: tuple(JETSTREAM_GROUPS),
 }  # fmt: skip
 
 INDEX_FILE = Path(__file__).with_name("index.json")
-_loading = threading.RLock()
-_filled: set[Group] = set()
+_load_lock = threading.RLock()
+_loaded_groups: set[Group] = set()
 
 
-def load() -> None:
+def load_all() -> None:
     """Import every command module, so that the `nats`, `natslab` and `js` groups are complete."""
     for tree in (NATS, NATSLAB, JS):
         for _ in tree.walk():
             pass
 
 
-def seek(group: Group, name: str) -> None:
+def load_command(group: Group, name: str) -> None:
     """Import the module that declares the command `name`, which adds it to `group`.
 
     With an empty name, load all commands of the group and put them in help order. Unknown names are ignored.
     """
-    with _loading:  # another thread may be loading the same group
-        if group in _filled or name.startswith("-"):
+    with _load_lock:  # another thread may be loading the same group
+        if group in _loaded_groups or name.startswith("-"):
             return
         if group is JS:
-            JS.commands = {name: command for name in JETSTREAM if (command := NATS.find(name)) is not None}
+            JS.commands = {
+                name: command for name in JETSTREAM_GROUPS if (command := NATS.find(name)) is not None
+            }
         else:
-            for module in declaring(group, name):
+            for module in declaring_modules(group, name):
                 importlib.import_module(module)
-                if name and group.loaded(name) is not None:
+                if name and group.find_loaded(name) is not None:
                     return
         if group is JS or not name:
-            _order(group)
-            _filled.add(group)
+            _sort_commands(group)
+            _loaded_groups.add(group)
 
 
-def declaring(group: Group, name: str = "") -> list[str]:
+def declaring_modules(group: Group, name: str = "") -> list[str]:
     """Return the modules that declare this command or alias of `group`; without a name, all of them."""
-    modules = _index().get(group.path, {})
+    modules = _read_index().get(group.path, {})
     return [
         f"{__package__}.{module}" for module, names in modules.items() if not name or name in names.split()
     ]
 
 
 @cache
-def _index() -> dict[str, dict[str, str]]:
+def _read_index() -> dict[str, dict[str, str]]:
     """Return the contents of `index.json`: group path -> module -> space-separated command names."""
     index: dict[str, dict[str, str]] = json.loads(INDEX_FILE.read_bytes())
     return index
@@ -85,13 +87,13 @@ def build_index() -> str:
         for name, command in sorted(group.commands.items()):
             if isinstance(command, Group):
                 groups.append(command)
-            path = command.file if isinstance(command, Group) else command.run.__module__
+            path = command.module if isinstance(command, Group) else command.run.__module__
             key = path.removeprefix(f"{__package__}.")
             modules[key] = " ".join([*modules.get(key, "").split(), name, *command.aliases])
     return json.dumps(index, indent=1, sort_keys=True) + "\n"
 
 
-def _order(group: Group) -> None:
+def _sort_commands(group: Group) -> None:
     """Sort `group.commands` in place into help order, which does not depend on the order of imports.
 
     Those in _LISTED_FIRST lead, then commands by module (the group's own module first), then subgroups.
@@ -102,8 +104,8 @@ def _order(group: Group) -> None:
 
     def sort_key(name: str) -> tuple[bool, bool, str]:
         """Return a key that puts commands before subgroups, and the group's own module before others."""
-        return name not in files, files.get(name) != group.file, files.get(name, name)
+        return name not in files, files.get(name) != group.module, files.get(name, name)
 
-    first = _FIRST.get(group, ())
+    first = _LISTED_FIRST.get(group, ())
     names = (*first, *sorted((n for n in group.commands if n not in first), key=sort_key))
     group.commands = {name: group.commands[name] for name in names}

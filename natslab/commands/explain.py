@@ -20,18 +20,18 @@ class Explanation(Result):
         self.verb = verb
         self.why = why
         self.bytes = wire_lines or []
-        self._told = wire_lines is not None
+        self._has_wire = wire_lines is not None
 
     def text(self) -> str:
         """Return the description, followed by the protocol lines if the command declares them."""
-        if not self._told:
+        if not self._has_wire:
             return self.why
         sent = "\n".join(f"  {line}" for line in self.bytes) if self.bytes else "  (nothing)"
         return f"{self.why}\n\nOn the wire:\n{sent}"
 
     def json(self) -> Any:
         """Return a dict with "verb" and "why", and "wire" if the command declares protocol lines."""
-        return {"verb": self.verb, "why": self.why, **({"wire": self.bytes} if self._told else {})}
+        return {"verb": self.verb, "why": self.why, **({"wire": self.bytes} if self._has_wire else {})}
 
 
 def explain(command: Verb, context: Context) -> Explanation:

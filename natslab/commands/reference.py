@@ -11,17 +11,17 @@ from pathlib import Path
 import click
 
 from natslab._util.files import write_atomic
-from natslab.commands.catalogue import INDEX_FILE, build_index, load
+from natslab.commands.catalogue import INDEX_FILE, build_index, load_all
 from natslab.commands.common.registry import (
     LEFT_OUT,
     NATS,
     NATSLAB,
     Group,
     Verb,
-    flags_of,
+    flag_help_rows,
 )
 
-HEAD = """\
+INTRO = """\
 # Commands
 
 `%nats` takes the lines of the [nats command line](https://github.com/nats-io/natscli), with its verbs,
@@ -33,41 +33,41 @@ the lines of `%nats`.
 page is made by `make docs`.
 """
 
-COMMON = """\
+COMMON_FLAGS_INTRO = """\
 ## Flags of all verbs
 
 Every verb has `-h`, `--help` for its help, and `-q`, `--quiet` to show nothing. Those of `%nats` and `%js`
 also have `--json`, which shows the facts as JSON, and these, before or after the verb:
 """
 
-MISSING = """\
+LEFT_OUT_INTRO = """\
 ## Left out
 
 Every other command of the nats command line is here, with all its flags.
 """
 
 #: Flags that the page describes once, for all commands.
-_SAID = {"-h, --help", "-q, --quiet", "--json"}
+_GLOBAL_FLAGS = {"-h, --help", "-q, --quiet", "--json"}
 
 
-def page() -> str:
+def build_page() -> str:
     """Load all commands and return the Markdown text of docs/commands.md."""
-    load()
-    return "\n".join(_lines()).replace("\n\n\n", "\n\n") + "\n"
+    load_all()
+    return "\n".join(_page_lines()).replace("\n\n\n", "\n\n") + "\n"
 
 
-def _lines() -> Iterator[str]:
+def _page_lines() -> Iterator[str]:
     """Yield the page's Markdown: introduction, index, common flags, commands, omitted commands."""
-    yield HEAD
+    yield INTRO
     for tree in (NATS, NATSLAB):
-        yield from _index(tree)
-    yield COMMON
+        yield from _index_lines(tree)
+    yield COMMON_FLAGS_INTRO
     ctx = click.Context(NATS)
-    yield from _flags(ctx, NATS.params)
+    yield from _flag_lines(ctx, NATS.params)
     for tree in (NATS, NATSLAB):
         yield f"\n## {tree.name}\n\n{tree.help}"
-        yield from _group(tree, click.Context(tree, info_name=tree.name))
-    yield f"\n{MISSING}"
+        yield from _group_lines(tree, click.Context(tree, info_name=tree.name))
+    yield f"\n{LEFT_OUT_INTRO}"
     yield "| command | instead |\n|---|---|"
     for group, left_out in LEFT_OUT.items():
         path = "" if group == NATS.name else f"{group} "
@@ -75,7 +75,7 @@ def _lines() -> Iterator[str]:
             yield f"| {', '.join(f'`{path}{name}`' for name in names)} | {instead} |"
 
 
-def _index(tree: Group) -> Iterator[str]:
+def _index_lines(tree: Group) -> Iterator[str]:
     """Yield one Markdown list item of links for the tree's own commands, and one for each subgroup."""
     rows: dict[str, list[str]] = {}
     for path, _ in sorted(tree.walk()):
@@ -86,7 +86,7 @@ def _index(tree: Group) -> Iterator[str]:
     yield ""
 
 
-def _group(group: Group, ctx: click.Context) -> Iterator[str]:
+def _group_lines(group: Group, ctx: click.Context) -> Iterator[str]:
     """Yield a Markdown section for each command of the group, then recursively for each subgroup."""
     entries = sorted((isinstance(command, Group), name) for name, command in group.commands.items())
     for _, name in entries:
@@ -97,23 +97,23 @@ def _group(group: Group, ctx: click.Context) -> Iterator[str]:
             yield f"Also {', '.join(f'`{a}`' for a in command.aliases)}.\n"
         yield command.help or ""
         if isinstance(command, Group):
-            yield from _group(command, child_ctx)
+            yield from _group_lines(command, child_ctx)
         else:
-            yield from _verb(command, child_ctx)
+            yield from _command_lines(command, child_ctx)
 
 
-def _verb(command: Verb, ctx: click.Context) -> Iterator[str]:
+def _command_lines(command: Verb, ctx: click.Context) -> Iterator[str]:
     """Yield the Markdown for a command's usage, its example and the table of its own flags."""
     usage = " ".join([f"%{ctx.command_path}", *command.collect_usage_pieces(ctx)[1:]])
     body = f", or `%%{ctx.command_path}` with a cell body" if command.takes_body else ""
     yield f"\n`{usage}`{body}\n\n```\n{command.example}\n```\n"
-    yield from _flags(ctx, [p for p in command.params if p.name not in command.listed_elsewhere])
+    yield from _flag_lines(ctx, [p for p in command.params if p.name not in command.root_flags])
 
 
-def _flags(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
+def _flag_lines(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
     """Yield a Markdown table of the flags in `params`, then a line that lists the unsupported ones."""
-    rows, unsupported = flags_of(ctx, params)
-    rows = [(names, text) for names, text in rows if names not in _SAID]
+    rows, unsupported = flag_help_rows(ctx, params)
+    rows = [(names, text) for names, text in rows if names not in _GLOBAL_FLAGS]
     if rows:
         yield "| flag | |\n|---|---|"
     for row in rows:
@@ -125,4 +125,4 @@ def _flags(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
 
 if __name__ == "__main__":
     write_atomic(INDEX_FILE, build_index())
-    write_atomic(Path("docs/commands.md"), page())
+    write_atomic(Path("docs/commands.md"), build_page())

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any
 from natslab import frontend
 from natslab._util import notices
 from natslab._util.redaction import redact
-from natslab.commands.catalogue import seek
+from natslab.commands.catalogue import load_command
 from natslab.commands.common import client_errors, registry, shell_words, violations
-from natslab.commands.common.context import Context, masked
-from natslab.commands.common.guard import guard
-from natslab.commands.common.registry import NATSLAB, ROOTS, Parsed, read
+from natslab.commands.common.context import Context, mask_credentials
+from natslab.commands.common.guard import guard_attached
+from natslab.commands.common.registry import NATSLAB, ROOTS, Parsed, parse_command
 from natslab.commands.common.results import Help, Result
-from natslab.commands.common.unreachable import because, doubt
+from natslab.commands.common.unreachable import explain_failure, staleness_note
 from natslab.commands.explain import explain
 from natslab.errors import Cancelled, ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.session import current_session
@@ -25,7 +25,7 @@ from natslab.session import current_session
 if TYPE_CHECKING:
     from natslab.servers.process.server import Change
 
-registry.seek = seek
+registry.load_command = load_command
 
 
 class Command:
@@ -47,13 +47,13 @@ class Command:
     def __init__(
         self, line: str, parsed: Parsed, body: str | None, names: Mapping[str, Any] | None = None
     ) -> None:
-        self.line = _canonical(masked(parsed.ran or shell_words.unfinished(line)[0]))
+        self.line = _terminal_form(mask_credentials(parsed.expanded or shell_words.strip_semicolon(line)[0]))
         self.verb = parsed.path.partition(" ")[2]
         self.values = parsed.values
-        self._typed = line
+        self._raw_text = line
         self._parsed = parsed
         self._body = body
-        self._names = names
+        self._variables = names
 
     def __repr__(self) -> str:
         return f"<command {self.line}>"
@@ -84,36 +84,38 @@ class Command:
         parsed = self._parsed
         if parsed.verb is None:
             help = Help(parsed.help.rstrip())
-            help.exits(int(parsed.unfinished))
+            help.exits(int(parsed.incomplete))
             return help
         context = Context(self.line, parsed.path, dict(parsed.common), self._body)
-        context.typed = self._typed
-        if self._names is not None:
-            context.names = self._names
+        context.raw_text = self._raw_text
+        if self._variables is not None:
+            context.variables = self._variables
         context.values = self.values
-        context.given = parsed.given
+        context.explicit = parsed.explicit
         if context.common.get("explain"):
             return explain(parsed.verb, context)
         if parsed.root is not NATSLAB:
-            context.check()
-            guard(parsed.verb, context)
-        self._mark(True)
+            context.resolve_target()
+            guard_attached(parsed.verb, context)
+        self._record_on_tape(True)
         try:
             with notices.collect_warnings(context.warnings):
                 result = parsed.verb.run(context, **self.values)
             if inspect.iscoroutine(result):
                 if parsed.root is not NATSLAB:
-                    result = violations.explained(context, result)
+                    result = violations.run_reporting_violations(context, result)
                 progress = frontend.Progress()
-                context.waits = progress.update
-                result = progress.run(context.session.bind(context.session.remote, _watched(context, result)))
+                context.show_progress = progress.update
+                result = progress.run(
+                    context.session.bind(context.session.remote, _run_monitored(context, result))
+                )
         except Cancelled:
             raise
         except BaseException as e:
-            self._mark(False)
+            self._record_on_tape(False)
             if isinstance(e, NatslabError):
                 if context.attached is not None:
-                    client_errors.without_lab(e)
+                    client_errors.remove_lab_hints(e)
                 if isinstance(e, ClientError) and context.warnings:  # an unused flag may be the cause
                     e.hint = " ".join(
                         [e.hint, *(f"Note: {redact(text)}" for text in context.warnings)]
@@ -121,8 +123,8 @@ class Command:
                     e.args = (e.what, e.hint)
                 raise
             if isinstance(e, Exception):
-                raise client_errors.sentence(
-                    e, doing=self.verb, where=context.where, timeout=context.timeout
+                raise client_errors.translate_error(
+                    e, action=self.verb, server=context.target_name, timeout=context.timeout
                 ) from None
             raise
         if isinstance(result, Result):
@@ -134,7 +136,7 @@ class Command:
             result.show(as_json=bool(parsed.common.get("json")), quiet=bool(parsed.common.get("quiet")))
         return result
 
-    def _mark(self, ok: bool) -> None:
+    def _record_on_tape(self, ok: bool) -> None:
         """Record the command on the target's tape as a run or a fault; `ok` is False if it failed.
 
         Does nothing for a read-only command, or when there is no target.
@@ -150,7 +152,7 @@ class Command:
             return
 
 
-def _canonical(line: str) -> str:
+def _terminal_form(line: str) -> str:
     """Return a command as typed in a terminal: without `%`, and starting with `nats` or `natslab`."""
     line = line.strip().lstrip("%")
     first, _, rest = line.partition(" ")
@@ -159,7 +161,7 @@ def _canonical(line: str) -> str:
     return line if first in ROOTS else f"nats {line}".strip()
 
 
-async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
+async def _run_monitored(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     """Await `work` and return its result, but cancel it as soon as the lab server it needs is down.
 
     Errors are raised as a NatslabError that names the cause, if that is known. A result that may be stale
@@ -171,12 +173,12 @@ async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
 
     def on_change(change: Change) -> None:
         """Resolve `server_down` with a ServerError if this change took down the command's server."""
-        cause = context.trouble() if change.state == "down" else None
+        cause = context.explain_outage() if change.state == "down" else None
         if isinstance(cause, ServerError) and not server_down.done():
             server_down.set_result(cause)
 
     unsubscribe = None
-    if not context.elsewhere:
+    if not context.is_external:
         try:
             unsubscribe = context.lab.fleet.listen(on_change)
         except LabError:
@@ -189,23 +191,23 @@ async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
         if not task.done():
             raise server_down.result()
         result = task.result()
-        if isinstance(result, Result) and (note := await doubt(context)):
+        if isinstance(result, Result) and (note := await staleness_note(context)):
             result.notes.append(note)
         return result
     except (NatslabError, asyncio.CancelledError) as e:
         if isinstance(e, (Timeout, ClientError)):
-            cause = context.trouble() or await because(context, e)
+            cause = context.explain_outage() or await explain_failure(context, e)
             if cause is not None:
                 raise cause from None
         raise
     except Exception as e:
-        cause = context.trouble()
+        cause = context.explain_outage()
         if cause is not None:
             raise cause from None
-        error = client_errors.sentence(
-            e, doing=context.path.partition(" ")[2], where=context.where, timeout=context.timeout
+        error = client_errors.translate_error(
+            e, action=context.path.partition(" ")[2], server=context.target_name, timeout=context.timeout
         )
-        raise (await because(context, error) or error) from None
+        raise (await explain_failure(context, error) or error) from None
     finally:
         if unsubscribe is not None:
             unsubscribe()
@@ -225,7 +227,7 @@ class Script:
 
     def __init__(self, lines: list[tuple[int, str]], variables: Mapping[str, Any] | None) -> None:
         self.lines = lines
-        self._names = variables
+        self._variables = variables
 
     def run(self) -> Results:
         """Run the commands in order and return their results.
@@ -235,15 +237,15 @@ class Script:
         results: list[Any] = []
         for number, text in self.lines:
             try:
-                results.append(parse(text, names=self._names).run())
+                results.append(parse(text, names=self._variables).run())
             except NatslabError as e:
-                e.what = f"Line {number}, {_short(masked(text))}: {e.what}"
+                e.what = f"Line {number}, {_shorten(mask_credentials(text))}: {e.what}"
                 e.args = (e.what, e.hint)
                 raise
         return Results(results)
 
 
-def _short(text: str) -> str:
+def _shorten(text: str) -> str:
     """Return the text with whitespace collapsed, cut to 60 characters with an ellipsis."""
     text = " ".join(text.split())
     return text if len(text) <= 60 else text[:59] + "…"
@@ -288,8 +290,8 @@ def parse(
         argv = shell_words.split(line)
         args = argv[1:] if argv and argv[0] == "nats" else argv
         if args[:1] == ["script"]:
-            return _script(args, body, names)
-        parsed = read(line, names, python, body is not None)
+            return _parse_script(args, body, names)
+        parsed = parse_command(line, names, python, body is not None)
         if body is not None and parsed.verb is not None and not parsed.verb.takes_body:
             raise CommandError(
                 f"{parsed.verb.name} takes no cell body.", f"Write it with one %: %{parsed.path} …"
@@ -299,7 +301,7 @@ def parse(
                 "The cell body is empty.", f"Write it under the line, or send nothing: %{parsed.path} … ''"
             )
         if body and python and parsed.path != "natslab proves":  # its body is a complete cell
-            parsed.notes += shell_words.in_body(
+            parsed.notes += shell_words.body_expression_notes(
                 body, current_session().variables() if names is None else names
             )
     except NatslabError:
@@ -309,7 +311,7 @@ def parse(
     return Command(line, parsed, body, names)
 
 
-def _script(args: list[str], body: str | None, variables: Mapping[str, Any] | None) -> Script:
+def _parse_script(args: list[str], body: str | None, variables: Mapping[str, Any] | None) -> Script:
     """Return the Script in a cell body. Raises CommandError for extra arguments or no commands."""
     if len(args) > 1:
         raise CommandError(
@@ -319,7 +321,7 @@ def _script(args: list[str], body: str | None, variables: Mapping[str, Any] | No
         raise CommandError(
             "script takes its lines from the cell body.", "Write %%nats script, and one line under the other."
         )
-    lines = shell_words.script(body)
+    lines = shell_words.split_script(body)
     if not lines:
         raise CommandError(
             "There is no line in the cell body.", "Write for example: nats pub orders.new hello"

@@ -86,7 +86,7 @@ def test_credentials_until_they_expire():
         system = lab.fleet.login("sys")["user_credentials"]
         assert sees(lab.url, creds="joe.creds", system_creds=system) == ["SYS", "A"]
         go("auth user credential old.creds joe A --expire 1ms")
-        expiry = claims.read(login_files.jwt(Path("old.creds")))["exp"]
+        expiry = claims.read(login_files.read_jwt(Path("old.creds")))["exp"]
         until(lambda: time.time() > expiry + 1)
         assert refusal(f"natslab attach {lab.url} --creds old.creds").reason == "expired"
 
@@ -121,7 +121,7 @@ def test_a_lame_duck_hands_over(tmp_path):
 
 def test_the_context_of_a_lab_goes_with_it():
     go("context add natslab --server nats://127.0.0.1:1")  # the user's own context
-    stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.OF_LAB: "gone"}))
+    stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.LAB_FIELD: "gone"}))
     go("natslab up")
     try:
         go("stream add S --subjects s --defaults")
@@ -129,15 +129,15 @@ def test_the_context_of_a_lab_goes_with_it():
         assert stored_context.path_of("natslab-2").stat().st_mode & 0o777 == 0o600
     finally:
         go("natslab down")
-    assert stored_context.names() == ["natslab"]
+    assert stored_context.list_names() == ["natslab"]
 
 
 def test_and_with_a_kernel_that_is_killed():
     program = "from natslab.commands import parse; parse('natslab up').run(); input()"
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as kernel:
-        until(stored_context.names)
+        until(stored_context.list_names)
         os.kill(kernel.pid, signal.SIGKILL)
-    until(lambda: not stored_context.names())
+    until(lambda: not stored_context.list_names())
 
 
 def test_credentials_that_expire_while_attaching_are_named(monkeypatch):

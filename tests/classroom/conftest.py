@@ -68,9 +68,9 @@ def own_folder(tmp_path, monkeypatch):
     for module, pace in ((protocol, "HEARTBEAT"), (teacher_module, "HEARTBEAT"), (member, "TICK")):
         monkeypatch.setattr(module, pace, 0.1)
     yield
-    if (own := attendance.current()) is not None:
+    if (own := attendance.current_member()) is not None:
         run(member.Member.leave(own))
-    assert attendance.current() is None
+    assert attendance.current_member() is None
 
 
 @pytest.fixture

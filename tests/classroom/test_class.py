@@ -16,7 +16,7 @@ from natslab.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
 from natslab.classroom.roster import Roster
 from natslab.classroom.teacher import Teacher
 from natslab.commands.learning import attendance
-from natslab.commands.learning.class_cards import VOTES, ClassCard
+from natslab.commands.learning.class_cards import VOTES_ACTION, ClassCard
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError, NatslabError
@@ -40,7 +40,7 @@ def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, f
     vote(first, "1")
     until(lambda: "1 of 2 voted" in shown.html)
     assert "nl-votes" not in shown.html
-    card.say(VOTES)
+    card.say(VOTES_ACTION)
 
     run(network.stop())
     vote(second, "5")
@@ -162,14 +162,14 @@ def test_wrong_lines_leave_nothing(line, fact, snapshot):
             go(f"natslab class {line.format(port)}")
     assert mentions(caught.value, fact)
     assert stable(caught.value, str(port)) == snapshot
-    assert attendance.current() is None
+    assert attendance.current_member() is None
 
 
 def test_yesterday_s_class_is_not_resumed():
     ticket.write(
         ticket.ticket_path(), ticket.Ticket("127.0.0.1", free_port(), "c", "s", time.time() - 86400, "A")
     )
-    assert attendance.current() is None and not ticket.ticket_path().exists()
+    assert attendance.current_member() is None and not ticket.ticket_path().exists()
 
 
 def test_the_hub_itself_refuses_what_a_leafnode_should_not_have_sent(teacher, join):

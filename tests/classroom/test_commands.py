@@ -16,7 +16,7 @@ from tests.kit.wording import mentions, stable
 @pytest.mark.parametrize("command", ["leave", "close"])
 def test_ending_without_a_class_does_nothing(command, snapshot):
     assert stable(go(f"natslab class {command}")) == snapshot
-    assert attendance.current() is None
+    assert attendance.current_member() is None
 
 
 def test_overlong_name_is_refused():
@@ -31,7 +31,7 @@ def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):
         error = refusal(f"natslab class {command}")
         assert isinstance(error, LabError)
         assert stable(error) == snapshot
-        assert attendance.current() is teacher and not teacher.over
+        assert attendance.current_member() is teacher and not teacher.over
 
 
 def test_saved_votes_replace_a_file_only_with_force(teacher, join, vote, tmp_path):

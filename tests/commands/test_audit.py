@@ -79,18 +79,18 @@ def outcomes(
     path: Path, *servers: dict[str, Any], streams: dict[str, Any] | None = None, account: Any = None
 ) -> set[str]:
     """Write an archive of these reports and return the codes of the checks that warn or fail."""
-    archive = capture.Writer()
+    archive = capture.ArchiveWriter()
     for said in servers:
         for what, answer in said.items():
             archive.add(
-                capture.OF_SERVERS[what],
+                capture.SERVER_ARTIFACTS[what],
                 answer,
                 cluster=answer["server"]["cluster"],
                 server=answer["server"]["name"],
             )
     for name, facts in (streams or {}).items():
         cluster = servers[0]["VARZ"]["server"]["cluster"]
-        archive.add(capture.STREAM, facts, cluster=cluster, server=name, account="A", stream="S")
+        archive.add(capture.STREAM_ARTIFACT, facts, cluster=cluster, server=name, account="A", stream="S")
     if account:
         archive.add("account_info", {"data": account}, cluster="C", server="n1", account="A")
     archive.write(path, {})

@@ -14,7 +14,7 @@ from natslab.auth import claims, keys, store
 from natslab.auth.logins.refusal import LoginRefused
 from natslab.auth.store import Operator
 from natslab.commands import parse
-from natslab.commands.auth.common import operator_of
+from natslab.commands.auth.common import find_operator
 from natslab.errors import ClientError, CommandError
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
@@ -228,7 +228,7 @@ def test_a_lab_without_operator_says_so(home: Path) -> None:
 
 def test_a_push_that_a_server_refuses_fails(server: str) -> None:
     go("auth account add INVALID --operator LAB")
-    account = operator_of("LAB").account("INVALID")
+    account = find_operator("LAB").account("INVALID")
     account.nats["cluster_traffic"] = "nonsense"
     account.path.write_text(claims.sign(account.claims, store.load_seed(account.issuer())))
     result = go(f"auth account push INVALID --operator LAB --show {server} --creds admin.creds")

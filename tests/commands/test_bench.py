@@ -287,7 +287,7 @@ def test_what_is_written_down(go: Bench, tmp_path: Path) -> None:
 
 def test_its_picture(go: Bench, snapshot) -> None:
     said = go("bench js pub async {s} --stream {S} --create --msgs 100 --throughput 150")
-    drawn = picture.scene(said)
+    drawn = picture.draw_benchmark(said)
     assert not unknown_classes(drawn)
     titles = {mark.key: mark.runs[0][0] for mark in walk(drawn.marks) if mark.key.endswith("/title")}
     assert [key.split("/")[-2] for key in titles] == ["course", "answers"]
@@ -295,7 +295,7 @@ def test_its_picture(go: Bench, snapshot) -> None:
     assert [*titles.values(), said.loop] == snapshot
     assert [(one.word, one.count) for one in drawn.legend] == [("sent", 100), ("acked", 100), ("stored", 100)]
     assert "image/svg+xml" in said._repr_mimebundle_()
-    short = picture.scene(go("bench pub {s}.x --msgs 1"))
+    short = picture.draw_benchmark(go("bench pub {s}.x --msgs 1"))
     assert not [mark for mark in walk(short.marks) if "answers/" in mark.key or "course/base" in mark.key]
 
 
@@ -305,7 +305,7 @@ def test_the_course_of_a_run() -> None:
     for at in range(9, 30):
         meter.add(at * WINDOW + WINDOW // 2, 1 if at == 9 else 10, 0)
     meter.ended = 29 * WINDOW + WINDOW // 2
-    rates, each = picture.course(meter)
+    rates, each = picture.rate_series(meter)
     assert each == 1
     assert len(rates) == 20  # the run barely overlaps the first window
     assert all(95 <= rate <= 205 for rate in rates)

@@ -168,7 +168,7 @@ def test_the_picture_of_a_known_run(go, snapshot):
         for wait in waits:
             meter.add_latency(wait)
         result.seconds, result.rate, result.where = meter.seconds, meter.rate, "here"
-        scene = picture.scene(result)
+        scene = picture.draw_benchmark(result)
         marks = list(walk(scene.marks))
         texts = {mark.key: "".join(text for text, _ in mark.runs) for mark in marks if isinstance(mark, Text)}
         shapes = " ".join(mark.key for mark in marks if not isinstance(mark, Text))
@@ -257,7 +257,7 @@ def test_requests_beside_nats_py(go):
 def test_a_client_without_replies_has_zeros_in_the_csv_file(tmp_path):
     answered = Meter()
     answered.add_replies(1, [1000], 0)
-    csv_file.write(tmp_path / "a.csv", [answered, Meter()])
+    csv_file.write_csv(tmp_path / "a.csv", [answered, Meter()])
     rows = csv.DictReader((tmp_path / "a.csv").read_text().splitlines())
     assert [row["MaxLatencyMicroSecs"] for row in rows] == ["1.0", "0.0"]
 

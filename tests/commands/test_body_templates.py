@@ -29,7 +29,7 @@ def test_times() -> None:
 def test_ids_differ() -> None:
     template = Template("{{ID}}")
     assert len({template.render(i) for i in range(100)}) == 100
-    assert not template.constant
+    assert not template.is_constant
 
 
 def test_random() -> None:
@@ -90,16 +90,16 @@ def test_other_braces_are_data(text: str) -> None:
 def test_the_quick_way_says_the_same() -> None:
     for text in ("n {{Count}}", "100% of {{.Count}} and {{Cnt}}", "é {{Count}}", "plain"):
         template = Template(text)
-        form = template.counting()
+        form = template.count_format()
         assert form is not None
         holes = form.replace(b"%%", b"").count(b"%d")
         assert (form % ((7,) * holes)).decode() == template.render(7)
-    assert Template("{{Count}} {{ID}}").counting() is None
+    assert Template("{{Count}} {{ID}}").count_format() is None
 
 
 def test_constant() -> None:
-    assert Template("hello").constant
-    assert not Template("{{Count}}").constant
+    assert Template("hello").is_constant
+    assert not Template("{{Count}}").is_constant
 
 
 @pytest.mark.parametrize(

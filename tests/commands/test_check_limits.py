@@ -50,7 +50,7 @@ def empty_check(command):
 )
 def test_replicas_and_origins_of_a_stream(flags, info, status, snapshot):
     check, limits = empty_check(f"stream --stream S {flags}")
-    check_jetstream.judge_stream(check, {"config": {}, "state": STATE, **info}, limits)
+    check_jetstream.evaluate_stream(check, {"config": {}, "state": STATE, **info}, limits)
     assert check.status == status and repr(check) == snapshot
 
 
@@ -59,7 +59,7 @@ def test_pinned_priority_groups(client, status):
     check, limits = empty_check("consumer --stream S --consumer C")
     info = dict.fromkeys(("num_ack_pending", "num_waiting", "num_pending", "num_redelivered"), 0)
     info |= {"config": {}, "priority_groups": [{"group": "jobs", "pinned_client_id": client}]}
-    check_jetstream.judge_consumer(check, info, limits, pinned=True)
+    check_jetstream.evaluate_consumer(check, info, limits, pinned=True)
     assert check.status == status and mentions(repr(check), 1 if client else "jobs")
 
 
@@ -78,7 +78,7 @@ def test_pinned_priority_groups(client, status):
 def test_each_stream_counts_in_one_replica_metric(replicas, report, metric):
     check, _ = empty_check("jetstream")
     stream = {"config": {"name": "ORDERS", "num_replicas": replicas}, "cluster": report}
-    check_jetstream._health(check, [stream], [], 5, 200)
+    check_jetstream._check_replica_health(check, [stream], [], 5, 200)
     assert [perf.name for perf in check.perf if perf.value] == [metric]
     assert mentions(check.criticals, "ORDERS") == (metric != "replicas_ok")
 

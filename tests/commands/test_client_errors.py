@@ -6,7 +6,7 @@ import ssl
 import nats.errors
 import pytest
 
-from natslab.commands.common.client_errors import said, sentence
+from natslab.commands.common.client_errors import error_text, translate_error
 from natslab.errors import ClientError, CommandError, NoResponders, Timeout
 from tests.kit.refusals import assert_message
 
@@ -37,19 +37,19 @@ ERRORS = {
 @pytest.mark.parametrize("name", ERRORS)
 def test_error_is_translated(name, snapshot):
     cause, error_type, fact = ERRORS[name]
-    error = sentence(cause, doing="publish", where="n1", timeout=2.5)
+    error = translate_error(cause, action="publish", server="n1", timeout=2.5)
     assert type(error) is error_type
     assert_message(error, snapshot, fact)
 
 
 def test_reset_while_connecting_may_be_a_refused_login(snapshot):
-    assert_message(sentence(ConnectionResetError(), doing="Connecting", where="n1"), snapshot, "n1")
+    assert_message(translate_error(ConnectionResetError(), action="Connecting", server="n1"), snapshot, "n1")
 
 
 def test_natslab_error_is_not_translated():
     error = CommandError("x")
-    assert sentence(error, doing="publish") is error
+    assert translate_error(error, action="publish") is error
 
 
 def test_file_name_is_not_repeated_in_the_reason():
-    assert said(OSError(errno.EACCES, "Permission denied", "a.zip")) == "Permission denied"
+    assert error_text(OSError(errno.EACCES, "Permission denied", "a.zip")) == "Permission denied"

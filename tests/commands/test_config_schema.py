@@ -21,13 +21,13 @@ from natslab.commands.common.config_schema import (
     OBJECT,
     STREAM,
     Choice,
-    Each,
-    Kind,
-    read_config,
-    read_file,
-    size,
+    FieldType,
+    ListOf,
+    parse_config,
+    parse_size,
+    read_config_file,
 )
-from natslab.commands.common.flags import seconds
+from natslab.commands.common.flags import parse_seconds
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
@@ -65,7 +65,7 @@ from tests.kit.refusals import assert_message, cases, raises
     ],
 )  # fmt: skip
 def test_what_is_read(text: str, want: dict[str, Any]) -> None:
-    assert read_config(text, STREAM, "stream") == want
+    assert parse_config(text, STREAM, "stream") == want
 
 
 @cases(
@@ -107,7 +107,7 @@ def test_what_is_read(text: str, want: dict[str, Any]) -> None:
 )
 def test_what_is_refused(text: str, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
-        read_config(text, STREAM, "stream")
+        parse_config(text, STREAM, "stream")
     assert_message(caught.value, snapshot, *facts)
     assert "\n" not in caught.value.what + caught.value.hint
     assert len(caught.value.what) < 300
@@ -118,30 +118,30 @@ def test_aliases_that_explode_are_no_danger(snapshot) -> None:
         f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]\n" for a, b in zip("abcdefgh", "bcdefghi", strict=True)
     )
     with raises(CommandError, snapshot):
-        read_config(bomb, STREAM, "stream")
+        parse_config(bomb, STREAM, "stream")
 
 
 def test_a_file(tmp_path: Path, snapshot) -> None:
     path = tmp_path / "c.json"
     path.write_text('{"subjects": ["a.b"]}')
-    assert read_file(path, STREAM, "stream") == {"subjects": ["a.b"]}
+    assert read_config_file(path, STREAM, "stream") == {"subjects": ["a.b"]}
     with raises(CommandError, snapshot):
-        read_file(tmp_path / "none", STREAM, "stream")
+        read_config_file(tmp_path / "none", STREAM, "stream")
     path.write_bytes(b"\xff\xfe\x00")
     with raises(CommandError, snapshot):
-        read_file(path, STREAM, "stream")
+        read_config_file(path, STREAM, "stream")
 
 
 @given(st.text(max_size=60))
 def test_any_text_is_read_or_refused(text: str) -> None:
     for known in (STREAM, CONSUMER, KV, OBJECT):
         with contextlib.suppress(CommandError):
-            assert isinstance(read_config(text, known, "stream"), dict)
+            assert isinstance(parse_config(text, known, "stream"), dict)
 
 
 @given(st.integers(min_value=0, max_value=10**17))
 def test_durations_go_there_and_back(ns: int) -> None:
-    back = seconds(format_ns(ns))
+    back = parse_seconds(format_ns(ns))
     assert back is not None
     assert round(back * 1e9) == pytest.approx(ns, rel=1e-12)
 
@@ -153,18 +153,18 @@ def test_durations_go_there_and_back(ns: int) -> None:
      ("1.5MB", None), ("", None), ("MB", None), ("-2", None), ("1PB", None)],
 )  # fmt: skip
 def test_sizes(text: str, want: int | None) -> None:
-    assert size(text) == want
+    assert parse_size(text) == want
 
 
 def value(kind: Any) -> Any:
     """Return a well-formed value for a schema type. The server may still reject it for that field."""
     if isinstance(kind, Mapping):
         return {k: value(v) for k, v in kind.items()}
-    if isinstance(kind, Each):
-        return [value(kind.of)]
+    if isinstance(kind, ListOf):
+        return [value(kind.item_type)]
     if isinstance(kind, Choice):
-        return kind.words[0]
-    assert isinstance(kind, Kind)
+        return kind.choices[0]
+    assert isinstance(kind, FieldType)
     examples = {
         schema.TEXT.name: "x",
         schema.INT.name: 1,
@@ -172,7 +172,7 @@ def value(kind: Any) -> Any:
         schema.DURATION.name: 10**9,
         schema.SIZE.name: 1 << 20,
         schema.TIME.name: "2026-01-31T12:00:00Z",
-        schema.WORDS.name: {"a": "b"},
+        schema.TEXT_MAP.name: {"a": "b"},
     }
     return examples[kind.name]
 
@@ -225,4 +225,4 @@ def test_the_server_s_own_json_is_read(lab: Lab) -> None:
         return await api.call("STREAM.CREATE.J", body)
 
     config = lab.do(ask())["config"]
-    assert read_config(json.dumps(config), STREAM, "stream") == config
+    assert parse_config(json.dumps(config), STREAM, "stream") == config

@@ -17,7 +17,7 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import sync
-from natslab.commands.jobs.pull import Pull, answer
+from natslab.commands.jobs.pull import Pull, send_ack
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.session import current_session
@@ -82,7 +82,7 @@ class TestClosedConnection:
         (message,) = go("con next {S} c --no-ack --as worker")
         lab.do(message.client.close())
         with raises(ClientError, snapshot):
-            lab.do(answer(message, b"", 1))
+            lab.do(send_ack(message, b"", 1))
 
     def test_bulk_publish_sends_nothing(self, lab, snapshot):
         client = lab.do(lab.connect("closed"))

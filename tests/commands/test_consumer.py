@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from natslab.clients.jsapi import JetStreamError
-from natslab.commands.consumer.config_flags import collide
+from natslab.commands.consumer.config_flags import patterns_overlap
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
@@ -494,5 +494,5 @@ def test_explanations(go: Bench) -> None:
     ],
 )  # fmt: skip
 def test_patterns_that_collide(one: str, other: str, want: bool) -> None:
-    assert collide(one, other) is want
-    assert collide(other, one) is want
+    assert patterns_overlap(one, other) is want
+    assert patterns_overlap(other, one) is want

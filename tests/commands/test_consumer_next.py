@@ -126,7 +126,7 @@ class TestFetch:
         assert len(go(f"con next {{S}} c --count {count}")) == count
 
     def test_empty_short_request_does_not_end_a_fetch_with_messages_left(self, go, monkeypatch, wait_for):
-        monkeypatch.setattr(pull, "SHORT", 60)
+        monkeypatch.setattr(pull, "SHORT_EXPIRY", 60)
         go.fill_with(2)
         go("con add {S} c --max-pending 1 --max-pull-expire 10ms")
         api, received, requests = Api(go.lab.do(go.lab.client("you"))), [], []
@@ -135,10 +135,10 @@ class TestFetch:
             received.append(message)
             return False
 
-        fetch = pull.Pull(2, 60, go.info("c")["config"], now=True)
+        fetch = pull.Pull(2, 60, go.info("c")["config"], no_wait=True)
         waiting = Later(lambda: go.lab.do(fetch.run(api, go.stream, "c", keep, requests.append)))
         wait_for(lambda: received and sum(line.startswith("<<< 408") for line in requests) > 2)
-        go.lab.do(pull.answer(received[0], b"", 5))
+        go.lab.do(pull.send_ack(received[0], b"", 5))
         assert waiting.result().status == 200
         assert [message.seq for message in received] == [1, 2]
 

@@ -52,7 +52,7 @@ def test_listing_and_selection(snapshot):
     assert go("ctx ls --names").rows == [["a:1"], ["b"]]
     assert repr(go("ctx info")) == snapshot
     go("ctx rm a:1 -f")
-    assert (stored_context.selected(), stored_context.names()) == ("", ["b"])
+    assert (stored_context.selected(), stored_context.list_names()) == ("", ["b"])
 
 
 def test_validation_sets_the_exit_status(refusing_address):
@@ -88,9 +88,9 @@ def test_flags_replace_defaults_that_would_contradict_them(defaults, flags, kept
 def test_tls_variables_serve_only_a_context_with_tls(monkeypatch, url, ca):
     go(f"ctx add a -s {url}")
     monkeypatch.setenv("NATS_CA", "ca.pem")
-    assert stored_context.flags_of("a", {}).get("tlsca") == ca
+    assert stored_context.load_flags("a", {}).get("tlsca") == ca
     monkeypatch.setenv("NATS_URL", "ssl://malformed")
-    assert "tlsca" not in stored_context.flags_of("a", {})
+    assert "tlsca" not in stored_context.load_flags("a", {})
 
 
 def test_unusable_credentials_are_named(snapshot):

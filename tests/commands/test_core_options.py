@@ -253,7 +253,7 @@ class TestTerminal:
             lab.do(handle.lines())
 
     def test_slow_reader_loses_no_message(self, go, lab, terminal, monkeypatch):
-        monkeypatch.setattr(job, "KEPT", 10)
+        monkeypatch.setattr(job, "MAX_KEPT", 10)
         handle = go("sub a --count 50 --raw")
         go("pub a '{{Count}}' --count 50")
         handle.wait(count=6)

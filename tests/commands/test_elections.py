@@ -9,8 +9,8 @@ import pytest
 
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.info import StreamInfo
-from natslab.commands.common.leader_balance import balanced
-from natslab.commands.common.leadership import Lead, let_another_lead, look_at
+from natslab.commands.common.leader_balance import balance_leaders
+from natslab.commands.common.leadership import Leadership, make_probe, transfer_leadership
 from natslab.errors import Timeout
 from tests.kit.refusals import assert_message, raises
 
@@ -22,7 +22,7 @@ def looks(*leaders):
     script = itertools.chain(leaders, itertools.repeat(leaders[-1]))
 
     async def look(_timeout):
-        return Lead(next(script), "", PEERS, "east")
+        return Leadership(next(script), "", PEERS, "east")
 
     return look
 
@@ -32,7 +32,7 @@ def step_down(lab):
     def run(look, preferred=None, timeout=5):
         api = Api(lab.do(lab.client("you")), timeout=timeout)
         harmless_request = "INFO"
-        return lab.do(let_another_lead(api, harmless_request, look, "stream S", preferred, "", True, 0.01))
+        return lab.do(transfer_leadership(api, harmless_request, look, "stream S", preferred, "", True, 0.01))
 
     return run
 
@@ -55,7 +55,7 @@ def test_another_than_the_preferred_server_is_elected(step_down, snapshot):
 
 def test_unknown_stream_is_not_taken_for_one_without_a_leader(lab):
     with pytest.raises(JetStreamError) as caught:
-        lab.do(look_at(Api(lab.do(lab.client("you"))), "STREAM.INFO.NOPE")(5))
+        lab.do(make_probe(Api(lab.do(lab.client("you"))), "STREAM.INFO.NOPE")(5))
     assert caught.value.code == 10059
 
 
@@ -65,11 +65,13 @@ async def ignore_step_down(_name, _target):
 
 def test_balance_stops_when_a_stream_has_no_leader(lab, snapshot):
     with raises(Timeout, snapshot, "A", "n1"):
-        lab.do(balanced("stream", {"A": looks("n1", ""), "B": looks("n1")}, ignore_step_down, 0.01))
+        lab.do(balance_leaders("stream", {"A": looks("n1", ""), "B": looks("n1")}, ignore_step_down, 0.01))
 
 
 def test_balance_reports_another_winner(lab, snapshot):
-    result = lab.do(balanced("stream", {"A": looks("n1", "n3"), "B": looks("n1")}, ignore_step_down, 0.01))
+    result = lab.do(
+        balance_leaders("stream", {"A": looks("n1", "n3"), "B": looks("n1")}, ignore_step_down, 0.01)
+    )
     assert result.leaders == {"n1": 1, "n2": 0, "n3": 1}
     assert_message(result.notes, snapshot, "A", "n3", "n2")
 

@@ -31,8 +31,8 @@ def names(lab: Lab, go: Bench) -> Iterator[dict[str, Any]]:
 
 
 def mark(line: str) -> str | None:
-    found = evidence.of(line)
-    return None if found is None else found.mark()
+    found = evidence.find_evidence(line)
+    return None if found is None else found.best_mark()
 
 
 def test_an_answer_leads_to_a_mark(names: dict[str, Any], go: Bench) -> None:

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from natslab.commands.common.expression import condition
+from natslab.commands.common.expression import compile_condition
 from natslab.errors import CommandError
 from tests.kit.refusals import cases, raises
 from tests.kit.streams import Bench
@@ -48,7 +48,7 @@ SCOPE = {
     ],
 )
 def test_what_holds(text: str, want: bool) -> None:
-    assert condition(text, ("config", "state"))(SCOPE) is want
+    assert compile_condition(text, ("config", "state"))(SCOPE) is want
 
 
 @cases(
@@ -83,7 +83,7 @@ def test_what_holds(text: str, want: bool) -> None:
 )
 def test_what_is_no_condition(text: str, facts, snapshot) -> None:
     with raises(CommandError, snapshot, *facts, volatile=[r"\(34, .*\)"]) as caught:
-        condition(text, ("config", "state"))(SCOPE)
+        compile_condition(text, ("config", "state"))(SCOPE)
     assert caught.value.hint
 
 
@@ -127,7 +127,7 @@ def test_any_condition_is_answered_or_refused() -> None:
             cut = chance.randrange(len(text))
             text = text[:cut] + chance.choice(["", *".#()[]{}'\\,"]) + text[cut + 1 :]
         try:
-            assert condition(text, ("config", "state"))(SCOPE) in (True, False)
+            assert compile_condition(text, ("config", "state"))(SCOPE) in (True, False)
             answered += 1
         except CommandError:
             continue

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.auth.common import operator_of
+from natslab.commands.auth.common import find_operator
 from natslab.commands.run import parse
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
@@ -46,7 +46,7 @@ def test_any_folder_name_gives_a_server_that_starts(name: str) -> None:
 
 def test_an_operator_without_a_system_account() -> None:
     parse("nats auth operator add ACME").run()
-    operator = operator_of("ACME")
+    operator = find_operator("ACME")
     del operator.nats["system_account"]
     operator.save()
     generate_and_start("srv")

@@ -12,13 +12,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from natslab.commands import parse
-from natslab.commands.catalogue import load
+from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.commands.run import Command
 from natslab.errors import NatslabError
 from natslab.lab import Lab
 
-load()
+load_all()
 VERBS = [
     (root.name or "", path, [p for p in verb.params if isinstance(p, click.Option)])
     for root in (registry.NATS, registry.NATSLAB)

@@ -14,7 +14,7 @@ from natslab.clients import direct_get
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import KeyValue
 from natslab.commands import parse
-from natslab.commands.catalogue import load
+from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
@@ -23,7 +23,7 @@ from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 from tests.kit.wording import mentions
 
-load()
+load_all()
 VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
 
 

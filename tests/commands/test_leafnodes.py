@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from natslab.commands.common.quorum import APART
+from natslab.commands.common.quorum import SEPARATE_SYSTEM
 from natslab.errors import CommandError, NoResponders
 from natslab.lab import Lab
 from tests.kit.refusals import refused
@@ -25,7 +25,7 @@ def test_each_is_asked_by_itself(lab: Lab, wait_for: Callable[..., float], snaps
     edge = go("server report leafnodes --on edge2")
     assert [row[0] for row in edge.rows] == ["edge2"]
     assert edge.rows[0][-1] == "yes"
-    assert [r["state"] for r in go("server ls")] == [APART, APART, "up"]
+    assert [r["state"] for r in go("server ls")] == [SEPARATE_SYSTEM, SEPARATE_SYSTEM, "up"]
     assert go("server info edge1").name == "edge1"
     assert go("server report jetstream").columns[2] == "Domain"
     for command in ("step-down", "peer-remove edge1 -f"):

@@ -34,7 +34,7 @@ def test_nothing_of_a_run_stays(
     told = tmp_path / "told"
     cell = FOREVER.format(told=str(told))
     if how == "nobody wants it":
-        end = own_run.begin(cell).cancel
+        end = own_run.start_run(cell).cancel
     else:
         owner = subprocess.Popen([sys.executable, "-c", OWNER, cell])
         end = owner.kill
@@ -49,4 +49,4 @@ def test_nothing_of_a_run_stays(
 
 def test_a_cell_that_fails_gives_no_answer() -> None:
     with pytest.raises(OSError, match="seen"):
-        own_run.begin("1 / 0").result(30)
+        own_run.start_run("1 / 0").result(30)

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from natslab.commands.core.trace import hops
+from natslab.commands.core.trace import parse_hops
 from natslab.errors import (
     ClientError,
     CommandError,
@@ -215,11 +215,11 @@ class TestTrace:
         ways = [{"type": "eg", "kind": 1, "name": name} for name in ("n2", "n10")]
         clients = [{"type": "eg", "name": name, "sub": "a.*"} for name in "abc"]
         kept = [{"type": "js", "stream": name} for name in ("A", "B")]
-        one = hops(
+        one = parse_hops(
             [report("n1", "", *ways, *clients, *kept), report("n2", "1"), report("n10", "2", *clients)]
         )
         clients.reverse()
-        two = hops(
+        two = parse_hops(
             [
                 report("n10", "1", *clients),
                 report("n2", "2"),

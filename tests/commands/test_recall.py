@@ -45,7 +45,7 @@ def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Pa
 def test_the_numbers_differ_from_those_of_the_last_time(
     folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(own_run, "begin", lambda cell: done(["5"]))
+    monkeypatch.setattr(own_run, "start_run", lambda cell: done(["5"]))
     asked = []
     for _ in range(4):
         card = parse("natslab recall").run()
@@ -58,7 +58,7 @@ def test_the_numbers_differ_from_those_of_the_last_time(
 def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
     folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
-    monkeypatch.setattr(own_run, "begin", lambda cell: done(TimeoutError()))
+    monkeypatch.setattr(own_run, "start_run", lambda cell: done(TimeoutError()))
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
     card.say("3")

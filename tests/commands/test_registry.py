@@ -12,9 +12,9 @@ import click
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.catalogue import INDEX_FILE, build_index, load
+from natslab.commands.catalogue import INDEX_FILE, build_index, load_all
 from natslab.commands.common import registry
-from natslab.commands.common.flags import seconds
+from natslab.commands.common.flags import parse_seconds
 from natslab.commands.run import Command
 from natslab.errors import CommandError, NatslabError
 from tests.kit.refusals import assert_message, cases, raises
@@ -33,7 +33,7 @@ LEFT_OUT = {
 #: These commands omit fields that were not given, so the server's defaults apply.
 UNSAID = ("stream add", "stream edit", "stream copy")
 
-load()
+load_all()
 VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
 MINE = sorted({*VERBS} - {"cheat"})  # built into the CLI, but absent from its recorded interface
 GROUPS = sorted({path.rpartition(" ")[0] for path in MINE} - {""})
@@ -267,7 +267,7 @@ def test_a_tree_s_help(line: str) -> None:
     ],
 )
 def test_durations(text: str, want: float | None) -> None:
-    assert seconds(text) == want
+    assert parse_seconds(text) == want
 
 
 def test_a_body_where_none_belongs(snapshot) -> None:

@@ -6,8 +6,8 @@ import copy
 import json
 
 from natslab.commands.common.info import Facts, StreamInfo
-from natslab.commands.common.report import Report, ordered
-from natslab.commands.common.results import Hop, Message, Rows, Text, Traced, one_line, plain
+from natslab.commands.common.report import Report, sort_items
+from natslab.commands.common.results import Hop, Message, Rows, Text, Traced, escape_text, one_line
 from tests.kit.refusals import assert_message, raises
 
 EVIL = "<script>alert('x')</script>\x1b[2J\x00\u202e"
@@ -17,7 +17,7 @@ def test_one_line() -> None:
     assert one_line("a\nb\tc\x1b") == "a\\nb\\tc\\x1b"
     assert one_line(b"\xff\x00hi") == "\\xff\\x00hi"
     assert len(one_line("x" * 1000)) == 200
-    assert plain("a\nb\x07") == "a\nb\\x07"
+    assert escape_text("a\nb\x07") == "a\nb\\x07"
 
 
 def test_rows_are_escaped() -> None:
@@ -89,5 +89,5 @@ def test_info_results_can_be_copied():
 
 
 def test_report_without_a_sort_column_can_be_reversed():
-    assert ordered([2, 1, 3], [], None, True, ties=int) == [3, 2, 1]
+    assert sort_items([2, 1, 3], [], None, True, tiebreak=int) == [3, 2, 1]
     assert repr(Report([], [], empty="empty")) == "empty"

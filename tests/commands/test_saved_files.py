@@ -11,7 +11,7 @@ import nkeys
 import pytest
 
 from natslab.commands.common import login_files
-from natslab.commands.common.config_schema import CONSUMER, STREAM, read_config, read_file
+from natslab.commands.common.config_schema import CONSUMER, STREAM, parse_config, read_config_file
 from natslab.errors import ClientError
 from natslab.lab import Lab
 from natslab.tape.event import Mark
@@ -43,7 +43,7 @@ def saved(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[[str], Pat
 def test_configurations(saved: Callable[[str], Path]) -> None:
     want = {"subjects": ["a.é"], "max_msgs": 7}
     for text in (json.dumps(want, indent="\t", ensure_ascii=False), "subjects:\n  - a.é\nmax_msgs: 7"):
-        assert read_file(saved(text), STREAM, "stream") == want
+        assert read_config_file(saved(text), STREAM, "stream") == want
 
 
 def test_logins(saved: Callable[[str], Path], snapshot) -> None:
@@ -54,7 +54,7 @@ def test_logins(saved: Callable[[str], Path], snapshot) -> None:
     )
     credentials = login_files.from_flags({"creds": saved(text)}, in_url=False)
     assert (credentials.jwt, credentials.seed) == ("a.b-_.c", seed)
-    assert login_files.jwt(saved(text)) == "a.b-_.c"
+    assert login_files.read_jwt(saved(text)) == "a.b-_.c"
     assert login_files.from_flags({"nkey": saved(seed)}, in_url=False).seed == seed
     with raises(ClientError, snapshot, "nkey"):
         login_files.from_flags({"nkey": saved("x")}, in_url=False)
@@ -90,7 +90,7 @@ def test_tapes(saved: Callable[[str], Path], tmp_path: Path) -> None:
     ],
 )  # fmt: skip
 def test_values_are_what_was_written(text: str, want: object) -> None:
-    assert read_config(text, STREAM, "stream") == want
+    assert parse_config(text, STREAM, "stream") == want
 
 
 @cases(
@@ -112,7 +112,7 @@ def test_info_is_a_configuration(go: Bench) -> None:
     go("stream add {S} --subjects '{s}.>' --max-age 1h --defaults")
     stream = go("stream info {S} --json")
     consumer = go("consumer add {S} W --pull --filter {s}.a --defaults --json")
-    assert read_config(repr(consumer), CONSUMER, "consumer") == consumer.facts["config"]
+    assert parse_config(repr(consumer), CONSUMER, "consumer") == consumer.facts["config"]
     go("stream rm {S} -f")
     assert go("stream add", repr(stream)).config.max_age == 3_600_000_000_000
 

@@ -124,7 +124,7 @@ def test_an_open_quote_names_itself(line: str, snapshot) -> None:
     ],
 )
 def test_a_semicolon_hides_the_output(line: str, bare: str, hidden: bool) -> None:
-    assert shell_words.unfinished(line) == (bare, hidden)
+    assert shell_words.strip_semicolon(line) == (bare, hidden)
 
 
 def test_a_last_backslash(snapshot) -> None:
@@ -133,18 +133,18 @@ def test_a_last_backslash(snapshot) -> None:
 
 
 def test_script_line_of_one_word():
-    assert shell_words.script("rtt\nrtt\n") == [(1, "rtt"), (2, "rtt")]
+    assert shell_words.split_script("rtt\nrtt\n") == [(1, "rtt"), (2, "rtt")]
 
 
 def test_script() -> None:
     text = "pub a 1\n\n# no\nnats pub b '2\n3' # yes\n  pub c \\\n   4\nnatslab status"
-    assert shell_words.script(text) == [
+    assert shell_words.split_script(text) == [
         (1, "pub a 1"),
         (4, "nats pub b '2\n3' # yes"),
         (6, "  pub c \\\n   4"),
         (8, "natslab status"),
     ]
-    assert [shell_words.split(line) for _, line in shell_words.script(text)] == [
+    assert [shell_words.split(line) for _, line in shell_words.split_script(text)] == [
         ["pub", "a", "1"],
         ["nats", "pub", "b", "2\n3"],
         ["pub", "c", "4"],
@@ -173,17 +173,17 @@ class TestFill:
         ],
     )
     def test_values(self, word: str, want: str) -> None:
-        assert shell_words.fill(word, {"city": "Oslo", "n": 7, "d": {"k": "v"}}) == want
+        assert shell_words.interpolate(word, {"city": "Oslo", "n": 7, "d": {"k": "v"}}) == want
 
     def test_bytes_stay_the_bytes_they_are(self) -> None:
         raw = bytes(range(256))
-        assert shell_words.as_bytes(shell_words.fill("{=raw}", {"raw": raw})) == raw
+        assert shell_words.encode_payload(shell_words.interpolate("{=raw}", {"raw": raw})) == raw
 
     def test_outside_of_a_notebook(self, snapshot) -> None:
         with raises(CommandError, snapshot):
-            shell_words.fill("{=x}")
+            shell_words.interpolate("{=x}")
         current_session().namespace = lambda: {"x": 3}
-        assert shell_words.fill("{=x}") == "3"
+        assert shell_words.interpolate("{=x}") == "3"
 
     @cases(
         "word, facts",
@@ -196,22 +196,23 @@ class TestFill:
     )
     def test_what_fails(self, word: str, facts, snapshot) -> None:
         with raises(CommandError, snapshot, *facts):
-            shell_words.fill(word, {})
+            shell_words.interpolate(word, {})
 
     def test_braces_of_an_expression_are_its_own(self) -> None:
         names = {"city": "Rome"}
-        assert shell_words.without_sign(["{=f'{city}!'}"], names) == []
-        assert len(shell_words.without_sign(["{=f'{city}!'}{city}"], names)) == 1
+        assert shell_words.bare_variable_notes(["{=f'{city}!'}"], names) == []
+        assert len(shell_words.bare_variable_notes(["{=f'{city}!'}{city}"], names)) == 1
 
     def test_half_a_character(self, snapshot) -> None:
         with raises(CommandError, snapshot):
-            shell_words.as_bytes("\ud800")
+            shell_words.encode_payload("\ud800")
 
 
 @given(st.lists(st.text(st.sampled_from("-{=}'\" ab1"), max_size=8), max_size=3), st.sampled_from(["", "-f"]))
 def test_a_line_with_names_of_others_in_it_has_these_names(names: list[str], flags: str) -> None:
     words = [
-        shell_words.fill(word, {}) for word in shell_words.split(command("js kv purge", *names, flags=flags))
+        shell_words.interpolate(word, {})
+        for word in shell_words.split(command("js kv purge", *names, flags=flags))
     ]
     dashes = ["--"] if any(name.startswith("-") for name in names) else []
     flag = [flags] if flags else []

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from natslab.clients.jsapi import JetStreamError
-from natslab.commands.common.info import Change, StreamInfo, changes
+from natslab.commands.common.info import Change, StreamInfo, diff_configs
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from tests.commands.stored_messages import publish
@@ -373,8 +373,8 @@ class TestEdit:
 def test_no_limit_is_no_limit_in_any_spelling() -> None:
     from natslab.commands.common.config_schema import STREAM
 
-    assert changes({"max_msgs": -1, "max_age": 0, "metadata": {"_nats.ver": "1"}}, {}, STREAM) == {}
-    assert changes({"max_msgs": 5}, {}, STREAM) == {"max_msgs": (5, -1)}
+    assert diff_configs({"max_msgs": -1, "max_age": 0, "metadata": {"_nats.ver": "1"}}, {}, STREAM) == {}
+    assert diff_configs({"max_msgs": 5}, {}, STREAM) == {"max_msgs": (5, -1)}
 
 
 def test_names_outside_ascii(go: Bench) -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from natslab.clients.jserrors import MEANINGS, look_up
 from natslab.commands import parse
-from natslab.commands.catalogue import load
+from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError, ServerError
 from natslab.lab import Lab
@@ -24,7 +24,7 @@ from tests.kit.wording import mentions
 
 
 def parse_tree() -> list[tuple[str, Any]]:
-    load()
+    load_all()
     return [(" ".join(path), verb) for path, verb in registry.NATS.walk()]
 
 

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.common.report import bar
+from natslab.commands.common.report import text_bar
 from natslab.commands.stream.read import Stored
-from natslab.commands.stream.report import COLUMNS, runs
+from natslab.commands.stream.report import COLUMNS, consecutive_ranges
 from tests.commands.stored_messages import publish
 from tests.kit.refusals import assert_message, cases
 from tests.kit.streams import Bench, refusal
@@ -214,14 +214,14 @@ class TestLooking:
     ("numbers", "want"), [([], []), ([5], [(5, 5)]), ([3, 1, 2, 7, 9, 8], [(1, 3), (7, 9)])]
 )
 def test_runs(numbers: list[int], want: list[tuple[int, int]]) -> None:
-    assert list(runs(numbers)) == want
+    assert list(consecutive_ranges(numbers)) == want
 
 
 def test_bars() -> None:
-    assert bar(0, 10) == "░" * 30
-    assert bar(1, 10_000).count("█") == 1
-    assert bar(20, 10) == "█" * 30
-    assert bar(1, 0).count("█") == 1
+    assert text_bar(0, 10) == "░" * 30
+    assert text_bar(1, 10_000).count("█") == 1
+    assert text_bar(20, 10) == "█" * 30
+    assert text_bar(1, 0).count("█") == 1
 
 
 def test_a_stream_is_searched(go: Bench, snapshot) -> None:

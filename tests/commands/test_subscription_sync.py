@@ -12,7 +12,7 @@ pytestmark = pytest.mark.lab(servers=3, fresh=True)
 
 @pytest.mark.timeout(40)
 def test_interest_is_not_awaited_over_two_routes(lab, monkeypatch):
-    monkeypatch.setattr(subscription_sync, "WITHIN", 3600)
+    monkeypatch.setattr(subscription_sync, "PROPAGATION_TIMEOUT", 3600)
     go("natslab cut n1 n3")
     heard = go("sub news --on n1")
     go("pub news x --on n2")

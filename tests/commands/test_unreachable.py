@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.commands.common.leader_balance import spread
-from natslab.commands.common.leadership import Lead
-from natslab.commands.common.quorum import sentence
+from natslab.commands.common.leader_balance import plan_moves
+from natslab.commands.common.leadership import Leadership
+from natslab.commands.common.quorum import describe_lost_quorum
 from natslab.servers.cluster.reachability import Wire, reached
 from tests.kit.wording import mentions
 
@@ -75,7 +75,7 @@ def test_between_clusters_one_gateway_is_enough() -> None:
     ids=["mixed", "cut", "five", "four", "two", "one"],
 )
 def test_a_lost_majority_is_explained(members: str, away: dict[str, str], remedy: str, snapshot) -> None:
-    problem, hint = sentence("JetStream", members.split(), away, "n1")
+    problem, hint = describe_lost_quorum("JetStream", members.split(), away, "n1")
     assert mentions(problem, "JetStream", *away, *away.values())
     assert hint.replace("%natslab ", "") == remedy
     assert problem == snapshot
@@ -83,7 +83,7 @@ def test_a_lost_majority_is_explained(members: str, away: dict[str, str], remedy
 
 @pytest.mark.parametrize(("members", "down"), [("n1 n2 n3", "n3"), ("n1 n2 n3", "n9"), ("", "n1")])
 def test_a_majority_needs_no_explanation(members: str, down: str) -> None:
-    assert sentence("JetStream", members.split(), {down: "down"}, "n1") is None
+    assert describe_lost_quorum("JetStream", members.split(), {down: "down"}, "n1") is None
 
 
 NAMES = ("n1", "n2", "n3", "n4")
@@ -91,7 +91,7 @@ LEADS = st.dictionaries(
     st.integers(0, 40).map(str),
     st.sets(st.sampled_from(NAMES), min_size=1).flatmap(
         lambda peers: st.sampled_from(sorted(peers)).map(
-            lambda leader: Lead(leader, "since", tuple(sorted(peers)), "C1")
+            lambda leader: Leadership(leader, "since", tuple(sorted(peers)), "C1")
         )
     ),
     max_size=24,
@@ -99,8 +99,8 @@ LEADS = st.dictionaries(
 
 
 @given(LEADS)
-def test_after_spreading_nobody_leads_two_more_than_one_that_could(leads: dict[str, Lead]) -> None:
-    moves = spread(leads)
+def test_after_spreading_nobody_leads_two_more_than_one_that_could(leads: dict[str, Leadership]) -> None:
+    moves = plan_moves(leads)
     where = {name: lead.leader for name, lead in leads.items()}
     for move in moves:
         assert where[move.name] == move.source != move.target
@@ -113,13 +113,13 @@ def test_after_spreading_nobody_leads_two_more_than_one_that_could(leads: dict[s
 
 
 def test_what_is_spread_stays() -> None:
-    leads = {f"S{i}": Lead(f"n{i}", "", ("n1", "n2", "n3")) for i in (1, 2, 3)}
-    assert spread(leads) == []
-    assert spread({}) == []
+    leads = {f"S{i}": Leadership(f"n{i}", "", ("n1", "n2", "n3")) for i in (1, 2, 3)}
+    assert plan_moves(leads) == []
+    assert plan_moves({}) == []
 
 
 def test_of_six_led_by_one_four_move() -> None:
-    leads = {f"S{i}": Lead("n1", "", ("n1", "n2", "n3")) for i in range(6)}
-    assert [(m.name, m.target) for m in spread(leads)] == [
+    leads = {f"S{i}": Leadership("n1", "", ("n1", "n2", "n3")) for i in range(6)}
+    assert [(m.name, m.target) for m in plan_moves(leads)] == [
         ("S0", "n2"), ("S1", "n3"), ("S2", "n2"), ("S3", "n3"),
     ]  # fmt: skip

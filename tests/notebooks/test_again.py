@@ -40,7 +40,7 @@ def test_the_server_answers_what_comes_back(path: Path, shell: InteractiveShell)
         assert len({one.bet.text for one in questions}) == len(questions), f"{name} is asked twice alike"
         for one in questions[1:]:
             with capture_output() as said:
-                seen = own_run.answer(shell, one.cell)
+                seen = own_run.evaluate_cell(shell, one.cell)
             answer = bets.answer(one.bet, seen, one.answer, one.band)
             assert not one.bet.options or {*seen} <= {*one.bet.options}, (
                 f"{one.bet.text} {seen} {said.stdout}"

@@ -21,7 +21,7 @@ import natslab
 from natslab import commands
 from natslab.cli import main
 from natslab.clients.client import Client
-from natslab.commands.catalogue import load
+from natslab.commands.catalogue import load_all
 from natslab.commands.common.registry import JS, NATS, NATSLAB, Group, Verb
 from natslab.commands.common.results import Result
 from natslab.errors import NatslabError
@@ -39,7 +39,7 @@ OBJECTS = [
 
 def rows() -> dict[str, set[str]]:
     """Return the members of each module, class, event, command, view state, result and error, by name."""
-    load()
+    load_all()
     out = {"natslab": set(natslab.__all__), "natslab.commands": {"parse", "Command"}}
     out |= {f"class {one.__name__}": set(members(one)) for one in OBJECTS}
     out |= {f"event {one.__struct_config__.tag}": set(one.__struct_fields__) for one in get_args(event.Event)}

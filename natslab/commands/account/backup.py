@@ -8,11 +8,11 @@ import click
 
 from natslab._util.text import command, format_size, join_names, pluralize
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, FORCE, flag, many, need_force, switch
+from natslab.commands.common.flags import FILE, FORCE, flag, multi_flag, require_force, switch
 from natslab.commands.common.info import Listing
-from natslab.commands.common.protocol_lines import INBOX, ask
+from natslab.commands.common.protocol_lines import INBOX, api_request_lines
 from natslab.commands.core.account import ACCOUNT
-from natslab.commands.stream.backup import head_of, restored, written
+from natslab.commands.stream.backup import backup_stream, read_backup_meta, restore_stream
 from natslab.commands.stream.manage import list_streams
 from natslab.errors import ClientError, CommandError, NatslabError
 
@@ -25,7 +25,7 @@ _COLUMNS = ["Stream", "Messages", "Bytes"]
     example="%nats account backup ./account -f",
     records="",
     why="Each stream is written as `nats stream backup` does it, one after the other.",
-    wire=lambda _: ["(for each stream)", *ask("STREAM.SNAPSHOT.…", {"deliver_subject": INBOX})],
+    wire=lambda _: ["(for each stream)", *api_request_lines("STREAM.SNAPSHOT.…", {"deliver_subject": INBOX})],
 )
 @click.argument("target", type=FILE)
 @switch("--check", help="let the server check the streams first")
@@ -47,7 +47,7 @@ async def backup(
         if not streams:
             raise CommandError("There is no stream in this account.", "Nothing was written.")
         total = sum(s["state"]["bytes"] for s in streams)
-        need_force(
+        require_force(
             force,
             f"This writes {pluralize(len(streams), 'stream')} with {format_size(total)} to {target}.",
             command("%nats account backup", target, flags="-f"),
@@ -60,7 +60,7 @@ async def backup(
             if name in in_memory or name in unavailable:
                 continue
             try:
-                backups.append((await written(api, name, target / name, body)).facts)
+                backups.append((await backup_stream(api, name, target / name, body)).facts)
             except NatslabError as e:
                 errors.append(e.what)
     rows = [
@@ -82,18 +82,21 @@ async def backup(
     "restore",
     example="%nats account restore ./account",
     why="Each stream is restored as `nats stream restore` does it, one after the other.",
-    wire=lambda _: ["(for each stream)", *ask("STREAM.RESTORE.…", {"config": "…", "state": "…"})],
+    wire=lambda _: [
+        "(for each stream)",
+        *api_request_lines("STREAM.RESTORE.…", {"config": "…", "state": "…"}),
+    ],
 )
 @click.argument("directory", type=FILE)
 @flag("--cluster", help="in this cluster")
-@many("--tag", help="on servers with this tag")
+@multi_flag("--tag", help="on servers with this tag")
 async def restore(context: Context, directory: Path, cluster: str | None, tag: tuple[str, ...]) -> Listing:
     """Make all streams of a backup, where none of them is there yet.
 
     A stream whose backup is damaged is reported, and the others are restored.
     """
     failures: list[NatslabError] = []
-    folders = _streams_in(directory, failures)
+    folders = _find_backups(directory, failures)
     async with context.jetstream() as api:
         taken = [name for name in await api.list_all("STREAM.NAMES", "streams") if name in folders]
         if taken:
@@ -104,7 +107,7 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
         streams = []
         for path in folders.values():
             try:
-                streams.append(await restored(api, path, {}, cluster, tag))
+                streams.append(await restore_stream(api, path, {}, cluster, tag))
             except NatslabError as e:
                 failures.append(e)
     if not streams:
@@ -119,7 +122,7 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
     return result
 
 
-def _streams_in(directory: Path, failures: list[NatslabError]) -> dict[str, Path]:
+def _find_backups(directory: Path, failures: list[NatslabError]) -> dict[str, Path]:
     """Return the backup folder of each stream in `directory`, by stream name.
 
     Errors for damaged or duplicate backups are appended to `failures`. Raises CommandError if no backup is
@@ -134,7 +137,7 @@ def _streams_in(directory: Path, failures: list[NatslabError]) -> dict[str, Path
     streams: dict[str, Path] = {}
     for path in [path for path in folders if path.is_dir()] or folders:
         try:
-            name = str(head_of(path)["config"].get("name"))
+            name = str(read_backup_meta(path)["config"].get("name"))
             if streams.setdefault(name, path) != path:
                 raise CommandError(f"{path} was not restored: {streams[name]} holds stream {name} too.", hint)
         except CommandError as e:

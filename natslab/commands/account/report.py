@@ -10,12 +10,12 @@ import click
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
-from natslab.commands.common.protocol_lines import requested
-from natslab.commands.common.report import Part, Report, full
-from natslab.commands.common.unreachable import absent, states_of
+from natslab.commands.common.protocol_lines import request_lines
+from natslab.commands.common.report import Report, ReportTable, full_flag
+from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.core.account import ACCOUNT
-from natslab.commands.server.ask import Answer, Servers, ask_all
-from natslab.commands.server.report import SORTS, connection_report, connections_of
+from natslab.commands.server.ask import ServerReply, Servers, request_all
+from natslab.commands.server.report import SORTS, connection_report, fetch_connections
 
 REPORT = ACCOUNT.group(
     "report",
@@ -25,17 +25,21 @@ REPORT = ACCOUNT.group(
 )
 
 
-class _Account(Servers):
+class _AccountServers(Servers):
     """Sends monitoring requests about the caller's own account, on `$SYS.REQ.ACCOUNT.PING`."""
 
-    async def raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
+    async def request_raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
         """Request a monitoring endpoint such as CONNZ from all servers and return the replies, errors
         included.
         """
-        context = self.line
-        expected = 0 if context.elsewhere else len(states_of(context)) - len(absent(context))
+        context = self.context
+        expected = (
+            0 if context.is_external else len(lab_server_states(context)) - len(unreachable_servers(context))
+        )
         async with context.client() as client:
-            return await ask_all(context, client, endpoint, body or {}, expected, context.timeout, "ACCOUNT")
+            return await request_all(
+                context, client, endpoint, body or {}, expected, context.timeout, "ACCOUNT"
+            )
 
 
 @REPORT.verb(
@@ -45,7 +49,7 @@ class _Account(Servers):
     "conns",
     example="%nats account report connections --top 5 --sort in-msgs",
     records="",
-    wire=lambda _: requested("$SYS.REQ.ACCOUNT.PING.CONNZ"),
+    wire=lambda _: request_lines("$SYS.REQ.ACCOUNT.PING.CONNZ"),
 )
 @flag("--sort", type=click.Choice(SORTS), default="subs", show_default=True, help="sort by this")
 @flag("--top", type=NUMBER, default="1000", show_default=True, help="only so many")
@@ -57,21 +61,21 @@ class _Account(Servers):
     help="open ones, or those that were",
 )  # fmt: skip
 @flag("--closed-reason", help="only those that were closed for a reason that matches this expression")
-@full
-async def connections(
+@full_flag
+async def report_connections(
     context: Context, sort: str, top: int, reverse: bool, state: str, closed_reason: str | None, full: bool,
     **filters: Any,
 ) -> Report:  # fmt: skip
     """Show the connections of this account."""
-    servers = _Account(context)
-    replies, conns, notes = await connections_of(servers, filters, False, state, closed_reason)
-    report = connection_report(conns, sort, top, reverse, full, state != "open", "sort" in context.given)
-    report.notes += [*notes, *servers.silent(replies)]
+    servers = _AccountServers(context)
+    replies, conns, notes = await fetch_connections(servers, filters, False, state, closed_reason)
+    report = connection_report(conns, sort, top, reverse, full, state != "open", "sort" in context.explicit)
+    report.notes += [*notes, *servers.missing_notes(replies)]
     return report
 
 
-_STEADY = {"Connections": "conns", "Leafnodes": "leafnodes", "Slow Consumers": "slow_consumers"}
-_COUNTS = {
+_STABLE_COLUMNS = {"Connections": "conns", "Leafnodes": "leafnodes", "Slow Consumers": "slow_consumers"}
+_FULL_COLUMNS = {
     "Subscriptions": "num_subscriptions", "Sent Bytes": "sent.bytes", "Sent Messages": "sent.msgs",
     "Received Bytes": "received.bytes", "Received Messages": "received.msgs",
 }  # fmt: skip
@@ -83,28 +87,28 @@ _COUNTS = {
     "statsz",
     example="%nats account report statistics",
     records="",
-    wire=lambda _: requested("$SYS.REQ.ACCOUNT.PING.STATZ"),
+    wire=lambda _: request_lines("$SYS.REQ.ACCOUNT.PING.STATZ"),
 )
-@full
-async def statistics(context: Context, full: bool) -> Report:
+@full_flag
+async def report_statistics(context: Context, full: bool) -> Report:
     """Show what this account does on each server."""
-    servers = _Account(context)
+    servers = _AccountServers(context)
     replies = await servers.ask("STATZ", {"include_unused": True})
     by_server = [(reply, (reply.facts.get("account_statz") or [{}])[0]) for reply in replies]
-    columns = _STEADY | (_COUNTS if full else {})
+    columns = _STABLE_COLUMNS | (_FULL_COLUMNS if full else {})
     rows = [
-        [reply.name, reply.cluster, *(_cell(stats, path) for path in columns.values())]
+        [reply.name, reply.cluster, *(_format_stat(stats, path) for path in columns.values())]
         for reply, stats in by_server
     ]
     report = Report(
-        [Part("Server Statistics", ["Server", "Cluster", *columns], rows)],
+        [ReportTable("Server Statistics", ["Server", "Cluster", *columns], rows)],
         [{"server": reply.server, "statistics": stats} for reply, stats in by_server],
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report
 
 
-def _cell(stats: Mapping[str, Any], path: str) -> str:
+def _format_stat(stats: Mapping[str, Any], path: str) -> str:
     """Format the value at a dotted path such as `sent.bytes` as a size or a count; a missing one is 0."""
     value: Any = stats
     for key in path.split("."):

@@ -33,19 +33,20 @@ async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Fa
         connection = writer.get_extra_info("ssl_object") if writer is not None else None
         if connection is None:
             raise ClientError(
-                f"The connection to {context.where} is without TLS.", "Say which CA to trust: --tlsca ca.pem"
+                f"The connection to {context.target_name} is without TLS.",
+                "Say which CA to trust: --tlsca ca.pem",
             )
         chain = connection._sslobj.get_verified_chain() or []
     now = datetime.now(UTC)
     certs, sections, warnings = [], {}, []
     for number, cert in enumerate(chain, 1):
         info = cert.get_info()
-        name = _name(info["subject"])
+        name = _format_name(info["subject"])
         expires = datetime.fromtimestamp(ssl.cert_time_to_seconds(info["notAfter"]), UTC)
         certs.append(
             {
                 "subject": name,
-                "issuer": _name(info["issuer"]),
+                "issuer": _format_name(info["issuer"]),
                 "expires": expires.isoformat(),
                 "names": [value for _, value in info.get("subjectAltName", ())],
                 "serial": info["serialNumber"],
@@ -66,9 +67,14 @@ async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Fa
     return result
 
 
-def _name(parts: tuple[tuple[tuple[str, str], ...], ...]) -> str:
+def _format_name(parts: tuple[tuple[tuple[str, str], ...], ...]) -> str:
     """Format a certificate's subject or issuer as a distinguished name, such as `CN=app, O=Acme`."""
-    return ", ".join(f"{_SHORT.get(key, key)}={value}" for part in parts for key, value in part)
+    return ", ".join(f"{_ABBREVIATIONS.get(key, key)}={value}" for part in parts for key, value in part)
 
 
-_SHORT = {"commonName": "CN", "organizationName": "O", "organizationalUnitName": "OU", "countryName": "C"}
+_ABBREVIATIONS = {
+    "commonName": "CN",
+    "organizationName": "O",
+    "organizationalUnitName": "OU",
+    "countryName": "C",
+}

@@ -12,9 +12,9 @@ import click
 from natslab._util.files import LimitError, read_json
 from natslab.commands.audit import AUDIT
 from natslab.commands.audit.checks import CHECKS, FAIL, WARN, Check, NoData
-from natslab.commands.common.capture import Capture
+from natslab.commands.common.capture import AuditArchive
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, JSON, NUMBER, flag, many, several, switch
+from natslab.commands.common.flags import FILE, JSON, NUMBER, flag, multi_flag, split_commas, switch
 from natslab.commands.common.results import Result, Rows, one_line
 from natslab.errors import CommandError
 from natslab.servers.process.disk import write
@@ -58,7 +58,7 @@ class Analysis(Result):
 @AUDIT.verb("analyze", example="%nats audit analyze servers.zip", records="")
 @click.argument("archive", required=False, type=FILE)
 @flag("--max-examples", type=NUMBER, default="5", show_default=True, help="of each check show only so many")
-@many("--skip", help="leave out this check: SERVER_007")
+@multi_flag("--skip", help="leave out this check: SERVER_007")
 @flag("--load", type=FILE, help="show an analysis that was saved")
 @flag("--save", type=FILE, help="save the analysis to this file")
 @switch("--force", "-f", help="write over the file of --save")
@@ -76,19 +76,23 @@ def analyze(
         )
     if save is not None and save.exists() and not force:
         raise CommandError(f"{save} is there already.", "Write over it: -f")
-    skipped = {code.upper() for code in several(skip)}
+    skipped = {code.upper() for code in split_commas(skip)}
     if unknown := skipped - {check.code for check in CHECKS}:
         raise CommandError(
             f"There is no check {one_line(min(unknown), 40)}.", "See them all: %nats audit checks"
         )
     problems = context.problems
-    analysis = _loaded(load) if load is not None else _analysed(Capture(archive or Path()), skipped, problems)
+    analysis = (
+        _load_analysis(load)
+        if load is not None
+        else _run_checks(AuditArchive(archive or Path()), skipped, problems)
+    )
     if save is not None:
         write(save, json.dumps(analysis, indent=2) + "\n")
     return Analysis(analysis, max_examples, markdown)
 
 
-def _loaded(path: Path) -> dict[str, Any]:
+def _load_analysis(path: Path) -> dict[str, Any]:
     """Return the analysis saved in a JSON file. Raises CommandError if it is unreadable or invalid."""
     hint = "Make one: %nats audit analyze ARCHIVE --save FILE"
     try:
@@ -105,13 +109,13 @@ def _loaded(path: Path) -> dict[str, Any]:
     raise CommandError(f"{path} is no saved analysis.", hint)
 
 
-def _analysed(archive: Capture, skipped: set[str], problems: list[str]) -> dict[str, Any]:
+def _run_checks(archive: AuditArchive, skipped: set[str], problems: list[str]) -> dict[str, Any]:
     """Run all checks whose code is not in `skipped` and return the analysis in the nats CLI's JSON format.
 
     Appends a message to `problems` for each reply or check that could not be evaluated.
     """
-    results = [_result(check, archive, problems) for check in CHECKS if check.code not in skipped]
-    metadata = archive.about
+    results = [_run_check(check, archive, problems) for check in CHECKS if check.code not in skipped]
+    metadata = archive.metadata
     problems += archive.problems
     return {
         "type": "io.nats.audit.v1.analysis",
@@ -124,14 +128,14 @@ def _analysed(archive: Capture, skipped: set[str], problems: list[str]) -> dict[
     }
 
 
-def _result(check: Check, archive: Capture, problems: list[str]) -> dict[str, Any]:
+def _run_check(check: Check, archive: AuditArchive, problems: list[str]) -> dict[str, Any]:
     """Run one check and return its entry for the analysis: the check, its outcome and its findings.
 
     The outcome is SKIP if the archive has no data for it, or malformed data, which is also noted in
     `problems`.
     """
     try:
-        findings = list(check.look(archive, check.limits))
+        findings = list(check.run(archive, check.limits))
         severities = {severity for severity, _ in findings}
         outcome = FAIL if FAIL in severities else WARN if severities else "PASS"
     except NoData:
@@ -141,7 +145,7 @@ def _result(check: Check, archive: Capture, problems: list[str]) -> dict[str, An
         findings, outcome = [], "SKIP"
     examples = {"examples": [message for _, message in findings]} if findings else {}
     return {
-        "check": check.facts(),
+        "check": check.to_json(),
         "outcome": _OUTCOMES.index(outcome),
         "outcome_string": outcome,
         "examples": examples,
@@ -149,7 +153,7 @@ def _result(check: Check, archive: Capture, problems: list[str]) -> dict[str, An
 
 
 @AUDIT.verb("checks", "ls", example="%nats audit checks", records="")
-def checks(context: Context) -> Rows:
+def list_checks(context: Context) -> Rows:
     """List what `audit analyze` looks for."""
     rows = [
         [
@@ -161,5 +165,8 @@ def checks(context: Context) -> Rows:
         for check in CHECKS
     ]
     return Rows(
-        "Audit Checks", ["Suite", "Code", "Description", "Limits"], rows, [check.facts() for check in CHECKS]
+        "Audit Checks",
+        ["Suite", "Code", "Description", "Limits"],
+        rows,
+        [check.to_json() for check in CHECKS],
     )

@@ -14,23 +14,23 @@ from natslab.commands.common import capture
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag, switch
 from natslab.commands.common.info import Facts
-from natslab.commands.server.ask import ALL, Answer, Servers, polled
+from natslab.commands.server.ask import POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.errors import ClientError
 
-_MOST = 100_000  # connections or subscriptions per server
+_MAX_ENTRIES = 100_000  # connections or subscriptions per server
 #: The request options of each endpoint with --details.
-_DETAILS: dict[str, dict[str, Any]] = {
-    "CONNZ": {"subscriptions": True, "subscriptions_detail": True, "auth": True, "limit": _MOST},
+_DETAIL_OPTIONS: dict[str, dict[str, Any]] = {
+    "CONNZ": {"subscriptions": True, "subscriptions_detail": True, "auth": True, "limit": _MAX_ENTRIES},
     "GATEWAYZ": {"accounts": True, "subscriptions": True, "subscriptions_detail": True},
     "HEALTHZ": {"details": True},
     "JSZ": {"accounts": True, "streams": True, "consumer": True, "config": True, "raft": True},
     "LEAFZ": {"subscriptions": True},
     "ROUTEZ": {"subscriptions": True, "subscriptions_detail": True},
-    "SUBSZ": {"subscriptions": True, "limit": _MOST},
+    "SUBSZ": {"subscriptions": True, "limit": _MAX_ENTRIES},
 }
 #: The request key that selects an account, for endpoints where it may differ from "account".
-_ACCOUNT = {"CONNZ": "acc", "SUBSZ": "account"}
-_STREAMS = {"streams": True, "config": True, "raft": True}
+_ACCOUNT_KEYS = {"CONNZ": "acc", "SUBSZ": "account"}
+_STREAM_OPTIONS = {"streams": True, "config": True, "raft": True}
 _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
 
 
@@ -40,8 +40,8 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
     "cap",
     example="%nats audit gather --output servers.zip",
     records="",
-    why=f"{ALL} What they say goes into a zip file; nothing changes.",
-    wire=lambda _: [line for endpoint in capture.OF_SERVERS for line in polled(endpoint)],
+    why=f"{POLL_EXPLANATION} What they say goes into a zip file; nothing changes.",
+    wire=lambda _: [line for endpoint in capture.SERVER_ARTIFACTS for line in explain_poll(endpoint)],
 )
 @flag("--output", "-o", type=FILE, help="write this file")
 @switch("--progress", default=True, help="accepted: nothing moves in a cell")
@@ -56,37 +56,45 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     """Keep what all servers say now in an archive, for `audit analyze` and --archive."""
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
-    servers, archive = Servers(context, cluster=cluster), capture.Writer()
+    servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()
     varz = await servers.ask("VARZ")
     body: dict[str, Any]
     if flags["server_endpoints"]:
-        for endpoint, kind in capture.OF_SERVERS.items():
-            body = _DETAILS.get(endpoint, {}) if flags["details"] else {}
-            _keep(archive, kind, varz if endpoint == "VARZ" else await _said(servers, endpoint, body))
+        for endpoint, kind in capture.SERVER_ARTIFACTS.items():
+            body = _DETAIL_OPTIONS.get(endpoint, {}) if flags["details"] else {}
+            _archive_replies(
+                archive,
+                kind,
+                varz if endpoint == "VARZ" else await _request_optional(servers, endpoint, body),
+            )
     if flags["server_profiles"]:
         for name in _PROFILES:
-            for reply in await _said(servers, "PROFILEZ", {"name": name}):
+            for reply in await _request_optional(servers, "PROFILEZ", {"name": name}):
                 if profile := reply.facts.get("profile"):
                     archive.add_profile(
                         name, base64.b64decode(profile), cluster=reply.cluster, server=reply.name
                     )
-    accountz = await _said(servers, "ACCOUNTZ")
+    accountz = await _request_optional(servers, "ACCOUNTZ")
     accounts = sorted({str(name) for reply in accountz for name in reply.facts.get("accounts") or []})
     streams = set()
     for account in accounts:
         if flags["account_endpoints"]:
-            for endpoint, kind in capture.OF_ACCOUNTS.items():
-                body = {_ACCOUNT.get(endpoint, "account"): account}
-                _keep(archive, kind, await _said(servers, endpoint, body), account=account)
+            for endpoint, kind in capture.ACCOUNT_ARTIFACTS.items():
+                body = {_ACCOUNT_KEYS.get(endpoint, "account"): account}
+                _archive_replies(
+                    archive, kind, await _request_optional(servers, endpoint, body), account=account
+                )
         if flags["streams"]:
-            body = {**_STREAMS, "account": account, "consumer": flags["consumers"]}
-            for reply in await _said(servers, "JSZ", body):
+            body = {**_STREAM_OPTIONS, "account": account, "consumer": flags["consumers"]}
+            for reply in await _request_optional(servers, "JSZ", body):
                 details = reply.facts.get("account_details") or []
                 for stream in details[0].get("stream_detail") or [] if len(details) == 1 else []:
                     domain = str(reply.server.get("domain") or "")
                     streams.add((domain, reply.cluster or reply.name, account, stream["name"]))
                     tags = {"cluster": reply.cluster, "server": reply.name, "domain": domain}
-                    archive.add(capture.STREAM, stream, account=account, stream=stream["name"], **tags)
+                    archive.add(
+                        capture.STREAM_ARTIFACT, stream, account=account, stream=stream["name"], **tags
+                    )
     metadata = {
         "capture_timestamp": now.isoformat().replace("+00:00", "Z"),
         "connected_server_name": varz[0].name,
@@ -101,11 +109,13 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     result = Facts(
         {f"{pluralize(len(varz), 'server')} told what they know": pairs}, {"file": str(output), **counts}
     )
-    result.notes += [*servers.silent(varz), f"look through it: %nats audit analyze {quoted(output)}"]
+    result.notes += [*servers.missing_notes(varz), f"look through it: %nats audit analyze {quoted(output)}"]
     return result
 
 
-async def _said(servers: Servers, endpoint: str, body: dict[str, Any] | None = None) -> Sequence[Answer]:
+async def _request_optional(
+    servers: Servers, endpoint: str, body: dict[str, Any] | None = None
+) -> Sequence[ServerReply]:
     """Request a monitoring endpoint from the servers and return the replies, or [] on a ClientError."""
     try:
         return await servers.ask(endpoint, body)
@@ -113,7 +123,9 @@ async def _said(servers: Servers, endpoint: str, body: dict[str, Any] | None = N
         return []
 
 
-def _keep(archive: capture.Writer, kind: str, replies: Sequence[Answer], account: str = "") -> None:
+def _archive_replies(
+    archive: capture.ArchiveWriter, kind: str, replies: Sequence[ServerReply], account: str = ""
+) -> None:
     """Add each reply to the archive under `kind`, tagged with its cluster, its server and `account`."""
     for reply in replies:
         archive.add(kind, reply.json(), cluster=reply.cluster, server=reply.name, account=account)

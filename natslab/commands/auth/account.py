@@ -16,29 +16,29 @@ from natslab.auth.store import Account
 from natslab.auth.validation import JETSTREAM_LIMITS
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import (
-    OF_ACCOUNT,
+    ACCOUNT_ARGUMENT,
     OPERATOR,
     TAGS,
-    Listed,
-    Shown,
-    account_of,
-    limit,
-    operator_of,
+    ClaimsInfo,
+    KeyedRows,
+    find_account,
+    find_operator,
+    format_limit,
 )
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, FILE, JSON, SIZE, Number, flag, switch, together
+from natslab.commands.common.flags import DURATION, FILE, JSON, SIZE, Number, combine_flags, flag, switch
 from natslab.commands.common.info import Names, Pairs
 from natslab.commands.common.results import Rows
-from natslab.commands.core.messaging import answers
-from natslab.commands.server.ask import Answer
+from natslab.commands.core.messaging import request_replies
+from natslab.commands.server.ask import ServerReply
 from natslab.errors import CommandError, NatslabError
 
 ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")
 
 _GIB = 1 << 30
-_MANY = Number(-1)
+_COUNT_LIMIT = Number(-1)
 #: The field in the claims' limits that each flag sets.
-_FIELDS = {
+_LIMIT_FIELDS = {
     "connections": "conn", "exports": "exports", "imports": "imports", "leafnodes": "leaf",
     "payload": "payload", "subscriptions": "subs", "js_consumers": "consumer", "js_disk": "disk_storage",
     "js_disk_stream": "disk_max_stream_bytes", "js_max_pending": "max_ack_pending",
@@ -48,76 +48,78 @@ _FIELDS = {
 }  # fmt: skip
 
 
-_LIMITS = together(
+_LIMIT_FLAGS = combine_flags(
     switch("--bearer", help="users may log in with their JWT alone"),
-    flag("--connections", type=_MANY, default=-1, help="at most so many connections"),
+    flag("--connections", type=_COUNT_LIMIT, default=-1, help="at most so many connections"),
     flag("--expiry", type=DURATION, help="valid for so long; 0: for ever"),
-    flag("--exports", type=_MANY, default=-1, help="at most so many exports"),
-    flag("--imports", type=_MANY, default=-1, help="at most so many imports"),
+    flag("--exports", type=_COUNT_LIMIT, default=-1, help="at most so many exports"),
+    flag("--imports", type=_COUNT_LIMIT, default=-1, help="at most so many imports"),
     switch("--jetstream", help="with JetStream"),
-    flag("--js-consumers", type=_MANY, default=-1, help="at most so many consumers of a stream"),
+    flag("--js-consumers", type=_COUNT_LIMIT, default=-1, help="at most so many consumers of a stream"),
     flag("--js-disk", type=SIZE, help="at most so much on disk"),
     flag("--js-disk-stream", type=SIZE, default=-1, help="at most so much on disk for one stream"),
-    flag("--js-max-pending", type=_MANY, help="at most so many messages in flight"),
+    flag("--js-max-pending", type=_COUNT_LIMIT, help="at most so many messages in flight"),
     flag("--js-memory", type=SIZE, help="at most so much in memory"),
     flag("--js-memory-stream", type=SIZE, default=-1, help="at most so much in memory for one stream"),
     switch("--js-stream-size-required", help="every stream must say how large it may grow"),
-    flag("--js-streams", type=_MANY, default=-1, help="at most so many streams"),
+    flag("--js-streams", type=_COUNT_LIMIT, default=-1, help="at most so many streams"),
     flag("--js-tier", type=Number(1, 5), help="the JetStream flags are for streams with this many replicas"),
     flag(
         "--js-cluster-traffic",
         type=click.Choice(["owner", "system"]),
         help="whose account carries replication",
     ),
-    flag("--leafnodes", type=_MANY, default=-1, help="at most so many leafnodes"),
+    flag("--leafnodes", type=_COUNT_LIMIT, default=-1, help="at most so many leafnodes"),
     flag("--payload", type=SIZE, default=-1, help="the largest message"),
-    flag("--subscriptions", type=_MANY, default=-1, help="at most so many subscriptions"),
+    flag("--subscriptions", type=_COUNT_LIMIT, default=-1, help="at most so many subscriptions"),
     TAGS,
 )
 
 
 @ACCOUNT.verb("add", "create", "new", example="%nats auth account add TEAM --jetstream", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @flag("--key", help="sign it with this signing key of the operator")
-@_LIMITS
+@_LIMIT_FLAGS
 @switch("--defaults", help="accepted; nothing is asked here")
 def add(
     context: Context, account: str | None, operator: str | None, key: str | None, defaults: bool, **flags: Any
-) -> Shown:
+) -> ClaimsInfo:
     """Make an account. A server knows it once it is pushed."""
     if account is None:
         raise CommandError("What is it called?", "%nats auth account add TEAM")
-    draft = operator_of(operator).draft_account(account, key or "")
-    _set(draft, flags, frozenset(flags))
-    _warn_of_unused(draft, context.given)
+    draft = find_operator(operator).draft_account(account, key or "")
+    _apply_flags(draft, flags, frozenset(flags))
+    _warn_of_unused_flags(draft, context.explicit)
     draft.save()
-    return _shown(draft)
+    return _make_result(draft)
 
 
 @ACCOUNT.verb("edit", "update", example="%nats auth account edit TEAM --connections 5", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
-@_LIMITS
-def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> Shown:
+@_LIMIT_FLAGS
+def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> ClaimsInfo:
     """Change the limits that the line names; the others stay. A server knows it once it is pushed."""
-    target = account_of(operator, account)
+    target = find_account(operator, account)
     had_jetstream = _has_jetstream(target)
-    _set(target, flags, context.given)
+    _apply_flags(target, flags, context.explicit)
     if not had_jetstream:
-        _warn_of_unused(target, context.given)
+        _warn_of_unused_flags(target, context.explicit)
     target.save()
-    return _shown(target)
+    return _make_result(target)
 
 
-def _set(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None:
+def _apply_flags(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None:
     """Write the limit flags named in `given`, and the expiry, traffic and tags, into the account's claims.
 
     The account is not saved. Enabling JetStream without storage limits grants 1 GiB each of disk and memory.
     Raises CommandError if the JetStream tier is unknown or ambiguous.
     """
     changes = {
-        field: flags[name] for name, field in _FIELDS.items() if name in given and flags[name] is not None
+        field: flags[name]
+        for name, field in _LIMIT_FIELDS.items()
+        if name in given and flags[name] is not None
     }
     jetstream = {field: changes.pop(field) for field in JETSTREAM_LIMITS if field in changes}
     if "bearer" in given:
@@ -145,22 +147,22 @@ def _set(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None
     account.update_tags(flags["tags"])
 
 
-def _warn_of_unused(account: Account, given: frozenset[str]) -> None:
+def _warn_of_unused_flags(account: Account, given: frozenset[str]) -> None:
     """Emit a warning if a `--js-*` limit flag was given for an account without JetStream."""
-    unused = sorted(name for name in given & _FIELDS.keys() if name.startswith("js_"))
+    unused = sorted(name for name in given & _LIMIT_FIELDS.keys() if name.startswith("js_"))
     if unused and not _has_jetstream(account):
         option = f"--{unused[0].replace('_', '-')}"
         notices.warn(f"{account.name} has no JetStream, so {option} has no effect; --jetstream enables it.")
 
 
-def _tiers(account: Account) -> dict[str, dict[str, Any]]:
+def _get_tiers(account: Account) -> dict[str, dict[str, Any]]:
     """Return the account's tiered JetStream limits by tier name, such as R3; empty if it has none."""
     return (account.nats.get("limits") or {}).get("tiered_limits") or {}
 
 
 def _require_tier(account: Account, tier: str) -> None:
     """Raise CommandError if the account has no JetStream tier of that name."""
-    if tier not in (tiers := _tiers(account)):
+    if tier not in (tiers := _get_tiers(account)):
         hint = available_hint(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
         raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
@@ -172,7 +174,7 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     CommandError if there are several tiers.
     """
     limits: dict[str, Any] = account.section("limits", {})
-    tiers = _tiers(account)
+    tiers = _get_tiers(account)
     if not tier and len(tiers) > 1:
         raise CommandError(
             f"The JetStream limits of {account.name} are tiered.",
@@ -200,24 +202,24 @@ def _has_storage(limits: dict[str, Any]) -> bool:
 
 def _has_jetstream(account: Account) -> bool:
     """Return whether the account may use JetStream storage. If it has tiers, only they count."""
-    return any(map(_has_storage, _tiers(account).values() or [account.nats.get("limits") or {}]))
+    return any(map(_has_storage, _get_tiers(account).values() or [account.nats.get("limits") or {}]))
 
 
 @ACCOUNT.verb("info", "i", "show", "view", example="%nats auth account info TEAM", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @JSON
-def info(context: Context, account: str | None, operator: str | None) -> Shown:
+def info(context: Context, account: str | None, operator: str | None) -> ClaimsInfo:
     """Show an account."""
-    return _shown(account_of(operator, account))
+    return _make_result(find_account(operator, account))
 
 
-def _shown(account: Account) -> Shown:
+def _make_result(account: Account) -> ClaimsInfo:
     """Return the command result that shows an account's configuration and limits."""
-    return Shown(account, f"Account {account.name}", _sections(account), [], account.claims)
+    return ClaimsInfo(account, f"Account {account.name}", _build_sections(account), [], account.claims)
 
 
-def _sections(account: Account) -> dict[str, Pairs]:
+def _build_sections(account: Account) -> dict[str, Pairs]:
     """Return an account's settings, limits and default permissions as (label, value) pairs by heading."""
     nats, limits = account.nats, account.nats.get("limits") or {}
     shared = [entry["type"] for part in ("imports", "exports") for entry in nats.get(part) or []]
@@ -229,7 +231,7 @@ def _sections(account: Account) -> dict[str, Pairs]:
                 "System Account",
                 "yes" if account.subject == account.operator.nats.get("system_account") else "no",
             ),
-            *common.tags(account),
+            *common.tag_pairs(account),
             ("JetStream", "yes" if _has_jetstream(account) else "no"),
             (
                 "Expires",
@@ -243,27 +245,27 @@ def _sections(account: Account) -> dict[str, Pairs]:
         ],
         "Limits": [
             ("Bearer Tokens Allowed", "no" if limits.get("disallow_bearer") else "yes"),
-            ("Subscriptions", limit(limits.get("subs", 0))),
-            ("Connections", limit(limits.get("conn", 0))),
-            ("Maximum Payload", limit(limits.get("payload", 0), as_size=True)),
-            ("Leafnodes", limit(limits.get("leaf", 0))),
-            ("Imports", limit(limits.get("imports", 0))),
-            ("Exports", limit(limits.get("exports", 0))),
+            ("Subscriptions", format_limit(limits.get("subs", 0))),
+            ("Connections", format_limit(limits.get("conn", 0))),
+            ("Maximum Payload", format_limit(limits.get("payload", 0), as_size=True)),
+            ("Leafnodes", format_limit(limits.get("leaf", 0))),
+            ("Imports", format_limit(limits.get("imports", 0))),
+            ("Exports", format_limit(limits.get("exports", 0))),
         ],
     }
     if _has_jetstream(account):
         sections["JetStream"] = [("Cluster Traffic", str(nats.get("cluster_traffic") or "system"))]
-        for tier, js_limits in sorted((_tiers(account) or {"": limits}).items()):
+        for tier, js_limits in sorted((_get_tiers(account) or {"": limits}).items()):
             sections.setdefault(f"JetStream Tier {tier}" if tier else "JetStream", []).extend(
                 [
                     # For these two the server reads 0 as unlimited.
-                    ("Streams", limit(js_limits.get("streams") or -1)),
-                    ("Consumers of a Stream", limit(js_limits.get("consumer") or -1)),
-                    ("File Storage", limit(js_limits.get("disk_storage"), as_size=True)),
-                    ("Memory Storage", limit(js_limits.get("mem_storage"), as_size=True)),
+                    ("Streams", format_limit(js_limits.get("streams") or -1)),
+                    ("Consumers of a Stream", format_limit(js_limits.get("consumer") or -1)),
+                    ("File Storage", format_limit(js_limits.get("disk_storage"), as_size=True)),
+                    ("Memory Storage", format_limit(js_limits.get("mem_storage"), as_size=True)),
                 ]
             )
-    if defaults := common.rules(nats.get("default_permissions") or {}):
+    if defaults := common.permission_pairs(nats.get("default_permissions") or {}):
         sections["Default Permissions"] = defaults
     return sections
 
@@ -271,9 +273,9 @@ def _sections(account: Account) -> dict[str, Pairs]:
 @ACCOUNT.verb("ls", example="%nats auth account ls", records="")
 @click.argument("operator", required=False)
 @switch("--names", help="only the names")
-def accounts(context: Context, operator: str | None, names: bool) -> Listed | Names:
+def list_accounts(context: Context, operator: str | None, names: bool) -> KeyedRows | Names:
     """List the accounts of an operator."""
-    owner = operator_of(operator)
+    owner = find_operator(operator)
     members = owner.accounts()
     if names:
         return Names([account.name for account in members], "There is no account.")
@@ -287,7 +289,7 @@ def accounts(context: Context, operator: str | None, names: bool) -> Listed | Na
         for account in members
     ]
     columns = ["Name", "Users", "JetStream", "System"]
-    return Listed(
+    return KeyedRows(
         "Accounts",
         columns,
         rows,
@@ -298,27 +300,27 @@ def accounts(context: Context, operator: str | None, names: bool) -> Listed | Na
 
 
 @ACCOUNT.verb("push", example="%nats auth account push TEAM", records="run")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @switch("--show", help="show the JWT too")
 async def push(context: Context, account: str | None, operator: str | None, show: bool) -> Rows:
     """Tell the servers what is now signed about an account."""
-    target = account_of(operator, account)
+    target = find_account(operator, account)
     subject = f"$SYS.REQ.ACCOUNT.{target.subject}.CLAIMS.UPDATE"
     replies = []
     try:
         async with context.system() as system:
-            async for message, took in answers(
+            async for message, took in request_replies(
                 context, system, subject, target.token.encode(), {}, 1_000, 0.3, False
             ):
-                replies.append(Answer(message.json(), took))
+                replies.append(ServerReply(message.json(), took))
     except NatslabError as e:
-        raise _no_resolver(e) from None
+        raise _no_resolver_error(e) from None
     except ValueError:
         replies = []
     # No server replied, or only servers that are not in operator mode or use an external resolver.
     if all(reply.facts.get("message") == "jwt update skipped" for reply in replies):
-        raise _no_resolver(None)
+        raise _no_resolver_error(None)
     rows = [[reply.name, reply.error or "updated"] for reply in sorted(replies, key=lambda reply: reply.name)]
     title = f"The account {target.name} was pushed to {pluralize(len(rows), 'server')}"
     result = Rows(title, ["Server", "State"], rows, [reply.json() for reply in replies])
@@ -329,7 +331,7 @@ async def push(context: Context, account: str | None, operator: str | None, show
     return result
 
 
-def _no_resolver(error: NatslabError | None) -> CommandError | NatslabError:
+def _no_resolver_error(error: NatslabError | None) -> CommandError | NatslabError:
     """Return an error saying that no server has a full resolver, if `error` is None or means no responders.
 
     Any other `error` is returned unchanged.
@@ -346,17 +348,17 @@ def _no_resolver(error: NatslabError | None) -> CommandError | NatslabError:
 @click.argument("account")
 @click.argument("output", required=False, type=FILE)
 @OPERATOR
-async def query(context: Context, account: str, output: Path | None, operator: str | None) -> Shown:
+async def query(context: Context, account: str, output: Path | None, operator: str | None) -> ClaimsInfo:
     """Ask a server what it knows of an account."""
-    local = operator_of(operator).account(account)
+    local = find_operator(operator).account(account)
     token = ""
     try:
         async with context.system() as system:
             subject = f"$SYS.REQ.ACCOUNT.{local.subject}.CLAIMS.LOOKUP"
-            async for message, _ in answers(context, system, subject, b"", {}, 1, 0.3, False):
+            async for message, _ in request_replies(context, system, subject, b"", {}, 1, 0.3, False):
                 token = decode_text(message.data)
     except NatslabError as e:
-        raise _no_resolver(e) from None
+        raise _no_resolver_error(e) from None
     if not token:
         raise CommandError(
             f"The servers do not know the account {local.name}.",
@@ -365,7 +367,7 @@ async def query(context: Context, account: str, output: Path | None, operator: s
     remote = Account(local.path, store.parse(token, "account", "The server's reply"), operator=local.operator)
     if output is not None:
         store.write(output, token)
-    result = _shown(remote)
+    result = _make_result(remote)
     if remote.claims.get("jti") != local.claims.get("jti"):
         result.notes.append("what is signed here is another version of it.")
     return result

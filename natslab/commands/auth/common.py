@@ -15,17 +15,17 @@ from natslab._util.text import available_hint, format_count, format_size, quoted
 from natslab._util.xdg import xdg_home
 from natslab.auth import claims, store
 from natslab.auth.store import Account, Entity, Operator
-from natslab.commands.common.flags import flag, many
+from natslab.commands.common.flags import flag, multi_flag
 from natslab.commands.common.info import Facts, Pairs
-from natslab.commands.common.results import Rows, one_line, rows_text
+from natslab.commands.common.results import Rows, format_table, one_line
 from natslab.errors import CommandError
 from natslab.servers.cluster.operator import LabOperator
 from natslab.session import current_session
 
 OPERATOR = flag("--operator", help="of this operator")
-OF_ACCOUNT = click.argument("account", required=False)
-TAGS = many("--tags", help="add this tag")
-NO_TAGS = many("--no-tags", help="take this tag away")
+ACCOUNT_ARGUMENT = click.argument("account", required=False)
+TAGS = multi_flag("--tags", help="add this tag")
+NO_TAGS = multi_flag("--no-tags", help="take this tag away")
 
 
 def lab_operator() -> LabOperator | None:
@@ -34,42 +34,42 @@ def lab_operator() -> LabOperator | None:
     return session.lab.fleet.operator if session.lab and session.remote is None else None
 
 
-def home() -> Path:
+def nsc_home() -> Path:
     """Return the nsc folder that commands use: the lab's if it is in operator mode, else the user's."""
     return operator.home if (operator := lab_operator()) else store.default_home()
 
 
-def _config() -> Path:
+def _config_path() -> Path:
     """Return the path of the nats CLI's config.json, or of the lab's own if it is in operator mode."""
     if operator := lab_operator():
         return operator.home / "config.json"
     return xdg_home("CONFIG") / "nats" / "cli" / "config.json"
 
 
-def select(name: str) -> None:
+def select_operator(name: str) -> None:
     """Save `name` in config.json as the default operator; the nats CLI reads the same setting."""
-    store.write(_config(), json.dumps({**_settings(), "select_operator": name}))
+    store.write(_config_path(), json.dumps({**_read_settings(), "select_operator": name}))
 
 
-def _settings() -> dict[str, Any]:
+def _read_settings() -> dict[str, Any]:
     """Return the contents of config.json, or an empty dict if it is missing or invalid."""
     with contextlib.suppress(OSError, ValueError):
-        if isinstance(settings := read_json(_config(), MB), dict):
+        if isinstance(settings := read_json(_config_path(), MB), dict):
             return settings
     return {}
 
 
-def operator_of(name: str | None) -> Operator:
+def find_operator(name: str | None) -> Operator:
     """Return the operator called `name`; for None, the selected one, the lab's, or the only one.
 
     Raises CommandError if it does not exist or the choice is ambiguous.
     """
-    paths = Operator.paths(home())  # includes damaged ones, or a command could target another operator
+    paths = Operator.paths(nsc_home())  # includes damaged ones, or a command could target another operator
     if not paths:
         raise CommandError("There is no operator.", "Make one: %nats auth operator add LAB")
     if name is None:
         managed = lab_operator()
-        selected = str(_settings().get("select_operator") or (managed.name if managed else ""))
+        selected = str(_read_settings().get("select_operator") or (managed.name if managed else ""))
         name = selected if selected in paths else next(iter(paths)) if len(paths) == 1 else None
         if name is None:
             raise CommandError(
@@ -80,12 +80,12 @@ def operator_of(name: str | None) -> Operator:
     return Operator(paths[name])
 
 
-def account_of(operator: str | None, name: str | None) -> Account:
+def find_account(operator: str | None, name: str | None) -> Account:
     """Return the operator's account with that name or public key; for None, its only non-system account.
 
     Raises CommandError if it does not exist or the choice is ambiguous.
     """
-    owner = operator_of(operator)
+    owner = find_operator(operator)
     if name is not None:
         return owner.account(name)
     names = owner.account_paths()
@@ -105,15 +105,15 @@ def forced_flags(operator: str | None) -> str:
     return "-f" if operator is None else f"--operator {quoted(operator)} -f"
 
 
-class Shown(Facts):
+class ClaimsInfo(Facts):
     """A result that shows claims. Public keys differ from run to run, so only a terminal shows them."""
 
     def __init__(
-        self, of: Entity | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
+        self, holder: Entity | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
     ) -> None:
         super().__init__(sections, data)
         self.heading = title
-        self._keys = [*([("Subject", of.subject), ("Issuer", of.issuer())] if of else []), *keys]
+        self._keys = [*([("Subject", holder.subject), ("Issuer", holder.issuer())] if holder else []), *keys]
 
     @property
     def title(self) -> str:
@@ -129,7 +129,7 @@ class Shown(Facts):
             self.sections = original
 
 
-class Listed(Rows):
+class KeyedRows(Rows):
     """A table result that has an extra column of public keys in a terminal."""
 
     def __init__(
@@ -143,15 +143,15 @@ class Listed(Rows):
         if not self.rows or self.shown_as_json:
             return repr(self)
         rows = [[row[0], key, *row[1:]] for row, key in zip(self.rows, self._keys, strict=True)]
-        return f"{self.title}\n\n{rows_text([self.columns[0], 'Key', *self.columns[1:]], rows)}"
+        return f"{self.title}\n\n{format_table([self.columns[0], 'Key', *self.columns[1:]], rows)}"
 
 
-def tags(holder: Entity) -> Pairs:
+def tag_pairs(holder: Entity) -> Pairs:
     """Return a list with one ("Tags", comma-separated tags) pair, or [] if `holder` has no tags."""
     return [("Tags", ", ".join(holder.nats["tags"]))] if holder.nats.get("tags") else []
 
 
-def limit(number: int | None, *, as_size: bool = False) -> str:
+def format_limit(number: int | None, *, as_size: bool = False) -> str:
     """Format a limit as a count or a byte size; a negative one is "unlimited" and None is 0."""
     return (
         "unlimited"
@@ -162,12 +162,12 @@ def limit(number: int | None, *, as_size: bool = False) -> str:
     )
 
 
-def template(role: dict[str, Any]) -> dict[str, Any]:
+def role_template(role: dict[str, Any]) -> dict[str, Any]:
     """Return the permissions and limits of a role's users; limits that the role omits are unlimited."""
     return {**claims.new_permissions(), **(role.get("template") or {})}
 
 
-def rules(perms: dict[str, Any]) -> Pairs:
+def permission_pairs(perms: dict[str, Any]) -> Pairs:
     """Return the publish, subscribe and response permissions as (label, value) pairs; [] if unrestricted."""
     pairs: Pairs = [
         (f"{action} {rule.capitalize()}", ", ".join((perms.get(part) or {}).get(rule, [])))
@@ -180,32 +180,34 @@ def rules(perms: dict[str, Any]) -> Pairs:
     return pairs
 
 
-def permissions(perms: dict[str, Any], account: Account) -> dict[str, Pairs]:
+def permission_sections(perms: dict[str, Any], account: Account) -> dict[str, Pairs]:
     """Return the limits and permissions of a user or role of `account`, as (label, value) pairs by heading.
 
     If `perms` has no permissions, the account's default permissions are shown.
     """
     # As in the server, the defaults apply only where there is no permission at all.
-    defaults = [] if rules(perms) else rules(account.nats.get("default_permissions") or {})
+    defaults = (
+        [] if permission_pairs(perms) else permission_pairs(account.nats.get("default_permissions") or {})
+    )
     title = "Permissions (the account's defaults)" if defaults else "Permissions"
     return {
         "Limits": [
             ("Bearer Token", "yes" if perms.get("bearer_token") else "no"),
             *([("Locale", str(perms["times_location"]))] if perms.get("times_location") else []),
-            ("Max Payload", limit(perms.get("payload", 0), as_size=True)),
-            ("Max Data", limit(perms.get("data", 0), as_size=True)),
-            ("Max Subscriptions", limit(perms.get("subs", 0))),
+            ("Max Payload", format_limit(perms.get("payload", 0), as_size=True)),
+            ("Max Data", format_limit(perms.get("data", 0), as_size=True)),
+            ("Max Subscriptions", format_limit(perms.get("subs", 0))),
             *(
                 [("Connection Types", ", ".join(perms["allowed_connection_types"]))]
                 if perms.get("allowed_connection_types")
                 else []
             ),
         ],
-        title: rules(perms) or defaults or [("Publish and Subscribe", "everything")],
+        title: permission_pairs(perms) or defaults or [("Publish and Subscribe", "everything")],
     }
 
 
-def allow(perms: dict[str, Any], flags: dict[str, Iterable[str]]) -> None:
+def apply_permission_flags(perms: dict[str, Any], flags: dict[str, Iterable[str]]) -> None:
     """Replace the subject lists in `perms` with those of --pub-allow, --sub-deny and so on, in place.
 
     A flag that was not given leaves its list unchanged; one given only as an empty string removes it.
@@ -219,9 +221,9 @@ def allow(perms: dict[str, Any], flags: dict[str, Iterable[str]]) -> None:
                 current[rule] = non_empty
 
 
-RULES = (
-    many("--pub-allow", help="publishing to this subject is allowed, and to no others"),
-    many("--pub-deny", help="publishing to this subject is not allowed"),
-    many("--sub-allow", help="subscribing to this subject is allowed, and to no others"),
-    many("--sub-deny", help="subscribing to this subject is not allowed"),
+PERMISSION_FLAGS = (
+    multi_flag("--pub-allow", help="publishing to this subject is allowed, and to no others"),
+    multi_flag("--pub-deny", help="publishing to this subject is not allowed"),
+    multi_flag("--sub-allow", help="subscribing to this subject is allowed, and to no others"),
+    multi_flag("--sub-deny", help="subscribing to this subject is not allowed"),
 )

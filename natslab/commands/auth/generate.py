@@ -11,17 +11,17 @@ import click
 
 from natslab.auth import store
 from natslab.auth.store import Operator
-from natslab.commands.auth.common import home, operator_of
+from natslab.commands.auth.common import find_operator, nsc_home
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, Number, flag, switch
-from natslab.commands.common.registry import impossible
+from natslab.commands.common.registry import refuse
 from natslab.commands.common.results import Text, one_line
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.trust import Trust
 
-_LEAST = 10  # characters, as in the nats CLI
+_MIN_PASSWORD = 10  # characters, as in the nats CLI
 
 
 @SERVER.verb("generate", "gen", example="%nats server generate ./srv", records="")
@@ -36,7 +36,7 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
     it has one user.
     """
     if source is not None:
-        impossible("Bundles of other configurations are not read here.", "Leave out --source.")
+        refuse("Bundles of other configurations are not read here.", "Leave out --source.")
     if target.exists():
         raise CommandError(f"There is {one_line(str(target), 200)} already.", "Take another name.")
     folder = target.absolute()
@@ -46,9 +46,9 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
         f"server_name: {quote(name or 'server')}",
     ]
     jetstream = f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}"
-    if operator is not None or Operator.all(home()):
-        trusted = operator_of(operator)
-        lines = [*base, *trust(trusted, folder / "accounts")]
+    if operator is not None or Operator.all(nsc_home()):
+        trusted = find_operator(operator)
+        lines = [*base, *trust_lines(trusted, folder / "accounts")]
         summary = f"It trusts the operator {trusted.name}."
         if trusted.nats.get("system_account"):
             lines.insert(len(base), jetstream)
@@ -64,7 +64,7 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
     )
 
 
-def trust(operator: Operator, folder: Path) -> list[str]:
+def trust_lines(operator: Operator, folder: Path) -> list[str]:
     """Return the server config lines that trust `operator` and run a full resolver stored in `folder`."""
     accounts = {account.subject: account.token for account in operator.accounts()}
     return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).lines(folder, "2m")
@@ -88,8 +88,10 @@ def passwd(context: Context, password_: str | None, cost: int, generate: bool) -
     if password_ is None and not generate:
         raise CommandError("Which password?", "--pass TEXT, or --generate makes one up.")
     password = password_ or secrets.token_urlsafe(16)
-    if len(password) < _LEAST:
-        raise CommandError(f"A password of {len(password)} letters is too short.", f"Take {_LEAST} at least.")
+    if len(password) < _MIN_PASSWORD:
+        raise CommandError(
+            f"A password of {len(password)} letters is too short.", f"Take {_MIN_PASSWORD} at least."
+        )
     if len(password.encode()) > 72:
         raise CommandError("bcrypt takes 72 bytes at most.", "Take a shorter password.")
     hashed = bcrypt.hashpw(password.encode(), bcrypt.gensalt(cost, prefix=b"2a")).decode()

@@ -13,7 +13,7 @@ from natslab._util.files import MB, LimitError, decode_text, load_yaml, read_byt
 from natslab._util.text import available_hint, quoted
 from natslab.auth.store import Account
 from natslab.commands.auth.account import ACCOUNT
-from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, account_of
+from natslab.commands.auth.common import ACCOUNT_ARGUMENT, OPERATOR, find_account
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, JSON, Number, flag
 from natslab.commands.common.results import Rows, Text, one_line
@@ -24,7 +24,7 @@ MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Subjects that 
 _SOURCE = click.argument("source", required=False)
 
 
-def _rows(account: Account, only: str | None = None) -> Rows:
+def _make_table(account: Account, only: str | None = None) -> Rows:
     """Return a table of the account's subject mappings, or of those for the source subject `only`.
 
     Raises CommandError if `only` is not mapped.
@@ -51,7 +51,7 @@ def _rows(account: Account, only: str | None = None) -> Rows:
 @MAPPINGS.verb(
     "add", "new", "a", example="%nats auth account mappings add TEAM orders shop.orders", records=""
 )
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @_SOURCE
 @click.argument("target", required=False)
 @click.argument("weight", type=Number(1, 100), default=100)
@@ -69,10 +69,10 @@ def add(
     config: Path | None,
 ) -> Rows:
     """Let messages to one subject go to another, or so many percent of them."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     by_source = owner.section("mappings", {})
     if config is not None:
-        changed = _read(config)
+        changed = _read_mappings(config)
     elif source is None or target is None:
         raise CommandError(
             "A mapping leads from a subject to another.",
@@ -85,7 +85,7 @@ def add(
         check_targets(pattern, [str(entry.get("subject", "")) for entry in targets])
     by_source |= changed
     owner.save()
-    return _rows(owner, source)
+    return _make_table(owner, source)
 
 
 def check_targets(source: str, targets: list[str]) -> None:
@@ -100,7 +100,7 @@ def check_targets(source: str, targets: list[str]) -> None:
             )
 
 
-def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
+def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
     """Return the targets of each source subject from a YAML or JSON file. Raises CommandError."""
     try:
         document = load_yaml(decode_text(read_bytes(path, MB)))
@@ -124,32 +124,32 @@ def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
 
 
 @MAPPINGS.verb("ls", "list", example="%nats auth account mappings ls TEAM", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
-def mappings(context: Context, account: str | None, operator: str | None) -> Rows:
+def list_mappings(context: Context, account: str | None, operator: str | None) -> Rows:
     """List the mappings of an account."""
-    return _rows(account_of(operator, account))
+    return _make_table(find_account(operator, account))
 
 
 @MAPPINGS.verb(
     "info", "i", "show", "view", example="%nats auth account mappings info TEAM orders", records=""
 )
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @_SOURCE
 @OPERATOR
 @JSON
 def info(context: Context, account: str | None, source: str | None, operator: str | None) -> Rows:
     """Show where a subject leads."""
-    return _rows(account_of(operator, account), source)
+    return _make_table(find_account(operator, account), source)
 
 
 @MAPPINGS.verb("rm", example="%nats auth account mappings rm TEAM orders", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @_SOURCE
 @OPERATOR
 def rm(context: Context, account: str | None, source: str | None, operator: str | None) -> Text:
     """Remove where a subject leads."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     by_source = owner.nats.get("mappings") or {}
     if source is None or source not in by_source:
         raise CommandError(

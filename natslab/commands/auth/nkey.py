@@ -55,7 +55,7 @@ def gen(context: Context, type: str, public: bool, entropy: Path | None, output:
 @_KEY
 def show(context: Context, key: Path) -> Text:
     """Show the public key of a seed."""
-    return Text(keys.public_key(_key(key)))
+    return Text(keys.public_key(_read_key(key)))
 
 
 @NKEY.verb("sign", example="%nats auth nkey sign order.txt user.nk", records="")
@@ -63,7 +63,7 @@ def show(context: Context, key: Path) -> Text:
 @_KEY
 def sign(context: Context, file: Path, key: Path) -> Text:
     """Sign a file, and show the signature."""
-    return Text(base64.urlsafe_b64encode(keys.sign(_key(key), _data(file))).decode().rstrip("="))
+    return Text(base64.urlsafe_b64encode(keys.sign(_read_key(key), _read_file(file))).decode().rstrip("="))
 
 
 @NKEY.verb("verify", example="%nats auth nkey verify order.txt order.sig user.nk", records="")
@@ -72,12 +72,12 @@ def sign(context: Context, file: Path, key: Path) -> Text:
 @_KEY
 def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
     """Check who signed a file; the key may be the public one."""
-    encoded = _text(signature).strip()
+    encoded = _read_text(signature).strip()
     try:
         raw = base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4))
     except binascii.Error:
         raw = b""
-    if not keys.verify(_key(key), _data(file), raw):
+    if not keys.verify(_read_key(key), _read_file(file), raw):
         raise CommandError(
             f"{file.name} was not signed with this key, or was changed since.",
             "Sign it again, or look at the key.",
@@ -93,8 +93,8 @@ def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
 @switch("--b64", default=True, help="as text (base64), the default")
 def seal(context: Context, file: Path, key: Path, recipient: str, output: Path | None, b64: bool) -> Text:
     """Encrypt a file for one recipient; takes curve keys."""
-    sealed = keys.seal(_key(key), _data(file), recipient)
-    return _out(base64.b64encode(sealed) if b64 else sealed, output)
+    sealed = keys.seal(_read_key(key), _read_file(file), recipient)
+    return _write_or_show(base64.b64encode(sealed) if b64 else sealed, output)
 
 
 @NKEY.verb(
@@ -112,7 +112,7 @@ def seal(context: Context, file: Path, key: Path, recipient: str, output: Path |
 @switch("--b64", default=True, help="the file is text (base64), the default")
 def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | None, b64: bool) -> Text:
     """Decrypt what was sealed for this key."""
-    data = _data(file)
+    data = _read_file(file)
     if b64:
         try:
             data = base64.b64decode(data)
@@ -120,10 +120,10 @@ def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | 
             raise CommandError(
                 f"{file.name} is no base64.", "Was it sealed with --no-b64? Say so here too."
             ) from None
-    return _out(keys.unseal(_key(key), data, sender), output)
+    return _write_or_show(keys.unseal(_read_key(key), data, sender), output)
 
 
-def _out(data: bytes, output: Path | None) -> Text:
+def _write_or_show(data: bytes, output: Path | None) -> Text:
     """Write `data` to `output` and return a confirmation; if `output` is None, return the data as text."""
     if output is None:
         return Text(data.decode("utf-8", "replace"))
@@ -131,7 +131,7 @@ def _out(data: bytes, output: Path | None) -> Text:
     return Text(f"It is in {one_line(str(output), 200)}.")
 
 
-def _data(path: Path) -> bytes:
+def _read_file(path: Path) -> bytes:
     """Return the bytes of a file. Raises CommandError if it cannot be read."""
     try:
         return path.read_bytes()
@@ -141,14 +141,14 @@ def _data(path: Path) -> bytes:
         ) from None
 
 
-def _text(path: Path) -> str:
+def _read_text(path: Path) -> str:
     """Return the contents of a file as text. Raises CommandError if it cannot be read."""
     try:
-        return decode_text(_data(path))
+        return decode_text(_read_file(path))
     except ValueError:
         raise CommandError(f"{one_line(str(path), 200)} is no text.", "Name another file.") from None
 
 
-def _key(path: Path) -> str:
+def _read_key(path: Path) -> str:
     """Return the NKey seed or public key that a file contains. Raises CommandError."""
-    return keys.find_key(_text(path), one_line(str(path), 200))
+    return keys.find_key(_read_text(path), one_line(str(path), 200))

@@ -17,9 +17,9 @@ from natslab._util.text import command
 from natslab.auth import keys, store
 from natslab.auth.store import Entity, Operator
 from natslab.commands.auth import AUTH, common
-from natslab.commands.auth.common import NO_TAGS, TAGS, Listed, Shown, operator_of
+from natslab.commands.auth.common import NO_TAGS, TAGS, ClaimsInfo, KeyedRows, find_operator
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, FORCE, JSON, flag, many, need_force, switch
+from natslab.commands.common.flags import FILE, FORCE, JSON, flag, multi_flag, require_force, switch
 from natslab.commands.common.info import Names
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
@@ -28,7 +28,7 @@ OPERATOR = AUTH.group("operator", "o", "op", help="Who signs accounts.")
 KEYS = OPERATOR.group("keys", "sk", "s", help="The operator's signing keys.")
 _MAX_BACKUP_SIZE = 256 * MB
 _NAME = click.argument("name", required=False)
-_SERVICE = many("--service", help="where its servers are, nats://HOST:PORT")
+_SERVICE = multi_flag("--service", help="where its servers are, nats://HOST:PORT")
 _ACCOUNT_SERVER = flag("--account-server", help="where account claims are looked up and pushed to")
 
 
@@ -45,17 +45,17 @@ def add(
     account_server: str | None,
     signing_key: bool,
     tags: tuple[str, ...],
-) -> Shown:
+) -> ClaimsInfo:
     """Make an operator with its system account."""
     if name is None:
         raise CommandError("What is it called?", "%nats auth operator add LAB")
-    operator = Operator.draft(name, common.home())
+    operator = Operator.draft(name, common.nsc_home())
     if signing_key:
         operator.nats["signing_keys"] = [operator.new_key("operator")]
-    _set(operator, service, account_server)
+    _set_urls(operator, service, account_server)
     operator.update_tags(tags)
     operator.create()
-    return _shown(operator)
+    return _make_result(operator)
 
 
 @OPERATOR.verb(
@@ -73,16 +73,16 @@ def edit(
     service: tuple[str, ...],
     tags: tuple[str, ...],
     no_tags: tuple[str, ...],
-) -> Shown:
+) -> ClaimsInfo:
     """Change an operator."""
-    operator = operator_of(name)
-    _set(operator, service, account_server)
+    operator = find_operator(name)
+    _set_urls(operator, service, account_server)
     operator.update_tags(tags, no_tags)
     operator.save()
-    return _shown(operator)
+    return _make_result(operator)
 
 
-def _set(operator: Operator, service: tuple[str, ...], account_server: str | None) -> None:
+def _set_urls(operator: Operator, service: tuple[str, ...], account_server: str | None) -> None:
     """Set the given service URLs and account server URL in the operator's claims, without saving.
 
     Raises CommandError for a URL without a scheme.
@@ -99,12 +99,12 @@ def _set(operator: Operator, service: tuple[str, ...], account_server: str | Non
 @OPERATOR.verb("info", "i", "show", "view", example="%nats auth operator info LAB", records="")
 @_NAME
 @JSON
-def info(context: Context, name: str | None) -> Shown:
+def info(context: Context, name: str | None) -> ClaimsInfo:
     """Show an operator."""
-    return _shown(operator_of(name))
+    return _make_result(find_operator(name))
 
 
-def _shown(operator: Operator) -> Shown:
+def _make_result(operator: Operator) -> ClaimsInfo:
     """Return the command result that shows an operator's configuration and signing keys."""
     nats = operator.nats
     accounts = operator.accounts()
@@ -113,7 +113,7 @@ def _shown(operator: Operator) -> Shown:
     )
     pairs = [
         ("Name", operator.name),
-        *common.tags(operator),
+        *common.tag_pairs(operator),
         *(
             [("Service URLs", ", ".join(nats["operator_service_urls"]))]
             if nats.get("operator_service_urls")
@@ -126,17 +126,19 @@ def _shown(operator: Operator) -> Shown:
         *([("Requires Signing Keys", "yes")] if operator.strict else []),
     ]
     signing = [("Signing Key", key) for key in operator.signing_keys]
-    return Shown(operator, f"Operator {operator.name}", {"Configuration": pairs}, signing, operator.claims)
+    return ClaimsInfo(
+        operator, f"Operator {operator.name}", {"Configuration": pairs}, signing, operator.claims
+    )
 
 
 @OPERATOR.verb("list", "ls", example="%nats auth operator ls", records="")
 @switch("--names", help="only the names")
-def operators(context: Context, names: bool) -> Listed | Names:
+def list_operators(context: Context, names: bool) -> KeyedRows | Names:
     """List the operators."""
-    stored = Operator.all(common.home())
+    stored = Operator.all(common.nsc_home())
     if names:
         return Names([operator.name for operator in stored], "There is no operator.")
-    return Listed(
+    return KeyedRows(
         "Operators",
         ["Name", "Accounts", "Account Server", "Signing Keys"],
         [
@@ -158,26 +160,26 @@ def operators(context: Context, names: bool) -> Listed | Names:
 @_NAME
 def select(context: Context, name: str | None) -> Text:
     """Use this operator when a line names none."""
-    operator = operator_of(name)
-    common.select(operator.name)
+    operator = find_operator(name)
+    common.select_operator(operator.name)
     return Text(f"{operator.name} is the operator of lines that name none.")
 
 
 @OPERATOR.verb("import", example="%nats auth operator import acme.jwt", records="")
 @click.argument("token", type=FILE)
 @click.argument("key", type=FILE, nargs=-1)
-def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
+def import_(context: Context, token: Path, key: tuple[Path, ...]) -> ClaimsInfo:
     """Take over an operator from its JWT, with what seeds of it there are."""
-    text = _read(token)
+    text = _read_text(token)
     jwt = (
         match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
     )  # the JWT may have BEGIN and END lines
     name = store.parse(jwt, "operator", one_line(str(token), 200)).get("name") or token.stem
-    seeds = [keys.find_key(_read(path), str(path)) for path in key]
-    return _shown(Operator.install(name, jwt, seeds, {}, common.home()))
+    seeds = [keys.find_key(_read_text(path), str(path)) for path in key]
+    return _make_result(Operator.install(name, jwt, seeds, {}, common.nsc_home()))
 
 
-def _read(path: Path, max_size: int = MB) -> str:
+def _read_text(path: Path, max_size: int = MB) -> str:
     """Return the text of a file. Raises CommandError if it is unreadable or over `max_size` bytes."""
     try:
         return decode_text(read_bytes(path, max_size))
@@ -198,14 +200,16 @@ def _read(path: Path, max_size: int = MB) -> str:
 @flag("--key", type=FILE, help="encrypt it with this curve key")
 def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     """Write an operator with all its accounts, users and secret keys to one file."""
-    operator = operator_of(name)
+    operator = find_operator(name)
     with notices.collect_warnings(context.problems):  # skipping a damaged JWT makes the backup incomplete
         tree = [(account, account.users()) for account in operator.accounts()]
-    accounts = [{**_entry(account), "users": list(map(_entry, users))} for account, users in tree]
-    document = {**_entry(operator), "accounts": accounts}
+    accounts = [
+        {**_backup_entry(account), "users": list(map(_backup_entry, users))} for account, users in tree
+    ]
+    document = {**_backup_entry(operator), "accounts": accounts}
     data = json.dumps(document, indent=2)
     if key is not None:
-        seed = keys.find_key(_read(key), str(key))
+        seed = keys.find_key(_read_text(key), str(key))
         data = base64.b64encode(keys.seal(seed, data.encode(), keys.public_key(seed))).decode()
     store.write(output, data)
     result = Text(f"The operator {name} is in {one_line(str(output), 200)}.")
@@ -214,7 +218,7 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     return result
 
 
-def _entry(holder: Entity) -> dict[str, Any]:
+def _backup_entry(holder: Entity) -> dict[str, Any]:
     """Return the backup entry of an operator, account or user: its name, JWT and seeds.
 
     Emits a warning for each seed that is not on this machine.
@@ -237,11 +241,11 @@ def _entry(holder: Entity) -> dict[str, Any]:
 @click.argument("name")
 @click.argument("input", type=FILE)
 @flag("--key", type=FILE, help="decrypt it with this curve key")
-def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown:
+def restore(context: Context, name: str, input: Path, key: Path | None) -> ClaimsInfo:
     """Bring back an operator from a backup."""
-    text = _read(input, _MAX_BACKUP_SIZE)
+    text = _read_text(input, _MAX_BACKUP_SIZE)
     if key is not None:
-        seed = keys.find_key(_read(key), str(key))
+        seed = keys.find_key(_read_text(key), str(key))
         try:
             text = keys.unseal(seed, base64.b64decode(text), keys.public_key(seed)).decode()
         except ValueError:
@@ -249,16 +253,16 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown
     try:
         document = load_json(text)
         store.parse(document["token"], "operator", "The operator in the backup")
-        files, seeds = dict(_files(document)), list(_seeds(document))
+        files, seeds = dict(_jwt_files(document)), list(_backup_seeds(document))
     except (ValueError, KeyError, TypeError, AttributeError):
         raise CommandError(
             f"{one_line(str(input), 200)} is no backup of an operator.",
             "Was it encrypted? Give its key: --key FILE" if key is None else "Look at the key.",
         ) from None
-    return _shown(Operator.install(name, document["token"], seeds, files, common.home()))
+    return _make_result(Operator.install(name, document["token"], seeds, files, common.nsc_home()))
 
 
-def _files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
+def _jwt_files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
     """Yield (path relative to the operator's folder, JWT) for each account and user in a backup.
 
     Raises CommandError for an invalid name or JWT.
@@ -273,28 +277,28 @@ def _files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
             yield Path("accounts", name, "users", f"{user_name}.jwt"), user["token"]
 
 
-def _seeds(parent: dict[str, Any]) -> Iterator[str]:
+def _backup_seeds(parent: dict[str, Any]) -> Iterator[str]:
     """Yield every seed in a backup entry, including those of its signing keys, accounts and users."""
     for entry in (parent.get("key"), *(parent.get("signingKeys") or [])):
         if entry and len(entry["key"]) != 56:  # a public key is a placeholder for an offline seed
             keys.public_key(entry["key"])  # raises unless it is a seed
             yield entry["key"]
     for child in (*(parent.get("accounts") or []), *(parent.get("users") or [])):
-        yield from _seeds(child)
+        yield from _backup_seeds(child)
 
 
 @KEYS.verb("list", "ls", example="%nats auth operator keys ls LAB", records="")
 @_NAME
-def signing_keys(context: Context, name: str | None) -> Names:
+def list_keys(context: Context, name: str | None) -> Names:
     """List the operator's signing keys."""
-    return Names(operator_of(name).signing_keys, "It has no signing key.")
+    return Names(find_operator(name).signing_keys, "It has no signing key.")
 
 
 @KEYS.verb("add", "new", "create", example="%nats auth operator keys add LAB", records="")
 @_NAME
 def add_key(context: Context, name: str | None) -> Text:
     """Make a signing key, and show its public half."""
-    operator = operator_of(name)
+    operator = find_operator(name)
     public = operator.new_key("operator")
     operator.section("signing_keys", []).append(public)
     operator.save()
@@ -307,14 +311,14 @@ def add_key(context: Context, name: str | None) -> Text:
 @FORCE
 def remove_key(context: Context, name: str | None, key: str | None, force: bool) -> Text:
     """Take a signing key away; accounts that it signed are no longer accepted."""
-    operator = operator_of(name)
+    operator = find_operator(name)
     public_keys = operator.nats.get("signing_keys") or []
     if key not in public_keys:
         raise CommandError(
             f"The operator {operator.name} has no such signing key.",
             f"See them: {command('%nats auth operator keys ls', operator.name)}",
         )
-    need_force(
+    require_force(
         force,
         "Accounts that this key signed are no longer accepted.",
         command("%nats auth operator keys rm", operator.name, key, flags="-f"),

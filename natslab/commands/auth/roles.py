@@ -11,15 +11,32 @@ from natslab.auth import claims
 from natslab.auth.store import Account
 from natslab.commands.auth import common
 from natslab.commands.auth.account import ACCOUNT
-from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, RULES, Listed, Shown, account_of
+from natslab.commands.auth.common import (
+    ACCOUNT_ARGUMENT,
+    OPERATOR,
+    PERMISSION_FLAGS,
+    ClaimsInfo,
+    KeyedRows,
+    find_account,
+)
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, JSON, SIZE, Number, flag, many, need_force, switch, together
+from natslab.commands.common.flags import (
+    FORCE,
+    JSON,
+    SIZE,
+    Number,
+    combine_flags,
+    flag,
+    multi_flag,
+    require_force,
+    switch,
+)
 from natslab.commands.common.info import Pairs
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
 
 KEYS = ACCOUNT.group("keys", "sk", "s", help="Roles: signing keys that say what their users may do.")
-_CONNECTIONS = {
+_CONNECTION_TYPES = {
     "nats": "STANDARD",
     "ws": "WEBSOCKET",
     "leaf": "LEAFNODE",
@@ -36,7 +53,7 @@ _CONNECTIONS = {
     example="%nats auth account keys add TEAM sensor --pub-allow 'telemetry.{{name()}}.>'",
     records="",
 )
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @click.argument("role", required=False)
 @OPERATOR
 @flag("--description", help="what it is for")
@@ -44,8 +61,8 @@ _CONNECTIONS = {
 @flag("--payload", type=SIZE, help="the largest message")
 @switch("--bearer", help="may log in with the JWT alone")
 @flag("--locale", help="time zone of the hours in which they may log in")
-@many("--connection", type=click.Choice(list(_CONNECTIONS)), help="only this kind of connection")
-@together(*RULES)
+@multi_flag("--connection", type=click.Choice(list(_CONNECTION_TYPES)), help="only this kind of connection")
+@combine_flags(*PERMISSION_FLAGS)
 def add(
     context: Context,
     account: str | None,
@@ -58,9 +75,9 @@ def add(
     locale: str | None,
     connection: tuple[str, ...],
     **rules: Any,
-) -> Shown:
+) -> ClaimsInfo:
     """Make a role. {{name()}}, {{subject()}} and {{tag(x)}} in a subject stand for the user's own."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     if role is None:
         raise CommandError(
             "What is the role called?", f"%nats auth account keys add {quoted(owner.name)} sensor"
@@ -72,8 +89,8 @@ def add(
     if locale:
         perms["times_location"] = locale
     if connection:
-        perms["allowed_connection_types"] = [_CONNECTIONS[kind] for kind in connection]
-    common.allow(perms, rules)
+        perms["allowed_connection_types"] = [_CONNECTION_TYPES[kind] for kind in connection]
+    common.apply_permission_flags(perms, rules)
     scope = {
         "kind": "user_scope",
         "key": owner.new_key("account"),
@@ -83,59 +100,61 @@ def add(
     }
     owner.section("signing_keys", []).append(scope)
     owner.save()
-    return _shown(scope, owner)
+    return _make_result(scope, owner)
 
 
-def _name(role: dict[str, Any]) -> str:
+def _role_name(role: dict[str, Any]) -> str:
     """Return a role's name, or its public key if it has no name."""
     return str(role.get("role") or role["key"])
 
 
-def _names(account: Account) -> list[str]:
+def _key_names(account: Account) -> list[str]:
     """Return the names of the account's roles, followed by its unscoped public signing keys."""
-    return [*map(_name, account.roles), *account.plain_keys]
+    return [*map(_role_name, account.roles), *account.plain_keys]
 
 
-def _shown(role: dict[str, Any], account: Account) -> Shown:
+def _make_result(role: dict[str, Any], account: Account) -> ClaimsInfo:
     """Return the command result that shows a role's name, limits and permissions."""
     description = [("Description", str(role["description"]))] if role.get("description") else []
     sections = {
-        "Configuration": [("Role", _name(role)), *description],
-        **common.permissions(common.template(role), account),
+        "Configuration": [("Role", _role_name(role)), *description],
+        **common.permission_sections(common.role_template(role), account),
     }
-    return Shown(None, f"Role {one_line(_name(role), 60)}", sections, [("Key", str(role["key"]))], role)
+    return ClaimsInfo(
+        None, f"Role {one_line(_role_name(role), 60)}", sections, [("Key", str(role["key"]))], role
+    )
 
 
 @KEYS.verb("info", "i", "show", "view", example="%nats auth account keys info TEAM sensor", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @click.argument("key", required=False)
 @OPERATOR
 @JSON
-def info(context: Context, account: str | None, key: str | None, operator: str | None) -> Shown:
+def info(context: Context, account: str | None, key: str | None, operator: str | None) -> ClaimsInfo:
     """Show a role."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     if key is None:
-        raise CommandError("Which role?", available_hint(_names(owner)))
+        raise CommandError("Which role?", available_hint(_key_names(owner)))
     if key in owner.plain_keys:
         sections: dict[str, Pairs] = {
             "Configuration": [("Role", "none: its users have their own permissions")]
         }
-        return Shown(None, "Signing key", sections, [("Key", key)], {"key": key})
-    return _shown(owner.role(key), owner)
+        return ClaimsInfo(None, "Signing key", sections, [("Key", key)], {"key": key})
+    return _make_result(owner.role(key), owner)
 
 
 @KEYS.verb("ls", "list", example="%nats auth account keys ls TEAM", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
-def roles(context: Context, account: str | None, operator: str | None) -> Listed:
+def list_roles(context: Context, account: str | None, operator: str | None) -> KeyedRows:
     """List the roles of an account."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     rows = [
         [
-            _name(role),
+            _role_name(role),
             str(role.get("description") or ""),
-            common.limit(common.template(role)["subs"]),
-            *("yes" if common.template(role)[part] else "" for part in ("pub", "sub")),
+            common.format_limit(common.role_template(role)["subs"]),
+            *("yes" if common.role_template(role)[part] else "" for part in ("pub", "sub")),
         ]
         for role in owner.roles
     ]
@@ -143,24 +162,24 @@ def roles(context: Context, account: str | None, operator: str | None) -> Listed
     columns = ["Role", "Description", "Max Subscriptions", "Pub Perms", "Sub Perms"]
     entries = [*owner.roles, *({"key": key} for key in owner.plain_keys)]
     public_keys = [str(entry["key"]) for entry in entries]
-    return Listed("Roles", columns, rows, public_keys, entries, f"The account {owner.name} has no role.")
+    return KeyedRows("Roles", columns, rows, public_keys, entries, f"The account {owner.name} has no role.")
 
 
 @KEYS.verb("rm", example="%nats auth account keys rm TEAM --key sensor -f", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @flag("--key", help="the role, or its key")
 @OPERATOR
 @FORCE
 def rm(context: Context, account: str | None, key: str | None, operator: str | None, force: bool) -> Text:
     """Remove a role or a plain signing key; its users are no longer accepted once the account is pushed."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     if key is None:
-        raise CommandError("Which role?", available_hint(_names(owner)))
+        raise CommandError("Which role?", available_hint(_key_names(owner)))
     role = None if key in owner.plain_keys else owner.role(key)
-    label = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
+    label = f"role {one_line(_role_name(role), 60)}" if role else f"signing key {key}"
     flags = f"--key {role['key'] if role else key} {common.forced_flags(operator)}"
     retry = command("%nats auth account keys rm", owner.name, flags=flags)
-    need_force(force, f"Users of the {label} are no longer accepted.", retry)
+    require_force(force, f"Users of the {label} are no longer accepted.", retry)
     owner.nats["signing_keys"].remove(role or key)
     owner.save()
     return Text(f"The {label} was removed.")

@@ -12,9 +12,9 @@ from natslab.auth import keys
 from natslab.auth.store import Account
 from natslab.clients.subject import check_subject
 from natslab.commands.auth.account import ACCOUNT
-from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, Shown, account_of, forced_flags
+from natslab.commands.auth.common import ACCOUNT_ARGUMENT, OPERATOR, ClaimsInfo, find_account, forced_flags
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, FORCE, JSON, flag, need_force, switch, together
+from natslab.commands.common.flags import COUNT, FORCE, JSON, combine_flags, flag, require_force, switch
 from natslab.commands.common.info import Pairs
 from natslab.commands.common.results import Rows, Text, one_line
 from natslab.errors import CommandError
@@ -22,35 +22,35 @@ from natslab.errors import CommandError
 EXPORTS = ACCOUNT.group("exports", "e", "exp", "export", help="Subjects that the account offers to others.")
 IMPORTS = ACCOUNT.group("imports", "i", "imp", "import", help="Subjects that the account takes from others.")
 _SUBJECT = click.argument("subject")
-_ANY = click.argument("subject", required=False)
+_OPTIONAL_SUBJECT = click.argument("subject", required=False)
 _SERVICE = switch("--service", help="requests go that way and answers come back; without it messages flow")
 
 
-_EXPORT_DETAILS = together(
+_EXPORT_DETAILS = combine_flags(
     flag("--description", help="what it is"),
     flag("--url", help="where there is more about it"),
     flag("--token-position", type=COUNT, help="this word of the subject is the account that takes it"),
     switch("--advertise", help="say that it is there"),
 )
-_IMPORT_DETAILS = together(
+_IMPORT_DETAILS = combine_flags(
     flag("--local", help="what it is called here"),
     switch("--share", help="let the other account see who asks"),
     switch("--traceable", help="traces go on there"),
 )
 
 
-def _local(entry: dict[str, Any]) -> str:
+def _local_subject(entry: dict[str, Any]) -> str:
     """Return the subject under which an import appears in the importing account."""
     return str(entry.get("local_subject") or entry["subject"])
 
 
-def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
+def _find_entry(account: Account, part: str, subject: str | None) -> dict[str, Any]:
     """Return the account's import or export with that subject (the local one for imports) or name.
 
     `part` is "imports" or "exports". Raises CommandError unless exactly one entry matches.
     """
     entries = account.nats.get(part) or []
-    subject_of = _local if part == "imports" else lambda entry: str(entry["subject"])
+    subject_of = _local_subject if part == "imports" else lambda entry: str(entry["subject"])
     matches: list[dict[str, Any]] = [entry for entry in entries if subject == subject_of(entry)]
     matches = matches or [entry for entry in entries if subject and subject == entry.get("name")]
     if len(matches) == 1:
@@ -74,11 +74,11 @@ def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
 )
 @click.argument("name")
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @_EXPORT_DETAILS
 @_SERVICE
-def offer(
+def add_export(
     context: Context,
     name: str,
     subject: str,
@@ -86,10 +86,10 @@ def offer(
     operator: str | None,
     service: bool,
     **flags: Any,
-) -> Shown:
+) -> ClaimsInfo:
     """Offer a subject to other accounts."""
     check_subject(subject, wildcards=True)
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     entries = owner.section("exports", [])
     kind = "service" if service else "stream"
     if any((entry["subject"], entry["type"]) == (subject, kind) for entry in entries):
@@ -97,12 +97,12 @@ def offer(
             f"{one_line(subject, 60)} is offered already.", "Change it: %nats auth account exports edit"
         )
     export: dict[str, Any] = {"name": name, "subject": subject, "type": kind}
-    entries.append(_offered(export, flags))
+    entries.append(_apply_export_flags(export, flags))
     owner.save()
-    return _shown("Export", export)
+    return _make_result("Export", export)
 
 
-def _offered(export: dict[str, Any], flags: dict[str, Any]) -> dict[str, Any]:
+def _apply_export_flags(export: dict[str, Any], flags: dict[str, Any]) -> dict[str, Any]:
     """Update `export` in place from the flags that are set and return it; "" removes a field."""
     fields = {
         "description": "description", "url": "info_url", "token_position": "account_token_position",
@@ -118,19 +118,19 @@ def _offered(export: dict[str, Any], flags: dict[str, Any]) -> dict[str, Any]:
     "edit", "update", example="%nats auth account exports edit 'weather.>' TEAM --advertise", records=""
 )
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @_EXPORT_DETAILS
 def edit_export(
     context: Context, subject: str, account: str | None, operator: str | None, **flags: Any
-) -> Shown:
+) -> ClaimsInfo:
     """Change what is said of an offer."""
-    owner = account_of(operator, account)
-    export = _offered(_find(owner, "exports", subject), flags)
-    if "advertise" in context.given:
+    owner = find_account(operator, account)
+    export = _apply_export_flags(_find_entry(owner, "exports", subject), flags)
+    if "advertise" in context.explicit:
         export["advertise"] = flags["advertise"]
     owner.save()
-    return _shown("Export", export)
+    return _make_result("Export", export)
 
 
 @IMPORTS.verb(
@@ -143,12 +143,12 @@ def edit_export(
 )
 @click.argument("name")
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @flag("--source", help="the account that offers it, by name or public key")
 @_IMPORT_DETAILS
 @_SERVICE
 @OPERATOR
-def take(
+def add_import(
     context: Context,
     name: str,
     subject: str,
@@ -159,11 +159,11 @@ def take(
     traceable: bool,
     service: bool,
     operator: str | None,
-) -> Shown:
+) -> ClaimsInfo:
     """Take a subject from another account."""
     for pattern in (subject, *([local] if local else [])):
         check_subject(pattern, wildcards=True)
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     peers = [peer for peer in owner.operator.accounts() if peer.subject != owner.subject]
     if source is None:
         exporters = [
@@ -191,14 +191,14 @@ def take(
     }
     owner.section("imports", []).append(entry)
     owner.save()
-    return _shown("Import", entry)
+    return _make_result("Import", entry)
 
 
 @IMPORTS.verb(
     "edit", "update", example="%nats auth account imports edit 'weather.>' OTHER --local 'w.>'", records=""
 )
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @_IMPORT_DETAILS
 @OPERATOR
 def edit_import(
@@ -209,23 +209,23 @@ def edit_import(
     share: bool,
     traceable: bool,
     operator: str | None,
-) -> Shown:
+) -> ClaimsInfo:
     """Change how a subject is taken."""
-    owner = account_of(operator, account)
-    entry = _find(owner, "imports", subject)
+    owner = find_account(operator, account)
+    entry = _find_entry(owner, "imports", subject)
     if local:
         check_subject(local, wildcards=True)
         entry["local_subject"] = local
     entry |= {
         field: value
         for name, field, value in (("share", "share", share), ("traceable", "allow_trace", traceable))
-        if name in context.given
+        if name in context.explicit
     }
     owner.save()
-    return _shown("Import", entry)
+    return _make_result("Import", entry)
 
 
-def _shown(label: str, entry: dict[str, Any]) -> Shown:
+def _make_result(label: str, entry: dict[str, Any]) -> ClaimsInfo:
     """Return the command result that shows one entry; `label` is "Import" or "Export"."""
     pairs: Pairs = [
         ("Name", str(entry.get("name", ""))),
@@ -243,10 +243,10 @@ def _shown(label: str, entry: dict[str, Any]) -> Shown:
         if entry.get(f)
     ]
     keys = [("Account", str(entry["account"]))] if entry.get("account") else []
-    return Shown(None, f"{label} {one_line(str(entry['subject']), 60)}", {"": pairs}, keys, entry)
+    return ClaimsInfo(None, f"{label} {one_line(str(entry['subject']), 60)}", {"": pairs}, keys, entry)
 
 
-def _listed(account: Account, part: str) -> Rows:
+def _make_table(account: Account, part: str) -> Rows:
     """Return a table of the account's imports or exports, sorted by subject; `part` selects which."""
     names = {peer.subject: peer.name for peer in account.operator.accounts()}
     entries = sorted(account.nats.get(part) or [], key=lambda entry: str(entry["subject"]))
@@ -257,7 +257,7 @@ def _listed(account: Account, part: str) -> Rows:
                 str(entry.get("name", "")),
                 str(entry["type"]),
                 names.get(entry["account"], str(entry["account"])),
-                _local(entry),
+                _local_subject(entry),
                 str(entry["subject"]),
             ]
             for entry in entries
@@ -271,14 +271,16 @@ def _listed(account: Account, part: str) -> Rows:
     return Rows(title, columns, rows, entries, f"The account {account.name} has no {part}.")
 
 
-def _removed(operator: str | None, account_name: str | None, part: str, subject: str, force: bool) -> Text:
+def _remove_entry(
+    operator: str | None, account_name: str | None, part: str, subject: str, force: bool
+) -> Text:
     """Remove an import or export, save the account and return a confirmation.
 
     `part` is "imports" or "exports". Raises CommandError if there is no such entry or `force` is false.
     """
-    account = account_of(operator, account_name)
-    entry = _find(account, part, subject)
-    need_force(
+    account = find_account(operator, account_name)
+    entry = _find_entry(account, part, subject)
+    require_force(
         force,
         f"This ends what others have of {one_line(subject, 60)}."
         if part == "exports"
@@ -293,58 +295,62 @@ def _removed(operator: str | None, account_name: str | None, part: str, subject:
 @EXPORTS.verb(
     "info", "i", "show", "view", example="%nats auth account exports info 'weather.>' TEAM", records=""
 )
-@_ANY
-@OF_ACCOUNT
+@_OPTIONAL_SUBJECT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @JSON
-def export_info(context: Context, subject: str | None, account: str | None, operator: str | None) -> Shown:
+def export_info(
+    context: Context, subject: str | None, account: str | None, operator: str | None
+) -> ClaimsInfo:
     """Show an offer."""
-    return _shown("Export", _find(account_of(operator, account), "exports", subject))
+    return _make_result("Export", _find_entry(find_account(operator, account), "exports", subject))
 
 
 @IMPORTS.verb(
     "info", "i", "show", "view", example="%nats auth account imports info 'weather.>' OTHER", records=""
 )
-@_ANY
-@OF_ACCOUNT
+@_OPTIONAL_SUBJECT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @JSON
-def import_info(context: Context, subject: str | None, account: str | None, operator: str | None) -> Shown:
+def import_info(
+    context: Context, subject: str | None, account: str | None, operator: str | None
+) -> ClaimsInfo:
     """Show what is taken, by its local subject."""
-    return _shown("Import", _find(account_of(operator, account), "imports", subject))
+    return _make_result("Import", _find_entry(find_account(operator, account), "imports", subject))
 
 
 @EXPORTS.verb("ls", "list", example="%nats auth account exports ls TEAM", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
-def exports(context: Context, account: str | None, operator: str | None) -> Rows:
+def list_exports(context: Context, account: str | None, operator: str | None) -> Rows:
     """List what an account offers."""
-    return _listed(account_of(operator, account), "exports")
+    return _make_table(find_account(operator, account), "exports")
 
 
 @IMPORTS.verb("ls", "list", example="%nats auth account imports ls OTHER", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @click.argument("operator", required=False)
-def imports(context: Context, account: str | None, operator: str | None) -> Rows:
+def list_imports(context: Context, account: str | None, operator: str | None) -> Rows:
     """List what an account takes from others."""
-    return _listed(account_of(operator, account), "imports")
+    return _make_table(find_account(operator, account), "imports")
 
 
 @EXPORTS.verb("rm", example="%nats auth account exports rm 'weather.>' TEAM -f", records="")
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @FORCE
 def rm_export(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
     """Offer a subject no longer."""
-    return _removed(operator, account, "exports", subject, force)
+    return _remove_entry(operator, account, "exports", subject, force)
 
 
 @IMPORTS.verb("rm", example="%nats auth account imports rm 'weather.>' OTHER -f", records="")
 @_SUBJECT
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @FORCE
 def rm_import(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
     """Take a subject no longer; named as it is called here."""
-    return _removed(operator, account, "imports", subject, force)
+    return _remove_entry(operator, account, "imports", subject, force)

@@ -13,7 +13,16 @@ from natslab._util.text import available_hint, command, quoted
 from natslab.auth import store
 from natslab.auth.store import Account, User
 from natslab.commands.auth import AUTH, common
-from natslab.commands.auth.common import NO_TAGS, OF_ACCOUNT, OPERATOR, RULES, TAGS, Listed, Shown, account_of
+from natslab.commands.auth.common import (
+    ACCOUNT_ARGUMENT,
+    NO_TAGS,
+    OPERATOR,
+    PERMISSION_FLAGS,
+    TAGS,
+    ClaimsInfo,
+    KeyedRows,
+    find_account,
+)
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import (
     DURATION,
@@ -22,10 +31,10 @@ from natslab.commands.common.flags import (
     JSON,
     SIZE,
     Number,
+    combine_flags,
     flag,
-    need_force,
+    require_force,
     switch,
-    together,
 )
 from natslab.commands.common.info import Names
 from natslab.commands.common.results import Text, one_line
@@ -38,18 +47,18 @@ _RULE_FLAGS = ("pub_allow", "pub_deny", "sub_allow", "sub_deny")
 _SET_BY_ROLE = frozenset({"bearer", "data", "locale", "payload", "subscriptions", *_RULE_FLAGS})
 
 
-_MAY = together(
+_USER_FLAGS = combine_flags(
     switch("--bearer", help="may log in with the JWT alone"),
     flag("--data", type=Number(-1), default=-1, help="at most so many bytes"),
     flag("--locale", help="time zone of the hours in which it may log in"),
     flag("--payload", type=SIZE, default=1 << 20, show_default=True, help="the largest message"),
-    *RULES,
+    *PERMISSION_FLAGS,
     flag("--subscriptions", type=Number(-1), default=-1, help="at most so many subscriptions"),
     TAGS,
 )
 
 
-def _named(account: Account, name: str | None) -> User:
+def _find_user(account: Account, name: str | None) -> User:
     """Return the account's user called `name`. Raises CommandError if it is unknown or `name` is None."""
     if name is None:
         raise CommandError("Which user?", available_hint(user.name for user in account.users()))
@@ -64,10 +73,10 @@ def _named(account: Account, name: str | None) -> User:
     records="",
 )
 @click.argument("name")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @flag("--key", help="sign it with this role, which says what it may do, or with this public signing key")
 @OPERATOR
-@_MAY
+@_USER_FLAGS
 @FORCE
 @_CREDENTIAL
 @switch("--defaults", help="accepted; nothing is asked here")
@@ -81,21 +90,21 @@ def add(
     credential: Path | None,
     defaults: bool,
     **flags: Any,
-) -> Shown:
+) -> ClaimsInfo:
     """Make a user. Servers accept it at once: its account has signed it."""
-    _free(credential, force)
-    owner = account_of(operator, account)
+    _check_overwrite(credential, force)
+    owner = find_account(operator, account)
     user = owner.add(name, key or "")
-    _set(user, flags, frozenset(flags))
-    _warn_of_unused(user, context.given)
-    return _saved(user, credential)
+    _apply_flags(user, flags, frozenset(flags))
+    _warn_of_unused_flags(user, context.explicit)
+    return _save_user(user, credential)
 
 
 @USER.verb("edit", "update", example="%nats auth user edit dev7 TEAM --sub-allow 'telemetry.>'", records="")
 @_NAME
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
-@_MAY
+@_USER_FLAGS
 @NO_TAGS
 @_CREDENTIAL
 def edit(
@@ -106,15 +115,17 @@ def edit(
     no_tags: tuple[str, ...],
     credential: Path | None,
     **flags: Any,
-) -> Shown:
+) -> ClaimsInfo:
     """Change what the line names. It holds for logins with a file that is written from now on."""
-    user = _named(account_of(operator, account), name)
-    _set(user, flags, context.given, no_tags)
-    _warn_of_unused(user, context.given)
-    return _saved(user, credential)
+    user = _find_user(find_account(operator, account), name)
+    _apply_flags(user, flags, context.explicit, no_tags)
+    _warn_of_unused_flags(user, context.explicit)
+    return _save_user(user, credential)
 
 
-def _set(user: User, flags: dict[str, Any], given: frozenset[str], no_tags: tuple[str, ...] = ()) -> None:
+def _apply_flags(
+    user: User, flags: dict[str, Any], given: frozenset[str], no_tags: tuple[str, ...] = ()
+) -> None:
     """Write the tags, the permissions and the limits named in `given` into the user's claims, without saving.
 
     For a user with a role, only the tags change.
@@ -128,10 +139,10 @@ def _set(user: User, flags: dict[str, Any], given: frozenset[str], no_tags: tupl
             user.nats[field] = flags[name]
     if "bearer" in given:
         user.nats["bearer_token"] = flags["bearer"]
-    common.allow(user.nats, {rule: flags[rule] for rule in _RULE_FLAGS})
+    common.apply_permission_flags(user.nats, {rule: flags[rule] for rule in _RULE_FLAGS})
 
 
-def _warn_of_unused(user: User, given: frozenset[str]) -> None:
+def _warn_of_unused_flags(user: User, given: frozenset[str]) -> None:
     """Emit warnings for flags that the user's role overrides, and for a bearer token that its account
     forbids.
     """
@@ -143,13 +154,13 @@ def _warn_of_unused(user: User, given: frozenset[str]) -> None:
         notices.warn(f"servers refuse {user.name} until its account allows bearer tokens: {fix}")
 
 
-def _free(path: Path | None, force: bool) -> None:
+def _check_overwrite(path: Path | None, force: bool) -> None:
     """Raise CommandError if `path` exists, unless `force` is set; None is accepted."""
     if path is not None and path.exists() and not force:
         raise CommandError(f"There is a file {one_line(str(path), 200)} already.", "-f overwrites it.")
 
 
-def _saved(user: User, credential: Path | None) -> Shown:
+def _save_user(user: User, credential: Path | None) -> ClaimsInfo:
     """Save the user, write its credentials file if a path is given, and return the result that shows the
     user.
     """
@@ -157,7 +168,7 @@ def _saved(user: User, credential: Path | None) -> Shown:
         user.save()
     else:
         user.save_with_credentials(credential)
-    result = _shown(user)
+    result = _make_result(user)
     if credential is not None:
         result.notes.append(
             f"{one_line(str(credential), 200)} logs in: %nats rtt --creds {quoted(credential)}"
@@ -167,48 +178,48 @@ def _saved(user: User, credential: Path | None) -> Shown:
 
 @USER.verb("info", "i", "show", "view", example="%nats auth user info dev7 TEAM", records="")
 @_NAME
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @JSON
-def info(context: Context, name: str | None, account: str | None, operator: str | None) -> Shown:
+def info(context: Context, name: str | None, account: str | None, operator: str | None) -> ClaimsInfo:
     """Show a user and what it may do."""
-    return _shown(_named(account_of(operator, account), name))
+    return _make_result(_find_user(find_account(operator, account), name))
 
 
-def _shown(user: User) -> Shown:
+def _make_result(user: User) -> ClaimsInfo:
     """Return the command result that shows a user's account, role, limits and permissions."""
     role = user.role
     sections = {
         "Configuration": [
             ("Account", user.account.name),
             *([("Role", str(role.get("role") or role["key"]))] if role else []),
-            *common.tags(user),
+            *common.tag_pairs(user),
         ],
-        **common.permissions(common.template(role) if role else user.nats, user.account),
+        **common.permission_sections(common.role_template(role) if role else user.nats, user.account),
     }
-    return Shown(user, f"User {user.name}", sections, [], user.claims)
+    return ClaimsInfo(user, f"User {user.name}", sections, [], user.claims)
 
 
 @USER.verb("ls", example="%nats auth user ls TEAM", records="")
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @switch("--names", help="only the names")
-def users(context: Context, account: str | None, operator: str | None, names: bool) -> Listed | Names:
+def list_users(context: Context, account: str | None, operator: str | None, names: bool) -> KeyedRows | Names:
     """List the users of an account."""
-    owner = account_of(operator, account)
+    owner = find_account(operator, account)
     members = owner.users()
     empty = f"The account {owner.name} has no user."
     if names:
         return Names([user.name for user in members], empty)
     rows = []
     for user in members:
-        perms = common.template(user.role) if user.role else user.nats
-        effective = perms if common.rules(perms) else owner.nats.get("default_permissions") or {}
+        perms = common.role_template(user.role) if user.role else user.nats
+        effective = perms if common.permission_pairs(perms) else owner.nats.get("default_permissions") or {}
         limited = ["yes" if effective.get(part) else "" for part in ("sub", "pub")]
         rows.append(
-            [user.name, (user.role or {}).get("role") or "", *limited, common.limit(perms.get("subs"))]
+            [user.name, (user.role or {}).get("role") or "", *limited, common.format_limit(perms.get("subs"))]
         )
-    return Listed(
+    return KeyedRows(
         f"Users in account {owner.name}",
         ["Name", "Role", "Sub Perms", "Pub Perms", "Max Subscriptions"],
         rows,
@@ -220,7 +231,7 @@ def users(context: Context, account: str | None, operator: str | None, names: bo
 
 @USER.verb("rm", example="%nats auth user rm dev7 TEAM --revoke -f", records="")
 @_NAME
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @OPERATOR
 @switch("--revoke", help="servers refuse it too, once the account is pushed")
 @FORCE
@@ -228,8 +239,8 @@ def rm(
     context: Context, name: str | None, account: str | None, operator: str | None, revoke: bool, force: bool
 ) -> Text:
     """Remove a user's files. Its login goes on working until it is revoked."""
-    owner = account_of(operator, account)
-    user = _named(owner, name)
+    owner = find_account(operator, account)
+    user = _find_user(owner, name)
     if (managed := common.lab_operator()) and user.subject in managed.users:
         raise CommandError(
             f"The lab itself logs in as {user.name}.",
@@ -237,7 +248,7 @@ def rm(
         )
     flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
     retry = command("%nats auth user rm", user.name, owner.name, flags=flags)
-    need_force(force, f"This removes the user {user.name} and its key.", retry)
+    require_force(force, f"This removes the user {user.name} and its key.", retry)
     if revoke:
         owner.section("revocations", {})[user.subject] = int(time.time())
         owner.save()
@@ -253,11 +264,11 @@ def rm(
 )
 @click.argument("file", type=FILE)
 @_NAME
-@OF_ACCOUNT
+@ACCOUNT_ARGUMENT
 @flag("--expire", type=DURATION, help="valid for so long")
 @OPERATOR
 @FORCE
-def credential(
+def write_credential(
     context: Context,
     file: Path,
     name: str | None,
@@ -267,7 +278,7 @@ def credential(
     force: bool,
 ) -> Text:
     """Write a file that logs in as this user."""
-    _free(file, force)
-    user = _named(account_of(operator, account), name)
+    _check_overwrite(file, force)
+    user = _find_user(find_account(operator, account), name)
     store.write(file, user.credentials(expire or 0.0))
     return Text(f"{one_line(str(file), 200)} logs in as {user.name}.")

@@ -14,25 +14,25 @@ import click
 from natslab._util.text import quoted
 from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api
-from natslab.commands.bench.flags import BATCH, BESIDE, PURGE
+from natslab.commands.bench.flags import BATCH, NATS_PY, PURGE
 from natslab.commands.bench.groups import BENCH_JS, JS_GET
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
-from natslab.commands.bench.streams import Counted
+from natslab.commands.bench.running import BenchJob
+from natslab.commands.bench.streams import StreamCounter
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import flag, many, several, switch, together
+from natslab.commands.common.flags import combine_flags, flag, multi_flag, split_commas, switch
 from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, NatslabError
 
-_OWN = "nats-bench"  # a run creates and deletes this one itself
-_IDLE = 10 * 10**9  # ns after which the server removes a leftover consumer
+_DEFAULT_CONSUMER = "nats-bench"  # a run creates and deletes this one itself
+_INACTIVE_THRESHOLD = 10 * 10**9  # ns after which the server removes a leftover consumer
 _ACK_WAIT = 30 * 10**9  # ns, the server's default
 _ACK_LAG = 1.0  # seconds to wait for the server to apply the acks that it has received
-_PUBLISH = "%nats bench js pub async foo --create"
+_PUBLISH_COMMAND = "%nats bench js pub async foo --create"
 
-_FILTER = many("--filter", help="only messages on these subjects")
-_CONSUMER = together(
-    flag("--consumer", default=_OWN, show_default=True, help="this consumer; that one is made, and removed"),
+_FILTER = multi_flag("--filter", help="only messages on these subjects")
+_CONSUMER_FLAGS = combine_flags(
+    flag("--consumer", default=_DEFAULT_CONSUMER, show_default=True, help="this consumer; that one is made, and removed"),
     BATCH,
     flag(
         "--acks", type=click.Choice(["explicit", "none", "all"]), default="explicit", show_default=True,
@@ -52,15 +52,17 @@ async def ordered(context: Context, **flags: Any) -> Measured:
     """Read the stream in order, each client all of it: no acks, and no gap unnoticed."""
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
-        counter = Counted(api, stream)
-        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
+        counter = StreamCounter(api, stream)
+        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH_COMMAND}")
         async with contextlib.AsyncExitStack() as stack:
             names = []
             for _ in range(flags["clients"]):
-                names.append(f"{_OWN}-{secrets.token_hex(4)}")
-                await stack.enter_async_context(_made(api, stream, names[-1], "none", -1, flags))
+                names.append(f"{_DEFAULT_CONSUMER}-{secrets.token_hex(4)}")
+                await stack.enter_async_context(
+                    _temporary_consumer(api, stream, names[-1], "none", -1, flags)
+                )
             options = {"acks": "none", "doubleack": False, "ordered": True, "api": api.prefix}
-            job = Job(
+            job = BenchJob(
                 context,
                 "js-consume",
                 flags,
@@ -69,25 +71,25 @@ async def ordered(context: Context, **flags: Any) -> Measured:
                 **options,
             )
             meters, _ = await job.measure()
-    return _read(job, meters, "js-ordered", stream, ", in order and without a gap")
+    return _read_result(job, meters, "js-ordered", stream, ", in order and without a gap")
 
 
 @BENCH_JS.verb("consume", example="%nats bench js consume --clients 2")
-@_CONSUMER
+@_CONSUMER_FLAGS
 async def consume(context: Context, **flags: Any) -> Measured:
     """Read with a consumer, asking for more before all that was asked for is there."""
-    return await _consume(context, "js-consume", flags)
+    return await _run_consumer_bench(context, "js-consume", flags)
 
 
 @BENCH_JS.verb("fetch", example="%nats bench js fetch --batch 100")
-@_CONSUMER
-@BESIDE
+@_CONSUMER_FLAGS
+@NATS_PY
 async def fetch(context: Context, **flags: Any) -> Measured:
     """Read with a consumer, batch after batch."""
-    return await _consume(context, "js-fetch", flags)
+    return await _run_consumer_bench(context, "js-fetch", flags)
 
 
-async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any]) -> Measured:
     """Run the consume or fetch benchmark `run` on a consumer, and return the result with its ack counts.
 
     The default consumer is created for the run, and deleted afterwards.
@@ -95,16 +97,16 @@ async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measure
     stream, consumer = check_name(flags["stream"], "stream"), check_name(flags["consumer"], "consumer")
     acks = flags["acks"]
     async with context.jetstream(named=False) as api:
-        job = Job(context, run, flags, ordered=False, api=api.prefix)
-        counter = Counted(api, stream)
-        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
+        job = BenchJob(context, run, flags, ordered=False, api=api.prefix)
+        counter = StreamCounter(api, stream)
+        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH_COMMAND}")
         pending = job.clients * flags["batch"] if acks != "none" else -1
 
         def consumer_scope() -> contextlib.AbstractAsyncContextManager[None]:
             """Return a context that creates and deletes the default consumer; a no-op for any other."""
-            if consumer != _OWN:
+            if consumer != _DEFAULT_CONSUMER:
                 return contextlib.nullcontext()
-            return _made(api, stream, consumer, acks, pending, flags)
+            return _temporary_consumer(api, stream, consumer, acks, pending, flags)
 
         async with consumer_scope():
             before = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
@@ -118,7 +120,7 @@ async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measure
         comparison = None
         if flags.get("nats_py"):
             async with consumer_scope():
-                comparison = await job.beside()
+                comparison = await job.measure_nats_py()
     delivered = after["delivered"]["consumer_seq"] - before["delivered"]["consumer_seq"]
     unacked = after["num_ack_pending"]
     suffix = ""
@@ -126,11 +128,11 @@ async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measure
         suffix = f"; {unacked:,} are not acked" if unacked else ", and the server has every ack"
     if (uncounted := delivered - sum(meter.count for meter in meters)) > 0:
         suffix += f"; {uncounted:,} more were handed out, and not counted"
-    return _read(job, meters, run, stream, suffix, comparison)
+    return _read_result(job, meters, run, stream, suffix, comparison)
 
 
 @contextlib.asynccontextmanager
-async def _made(
+async def _temporary_consumer(
     api: Api, stream: str, name: str, acks: str, pending: int, flags: dict[str, Any]
 ) -> AsyncIterator[None]:
     """Create a consumer that starts at the stream's first message, and delete it on exit."""
@@ -141,12 +143,12 @@ async def _made(
         "ack_policy": acks,
         "replay_policy": "instant",
         "max_ack_pending": pending,
-        "inactive_threshold": _IDLE + pauses,
+        "inactive_threshold": _INACTIVE_THRESHOLD + pauses,
         **({"ack_wait": _ACK_WAIT + pauses} if acks != "none" else {}),
         "mem_storage": True,
-        "filter_subjects": several(flags["filter"]),
+        "filter_subjects": split_commas(flags["filter"]),
     }
-    if name == _OWN:
+    if name == _DEFAULT_CONSUMER:
         config |= {"durable_name": name, "mem_storage": False}
         with contextlib.suppress(NatslabError):  # a leftover one has already read the stream
             await api.call(f"CONSUMER.DELETE.{stream}.{name}")
@@ -158,8 +160,8 @@ async def _made(
             await api.call(f"CONSUMER.DELETE.{stream}.{name}")
 
 
-def _read(
-    job: Job,
+def _read_result(
+    job: BenchJob,
     meters: list[Meter],
     run: str,
     stream: str,
@@ -171,12 +173,14 @@ def _read(
     Raises ClientError if no message was read.
     """
     if not any(meter.count for meter in meters):
-        raise ClientError(f"{stream} has no message that was to be read.", f"Publish some first: {_PUBLISH}")
+        raise ClientError(
+            f"{stream} has no message that was to be read.", f"Publish some first: {_PUBLISH_COMMAND}"
+        )
 
     def summarize(count: int) -> str:
         """Return "N messages read from STREAM", with the planned total if fewer were read."""
         out_of = f" of {job.total:,}" if count < job.total else ""
-        return f"{count:,}{out_of} messages read from {stream}{job.by}{suffix}"
+        return f"{count:,}{out_of} messages read from {stream}{job.by_clients}{suffix}"
 
     return Measured(job, meters, summarize, {"benchmark": run, "stream": stream}, beside=comparison)
 
@@ -184,7 +188,7 @@ def _read(
 @JS_GET.verb("sync", example="%nats bench js get sync --msgs 10000")
 async def sync(context: Context, **flags: Any) -> Measured:
     """Get each message by its sequence, one after the other."""
-    return await _get(context, "js-get-sync", flags)
+    return await _run_direct_get_bench(context, "js-get-sync", flags)
 
 
 @JS_GET.verb("batch", example="%nats bench js get batch --batch 100")
@@ -192,25 +196,25 @@ async def sync(context: Context, **flags: Any) -> Measured:
 @flag("--filter", default=">", show_default=True, help="only messages on this subject")
 async def batch(context: Context, **flags: Any) -> Measured:
     """Get batches of messages, without a consumer."""
-    return await _get(context, "js-get-batch", flags)
+    return await _run_direct_get_bench(context, "js-get-batch", flags)
 
 
-async def _get(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+async def _run_direct_get_bench(context: Context, run: str, flags: dict[str, Any]) -> Measured:
     """Run the direct get benchmark `run`, and return the result.
 
     Raises ClientError if the stream does not allow direct gets, or has too few messages.
     """
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
-        counter = Counted(api, stream)
-        await counter.begin(hint=f"Make one with messages: {_PUBLISH}")
+        counter = StreamCounter(api, stream)
+        await counter.begin(hint=f"Make one with messages: {_PUBLISH_COMMAND}")
         if not counter.config.get("allow_direct"):
             raise ClientError(
                 f"{stream} does not allow to be read directly.",
                 f"Allow it: %js stream edit {quoted(stream)} --allow-direct",
             )
-        counter.need(flags["msgs"], _PUBLISH)
+        counter.require_messages(flags["msgs"], _PUBLISH_COMMAND)
         per_client = [{"first": counter.state["first_seq"]}] * flags["clients"]
-        job = Job(context, run, flags, shared=False, per_client=per_client, api=api.prefix)
+        job = BenchJob(context, run, flags, shared=False, per_client=per_client, api=api.prefix)
         meters, _ = await job.measure()
-    return _read(job, meters, run, stream, "")
+    return _read_result(job, meters, run, stream, "")

@@ -8,32 +8,40 @@ from typing import Any
 import click
 
 from natslab._util.text import format_size
-from natslab.commands.bench.flags import BENCH, BESIDE, MEASURED, MESSAGES, MULTI, PACE, SLEEP
+from natslab.commands.bench.flags import (
+    BENCH,
+    MESSAGE_FLAGS,
+    MULTISUBJECT,
+    NATS_PY,
+    PACE_FLAGS,
+    RUN_FLAGS,
+    SLEEP,
+)
 from natslab.commands.bench.receiving import Receiving
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
+from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.context import Context
-from natslab.commands.common.results import counted, one_line
-from natslab.commands.jobs.job import jobs
+from natslab.commands.common.results import one_line, pluralize
+from natslab.commands.jobs.job import running_jobs
 from natslab.errors import ClientError, Timeout
 
 
 @BENCH.verb("pub", example="%nats bench pub foo --msgs 1000000 --size 16")
 @click.argument("subject")
 @SLEEP
-@MEASURED
-@MESSAGES
-@PACE
-@BESIDE
+@RUN_FLAGS
+@MESSAGE_FLAGS
+@PACE_FLAGS
+@NATS_PY
 async def pub(context: Context, **flags: Any) -> Measured:
     """Publish as fast as possible, and see how many messages a second the server reads.
 
     It is over when the server has read the last message, and has counted all of them.
     """
-    job = Job(context, "pub", flags)
+    job = BenchJob(context, "pub", flags)
     receivers = [
         handle
-        for handle in jobs(context.session).values()
+        for handle in running_jobs(context.session).values()
         if isinstance(handle, Receiving) and handle.hears(flags["subject"])
     ]
     meters, server_count = await job.measure()
@@ -42,12 +50,12 @@ async def pub(context: Context, **flags: Any) -> Measured:
         """Return the summary for `count` messages. Raises ClientError if the server's count differs."""
         if server_count not in (None, count):
             raise ClientError(
-                f"{counted(count, 'message')} were sent, and {job.place.name} counts {server_count:,}.",
+                f"{pluralize(count, 'message')} were sent, and {job.server.name} counts {server_count:,}.",
                 "Was it restarted? %natslab status shows.",
             )
-        summary = f"{counted(count, 'message')} of {format_size(len(job.payload))} published to "
-        summary += f"{one_line(flags['subject'])}{job.by}"
-        return summary if server_count is None else f"{summary}; {job.place.name} counts the same"
+        summary = f"{pluralize(count, 'message')} of {format_size(len(job.payload))} published to "
+        summary += f"{one_line(flags['subject'])}{job.by_clients}"
+        return summary if server_count is None else f"{summary}; {job.server.name} counts the same"
 
     fields = {
         "benchmark": "pub",
@@ -61,21 +69,21 @@ async def pub(context: Context, **flags: Any) -> Measured:
         with contextlib.suppress(Timeout):  # the subscriber may expect more messages
             await receiver.until(1.0)
         result.heard.append(receiver)
-    result.beside = await job.beside()
+    result.beside = await job.measure_nats_py()
     return result
 
 
 @BENCH.verb("sub", example="%nats bench sub foo --msgs 1000000")
 @click.argument("subject")
-@MULTI
-@MEASURED
+@MULTISUBJECT
+@RUN_FLAGS
 async def sub(context: Context, **flags: Any) -> Receiving:
     """Subscribe, and go on: what is measured stands in the handle when all messages came.
 
     Publish to it in the next line: %nats bench pub SUBJECT. Each of the clients gets every message. The
     time is that from the first message to the last.
     """
-    job = Job(context, "sub", flags, shared=False)
+    job = BenchJob(context, "sub", flags, shared=False)
     subject = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")
 
     def summarize(count: int) -> str:

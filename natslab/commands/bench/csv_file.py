@@ -14,33 +14,41 @@ from natslab.commands.common import client_errors
 from natslab.errors import ClientError
 
 _COLUMNS = ["#RunID", "ClientID", "MsgCount", "MsgBytes", "MsgsPerSec", "BytesPerSec", "DurationSecs"]
-_WAITS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]
+_LATENCY_COLUMNS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]
 
 
-def write(path: Path, meters: list[Meter]) -> None:
+def write_csv(path: Path, meters: list[Meter]) -> None:
     """Write a CSV file with one row per client's meter. Raises ClientError if it cannot be written."""
     has_latencies = any(meter.waits for meter in meters)
     run_id = secrets.token_hex(11)
     table = io.StringIO()
     writer = csv.writer(table)
-    writer.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _WAITS if has_latencies)])
+    writer.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _LATENCY_COLUMNS if has_latencies)])
     for number, meter in enumerate(meters):
         rates = [round(meter.rate), meter.rate * meter.bytes / max(1, meter.count), meter.seconds]
         writer.writerow(
-            [run_id, number, meter.count, meter.bytes, *rates, *(_waits(meter) if has_latencies else ())]
+            [
+                run_id,
+                number,
+                meter.count,
+                meter.bytes,
+                *rates,
+                *(_latency_stats(meter) if has_latencies else ()),
+            ]
         )
     try:
         write_atomic(path, table.getvalue())
     except OSError as e:
         raise ClientError(
-            f"{str(path)!r} cannot be written: {client_errors.said(e.strerror or e)}.", "Name another file."
+            f"{str(path)!r} cannot be written: {client_errors.error_text(e.strerror or e)}.",
+            "Name another file.",
         ) from None
 
 
-def _waits(meter: Meter) -> list[float]:
+def _latency_stats(meter: Meter) -> list[float]:
     """Return a meter's min, mean, max, percentiles and standard deviation in microseconds; zeros if none."""
     if not meter.waits:
-        return [0.0] * len(_WAITS)
+        return [0.0] * len(_LATENCY_COLUMNS)
     count = sum(meter.waits.values())
     mean = meter.waited / count
     squares = sum(

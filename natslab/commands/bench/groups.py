@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-from natslab.commands.bench.flags import BENCH, MEASURED, SLEEP
-from natslab.commands.common.flags import flag, together
+from natslab.commands.bench.flags import BENCH, RUN_FLAGS, SLEEP
+from natslab.commands.common.flags import combine_flags, flag
 
-_OF_STREAM = together(
-    MEASURED, flag("--stream", default="benchstream", show_default=True, help="this stream"), SLEEP
+_STREAM_FLAGS = combine_flags(
+    RUN_FLAGS, flag("--stream", default="benchstream", show_default=True, help="this stream"), SLEEP
 )
-_OF_BUCKET = together(
-    MEASURED, flag("--bucket", default="benchbucket", show_default=True, help="this bucket"), SLEEP
+_BUCKET_FLAGS = combine_flags(
+    RUN_FLAGS, flag("--bucket", default="benchbucket", show_default=True, help="this bucket"), SLEEP
 )
-_OF_SERVICE = together(SLEEP, MEASURED)
+_SERVICE_FLAGS = combine_flags(SLEEP, RUN_FLAGS)
 
-BENCH_JS = BENCH.group("js", help="Streams: publish, consume, get.", group_flags=_OF_STREAM, why=BENCH.why)
-JS_PUB = BENCH_JS.group("pub", help="Publish to a stream.", group_flags=_OF_STREAM, why=BENCH.why)
+BENCH_JS = BENCH.group("js", help="Streams: publish, consume, get.", group_flags=_STREAM_FLAGS, why=BENCH.why)
+JS_PUB = BENCH_JS.group("pub", help="Publish to a stream.", group_flags=_STREAM_FLAGS, why=BENCH.why)
 JS_GET = BENCH_JS.group(
-    "get", help="Read a stream without a consumer.", group_flags=_OF_STREAM, why=BENCH.why
+    "get", help="Read a stream without a consumer.", group_flags=_STREAM_FLAGS, why=BENCH.why
 )
-BENCH_KV = BENCH.group("kv", help="Key-value buckets: put, get.", group_flags=_OF_BUCKET, why=BENCH.why)
-BENCH_SERVICE = BENCH.group("service", help="Requests and answers.", group_flags=_OF_SERVICE, why=BENCH.why)
+BENCH_KV = BENCH.group("kv", help="Key-value buckets: put, get.", group_flags=_BUCKET_FLAGS, why=BENCH.why)
+BENCH_SERVICE = BENCH.group(
+    "service", help="Requests and answers.", group_flags=_SERVICE_FLAGS, why=BENCH.why
+)

@@ -13,7 +13,7 @@ from natslab.tape.event import Snap
 from natslab.tape.measurements import BINS, Benchmark
 
 #: Flags that shape the load. Others, such as a header or an address, may hold a secret.
-_SHAPING = (
+_LOAD_FLAGS = (
     "size", "clients", "batch", "replicas", "storage", "persistasync", "dedup", "multisubject", "acks",
     "doubleack", "max_outstanding_acks", "throughput", "rate", "sleep", "stream", "bucket",
 )  # fmt: skip
@@ -25,9 +25,9 @@ def record(context: Context, label: str, meter: Meter, rate: float, loop: str) -
     `label` identifies the run, `rate` is in messages a second, and `loop` names the method, such as "open
     loop".
     """
-    if context.elsewhere and context.attached is None:
+    if context.is_external and context.attached is None:
         return
-    parts = [context.path.removeprefix("nats ").removeprefix("bench "), label, *_flags(context)]
+    parts = [context.path.removeprefix("nats ").removeprefix("bench "), label, *_load_flags(context)]
     run = Benchmark(list(filter(None, parts)), meter.count, rate, loop)
     if meter.waits:
         run.percentiles = {f"p{p}": meter.percentile(p / 100) for p in (50, 90, 99)} | {"max": meter.longest}
@@ -40,14 +40,14 @@ def record(context: Context, label: str, meter: Meter, rate: float, loop: str) -
         tape.append(Snap(t=tape.now(), source="bench", what="bench", data=msgspec.to_builtins(run)))
 
 
-def _flags(context: Context) -> list[str]:
+def _load_flags(context: Context) -> list[str]:
     """Return the load-shaping flags that the user gave, as strings such as "--size 16".
 
     They are built from the values, because in a loop the command's text is the same for every run.
     """
     flags = []
-    for name in _SHAPING:
-        if name in context.given and (value := context.values.get(name)):
+    for name in _LOAD_FLAGS:
+        if name in context.explicit and (value := context.values.get(name)):
             flag = f"--{name.replace('_', '-')}"
             text = format_ns(round(value * 1e9)) if name == "sleep" else value
             flags.append(flag if value is True else f"{flag} {text}")

@@ -6,71 +6,75 @@ import contextlib
 from typing import Any
 
 from natslab.clients.keyvalue import check_bucket
-from natslab.commands.bench.flags import BESIDE, PACE, PURGE, STORAGE
+from natslab.commands.bench.flags import NATS_PY, PACE_FLAGS, PURGE, STORAGE_FLAGS
 from natslab.commands.bench.groups import BENCH_KV
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
-from natslab.commands.bench.streams import Counted, room
-from natslab.commands.buckets.config import HISTORY, kv_stream
+from natslab.commands.bench.running import BenchJob
+from natslab.commands.bench.streams import StreamCounter, max_bytes_for
+from natslab.commands.buckets.config import MAX_HISTORY, kv_stream_config
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, Number, flag
 from natslab.errors import NatslabError
 
-_OWN = "benchbucket"  # a run creates this one if it does not exist
+_DEFAULT_BUCKET = "benchbucket"  # a run creates this one if it does not exist
 _RANDOM = flag(
     "--randomize", type=NUMBER, default=0, help="keys by chance, so many of them; 0: one after the other"
 )
 
 
 @BENCH_KV.verb("put", example="%nats bench kv put --msgs 20000")
-@STORAGE
+@STORAGE_FLAGS
 @flag(
-    "--history", type=Number(1, HISTORY), default=1, show_default=True, help="values of a key that are kept"
+    "--history",
+    type=Number(1, MAX_HISTORY),
+    default=1,
+    show_default=True,
+    help="values of a key that are kept",
 )
 @PURGE
 @_RANDOM
-@PACE
-@BESIDE
+@PACE_FLAGS
+@NATS_PY
 async def put(context: Context, **flags: Any) -> Measured:
     """Put values one after the other; the keys are 0, 1, 2, …"""
     bucket = check_bucket(flags["bucket"])
-    job = Job(context, "kv-put", flags)
+    job = BenchJob(context, "kv-put", flags)
     async with context.jetstream(named=False) as api:
         job.spec["api"] = api.prefix
         if flags["purge"]:  # the only way to remove all keys at once
             with contextlib.suppress(NatslabError):
                 await api.call(f"STREAM.DELETE.KV_{bucket}")
-        if bucket == _OWN or flags["purge"]:
+        if bucket == _DEFAULT_BUCKET or flags["purge"]:
             settings = {
                 "history": flags["history"],
                 "storage": flags["storage"],
                 "num_replicas": flags["replicas"],
             }
-            config = kv_stream(bucket, {**settings, "max_bytes": room(context, flags)})
+            config = kv_stream_config(bucket, {**settings, "max_bytes": max_bytes_for(context, flags)})
             await api.call(f"STREAM.CREATE.KV_{bucket}", config)
-        counter = Counted(api, f"KV_{bucket}")
+        counter = StreamCounter(api, f"KV_{bucket}")
         await counter.begin(hint=f"Make it first: %js kv add {bucket}")
         meters, server_count = await job.measure()
         await counter.end()
-        comparison = await job.beside()
-    fields = {"benchmark": "kv-put", "bucket": bucket, "size": len(job.payload), "stored": counter.new}
-    summary, counts = counter.compared(job, meters, server_count)
+        comparison = await job.measure_nats_py()
+    fields = {"benchmark": "kv-put", "bucket": bucket, "size": len(job.payload), "stored": counter.added}
+    summary, counts = counter.compare_counts(job, meters, server_count)
     return Measured(job, meters, lambda _: summary, fields, counts, comparison)
 
 
 @BENCH_KV.verb("get", example="%nats bench kv get --msgs 20000")
 @_RANDOM
-@BESIDE
+@NATS_PY
 async def get(context: Context, **flags: Any) -> Measured:
     """Get values one after the other, by the keys that `bench kv put` has made."""
     bucket = check_bucket(flags["bucket"])
     async with context.jetstream(named=False) as api:
-        job = Job(context, "kv-get", flags, api=api.prefix)
-        counter = Counted(api, f"KV_{bucket}")
+        job = BenchJob(context, "kv-get", flags, api=api.prefix)
+        counter = StreamCounter(api, f"KV_{bucket}")
         await counter.begin(hint="Put some values first: %nats bench kv put")
         meters, _ = await job.measure()
-        comparison = await job.beside()
+        comparison = await job.measure_nats_py()
     return Measured(
-        job, meters, lambda count: f"{count:,} values got from {bucket}{job.by}",
+        job, meters, lambda count: f"{count:,} values got from {bucket}{job.by_clients}",
         {"benchmark": "kv-get", "bucket": bucket}, beside=comparison,
     )  # fmt: skip

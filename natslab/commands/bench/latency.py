@@ -14,17 +14,17 @@ from natslab.bench.latency import measure
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import BenchError, RawClient
 from natslab.commands.bench import history
-from natslab.commands.bench.running import Place
+from natslab.commands.bench.running import BenchServer
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FILE, Number, flag
 from natslab.commands.common.registry import NATS
-from natslab.commands.common.results import Result, counted
-from natslab.commands.common.server_names import place
+from natslab.commands.common.results import Result, pluralize
+from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.servers.process.disk import write
 
-_PARTS = (10, 25, 50, 75, 90, 99, 99.9, 99.99, 100)
-_MOST = 1_000_000  # per run
+_PERCENTILES = (10, 25, 50, 75, 90, 99, 99.9, 99.99, 100)
+_MAX_MESSAGES = 1_000_000  # per run
 
 
 class Latency(Result):
@@ -48,7 +48,7 @@ class Latency(Result):
     def text(self) -> str:
         """Return the message count and route, then a line with the latency percentiles and the maximum."""
         percentiles = ", ".join(f"{p:g} % within {format_wait(self.within(p))}" for p in (50, 90, 99, 99.9))
-        summary = f"{counted(len(self.took), 'message')} of {in_bytes(self.size)} went {self.where}"
+        summary = f"{pluralize(len(self.took), 'message')} of {in_bytes(self.size)} went {self.where}"
         return f"{summary}\nmeasured: {percentiles}, the last after {format_wait(self.took[-1])}"
 
     def json(self) -> Any:
@@ -56,7 +56,7 @@ class Latency(Result):
         return {
             "messages": len(self.took),
             "size": self.size,
-            "percentiles": {f"{p:g}": self.within(p) / 1e9 for p in _PARTS},
+            "percentiles": {f"{p:g}": self.within(p) / 1e9 for p in _PERCENTILES},
             "min": self.took[0] / 1e9,
             "max": self.took[-1] / 1e9,
         }
@@ -65,7 +65,7 @@ class Latency(Result):
         """Write each latency to PATH.raw and their distribution to PATH.histogram, in milliseconds."""
         write(Path(f"{path}.raw"), "".join(f"{1000 * secs:f}\n" for secs in self.times))
         rows = ["Value    Percentile    TotalCount    1/(1-Percentile)\n\n"]
-        for percent in _PARTS:
+        for percent in _PERCENTILES:
             value, fraction = self.within(percent) / 1e6, percent / 100
             count = sum(ns <= self.within(percent) for ns in self.took)
             inverse = f"{1 / (1 - fraction):f}" if fraction < 1 else "inf"
@@ -93,13 +93,13 @@ async def latency(
 ) -> Latency:
     """Measure how long messages take from one server to another."""
     count = round(rate * duration)
-    if not 0 < count <= _MOST:
+    if not 0 < count <= _MAX_MESSAGES:
         raise CommandError(
-            f"{rate:,} a second for {duration:g} s are {count:,} messages; it can be 1 to {_MOST:,}.",
+            f"{rate:,} a second for {duration:g} s are {count:,} messages; it can be 1 to {_MAX_MESSAGES:,}.",
             "Change --rate or --duration.",
         )
-    first = Place(context)
-    second = Place(_at(context, server_b))
+    first = BenchServer(context)
+    second = BenchServer(_context_for(context, server_b))
     route = f"from {first.name} to {second.name}" if first.name and second.name else "to the second server"
     stopped = threading.Event()
 
@@ -108,7 +108,7 @@ async def latency(
         clients: list[RawClient] = []
         try:
             for server, name in ((first, "latency-pub"), (second, "latency-sub")):
-                login = {"name": context.name(name), **server.login}
+                login = {"name": context.client_name(name), **server.login}
                 clients.append(RawClient(server.host, server.port, login, context.timeout))
             if size > (max_payload := clients[0].info.get("max_payload", 0)):
                 raise BenchError(f"A message has {max_payload:,} bytes at most.", "Give a smaller --size.")
@@ -138,14 +138,14 @@ async def latency(
     return result
 
 
-def _at(context: Context, server: str) -> Context:
+def _context_for(context: Context, server: str) -> Context:
     """Return a new Context with the same credentials that targets `server`: a lab server or a URL."""
     common = dict(context.common)
     if "://" in server or ":" in server:
         common |= {"server_url": server, "on": None}
     else:
         try:
-            common |= {"on": place(server, context.lab).name, "server_url": None}
+            common |= {"on": resolve_server(server, context.lab).name, "server_url": None}
         except LabError:
             common |= {"server_url": server, "on": None}
     return Context(context.text, context.path, common, None)

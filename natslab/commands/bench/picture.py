@@ -16,11 +16,11 @@ if TYPE_CHECKING:
     from natslab.commands.bench.results import Measured
 
 _LEFT, _RIGHT = 24.0, 700.0  # the plot area; labels go to its right
-_BARS = 110
-_WIDEST = 14.0  # a few wide bars would look like one solid block
-_COMMAS = re.compile(r"(?<!\S)\d{1,3}(?:,\d{3})+\b")
-_SHORT = 0.5  # a shorter run has too few samples for a chart
-_SIGNS: dict[str, tuple[str, Literal["circle", "tick", "square"]]] = {
+_MAX_BARS = 110
+_MAX_BAR_WIDTH = 14.0  # a few wide bars would look like one solid block
+_GROUPED_NUMBER = re.compile(r"(?<!\S)\d{1,3}(?:,\d{3})+\b")
+_MIN_CHART_SECONDS = 0.5  # a shorter run has too few samples for a chart
+_LEGEND_STYLES: dict[str, tuple[str, Literal["circle", "tick", "square"]]] = {
     "sent": ("flight fill", "circle"),
     "asked": ("flight fill", "circle"),
     "acked": ("done fill", "tick"),
@@ -30,30 +30,32 @@ _SIGNS: dict[str, tuple[str, Literal["circle", "tick", "square"]]] = {
 
 
 #: The latency percentiles that are shown: label -> fraction.
-PARTS = {"half": 0.5, "90 %": 0.9, "99 %": 0.99, "99.9 %": 0.999}
+PERCENTILES = {"half": 0.5, "90 %": 0.9, "99 %": 0.99, "99.9 %": 0.999}
 
 
-def scene(run: Measured) -> Scene:
+def draw_benchmark(run: Measured) -> Scene:
     """Return a benchmark's result as a Scene: throughput chart, latency histogram, notes and command."""
     pen = Pen("bench")
     y = 142.0
-    if run.seconds >= _SHORT and run.rate:
-        y = _course(pen, run, y)
+    if run.seconds >= _MIN_CHART_SECONDS and run.rate:
+        y = _draw_throughput(pen, run, y)
     elif run.rate:
         took = format_wait(round(run.seconds * 1e9))
-        _title(pen, "course", y, "Messages a second", f"{took} are too short for a chart: give more --msgs")
+        _draw_title(
+            pen, "course", y, "Messages a second", f"{took} are too short for a chart: give more --msgs"
+        )
         y += 38
     if run.meter.waits:
-        y = _answers(pen, run, y)
-    y = _heard(pen, run, y)
+        y = _draw_latencies(pen, run, y)
+    y = _draw_notes(pen, run, y)
     pen.rect("ground", _LEFT, y, 852, 48, "panel2 fill", 8)
     pen.label("line", 40, y + 20, f"%{run.line}", "t12 mono", room=820)
     pen.label("where", 40, y + 38, f"{run.where}. Another machine gives other numbers.", "t11 ink3", room=820)
     headline = "Too few messages to tell how fast they were."
     if run.rate:
-        headline = f"{figure(run.rate)} messages a second."
+        headline = f"{format_rate(run.rate)} messages a second."
         if run.beside:
-            headline += "".join(f" With {name}: {figure(rate)}." for name, rate in run.beside.items())
+            headline += "".join(f" With {name}: {format_rate(rate)}." for name, rate in run.beside.items())
     return Scene(
         view="bench",
         title="Benchmark",
@@ -61,37 +63,37 @@ def scene(run: Measured) -> Scene:
         lab=run.lab,
         servers=run.servers,
         sentence=[(headline, "")],
-        note=[(fit(_spaced(f"{run.did}."), 852, "t13"), "")],
+        note=[(fit(_space_thousands(f"{run.did}."), 852, "t13"), "")],
         marks=pen.marks,
-        legend=[Legend(*_SIGNS[word], word, count) for word, count in run.counts.items()],
+        legend=[Legend(*_LEGEND_STYLES[word], word, count) for word, count in run.counts.items()],
     )
 
 
-def figure(number: float) -> str:
+def format_rate(number: float) -> str:
     """Return a number rounded to three significant digits, with spaces between thousands."""
     digits = max(0, len(str(round(number))) - 3)
     return format_int(round(number / 10**digits) * 10**digits)
 
 
-def _spaced(text: str) -> str:
+def _space_thousands(text: str) -> str:
     """Return the text with its numbers written as views write them: "20,000" becomes "20 000"."""
-    return _COMMAS.sub(lambda number: format_int(int(number[0].replace(",", ""))), text)
+    return _GROUPED_NUMBER.sub(lambda number: format_int(int(number[0].replace(",", ""))), text)
 
 
-def _title(pen: Pen, key: str, y: float, title: str, subtitle: str) -> None:
+def _draw_title(pen: Pen, key: str, y: float, title: str, subtitle: str) -> None:
     """Draw a chart's bold title and its subtitle on the baseline `y`."""
     pen.label(f"{key}/title", _LEFT, y, [(title, "t14 w6"), (f"  {subtitle}", "t12 ink3")])
 
 
-def _course(pen: Pen, run: Measured, y: float) -> float:
+def _draw_throughput(pen: Pen, run: Measured, y: float) -> float:
     """Draw the message rate over time as bars, with a line for each mean; return the y below the chart."""
-    rates, tenths = course(run.meter)
+    rates, tenths = rate_series(run.meter)
     y_max = max([*rates, run.rate, *run.beside.values()]) * 1.04
     top, base = y + 14, y + 154
     subtitle = "a bar is a tenth of a second" if tenths == 1 else f"a bar is {tenths / 10:g} s"
-    _title(pen, "course", y, "Messages a second", subtitle)
+    _draw_title(pen, "course", y, "Messages a second", subtitle)
     pitch = (_RIGHT - _LEFT) / len(rates)
-    width = min(_WIDEST, pitch - 1 if pitch > 4 else pitch)
+    width = min(_MAX_BAR_WIDTH, pitch - 1 if pitch > 4 else pitch)
     colour = "done fill" if run.meter.waits else "flight fill"  # whether messages got replies
     for i, rate in enumerate(rates):
         height = (base - top) * rate / y_max
@@ -117,12 +119,12 @@ def _course(pen: Pen, run: Measured, y: float) -> float:
         pen.path(f"course/{name}/under", d, "edge ground", 4)
         pen.path(f"course/{name}", d, "edge ink" if is_this_run else "edge ink2", 1.5 if is_this_run else 1)
         label_y = min(line_y + 5, label_y - 17)  # keep the labels of close lines apart
-        label = [(figure(rate), "t14 w6"), (f"  {name}", "t12" if is_this_run else "t12 ink2")]
+        label = [(format_rate(rate), "t14 w6"), (f"  {name}", "t12" if is_this_run else "t12 ink2")]
         pen.label(f"course/{name}/words", _RIGHT + 12, label_y, label)
     return base + 52
 
 
-def course(meter: Meter) -> tuple[list[float], int]:
+def rate_series(meter: Meter) -> tuple[list[float], int]:
     """Return the message rate per second for each bar, and how many tenths of a second a bar covers."""
     counts = [
         (meter.series.get(window, 0), WINDOW)
@@ -135,15 +137,15 @@ def course(meter: Meter) -> tuple[list[float], int]:
         if counts[end][1] < WINDOW / 2 and len(counts) > 1:
             counts[neighbour] = counts[end][0] + counts[neighbour][0], counts[end][1] + counts[neighbour][1]
             del counts[end]
-    tenths = math.ceil(len(counts) / _BARS)
+    tenths = math.ceil(len(counts) / _MAX_BARS)
     groups = [counts[i : i + tenths] for i in range(0, len(counts), tenths)]
     return [sum(n for n, _ in group) / sum(ns for _, ns in group) * 1e9 for group in groups], tenths
 
 
-def _answers(pen: Pen, run: Measured, y: float) -> float:
+def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
     """Draw a logarithmic histogram of the latencies with percentile markers; return the y below it."""
     meter = run.meter
-    _title(pen, "answers", y, "Time to an answer", "from sending to answer, on a logarithmic scale")
+    _draw_title(pen, "answers", y, "Time to an answer", "from sending to answer, on a logarithmic scale")
     step = BUCKETS_PER_DECADE // 20
     bins: dict[int, int] = {}
     for bucket, n in meter.waits.items():
@@ -176,7 +178,7 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
                 last_x = x
     used_x = _LEFT - 8
     crowded = []  # labels that do not fit above the bars
-    for name, ns in [*((n, meter.percentile(p)) for n, p in PARTS.items()), ("longest", meter.longest)]:
+    for name, ns in [*((n, meter.percentile(p)) for n, p in PERCENTILES.items()), ("longest", meter.longest)]:
         x = min(_RIGHT, _LEFT + (math.log10(max(ns, 1)) * 20 - first) * width)
         label_width = max(text_width(name, "t11"), text_width(format_wait(ns), "t12 w6")) + 10
         if x - label_width < used_x:
@@ -187,16 +189,16 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
         pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t11 ink3 end")
         pen.label(f"answers/{name}/time", x - 5, y + 41, format_wait(ns), "t12 w6 end")
         used_x = x
-    for i, line in enumerate([*crowded, *wrapped([(_spaced(run.loop), "t12 ink2")], 160, 6)]):
+    for i, line in enumerate([*crowded, *wrapped([(_space_thousands(run.loop), "t12 ink2")], 160, 6)]):
         pen.label(f"answers/loop/{i}", _RIGHT + 16, y + 28 + 17 * i, line)
     return base + 52
 
 
-def _heard(pen: Pen, run: Measured, y: float) -> float:
+def _draw_notes(pen: Pen, run: Measured, y: float) -> float:
     """Draw the receivers' results and the run's notes, one per line, and return the y below them."""
     lines = [line for receiver in run.heard for line in receiver.text().splitlines()]
     for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
-        pen.label(f"more/{i}", _LEFT, y + 18 * i, _spaced(line), "t12 ink2", room=852)
+        pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", room=852)
         if i == len(lines) + len(run.notes) - 1:
             return y + 18 * i + 18
     return y - 12

@@ -7,7 +7,7 @@ from typing import Any
 
 from natslab.bench.processes import Refused, Run
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
+from natslab.commands.bench.running import BenchJob
 from natslab.commands.common import client_errors
 from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
@@ -20,16 +20,16 @@ class Receiving(Handle):
     """
 
     def __init__(
-        self, job: Job, kind: str, what: str, summarize: Callable[[int], str], unit: str = "messages"
+        self, job: BenchJob, kind: str, what: str, summarize: Callable[[int], str], unit: str = "messages"
     ) -> None:
         super().__init__(job.context, kind, what, job.total)
         self.name = str(job.spec["login"]["name"])
         self.subject = str(job.flags.get("subject", ""))
         self.result: Measured | None = None
         self._job = job
-        self._came = summarize
+        self._summarize = summarize
         self._unit = unit
-        self._run = Run(self._heard)
+        self._run = Run(self._on_progress)
 
     async def go(self) -> None:
         """Start the worker processes and register the job; on return the server has every subscription."""
@@ -39,32 +39,32 @@ class Receiving(Handle):
             self._run.kill()
             raise
         self.register()
-        self._place.spawn(self._follow())
+        self._context.spawn(self._await_result())
 
     def hears(self, subject: str) -> bool:
         """Return whether this benchmark subscribes to exactly `subject`."""
         return self.subject == subject
 
-    def _heard(self, count: int) -> None:
+    def _on_progress(self, count: int) -> None:
         """Set `count` to the number of messages received so far, and wake those who wait on the job."""
         self.count = count
-        self._news.set()
+        self._changed.set()
 
-    async def _follow(self) -> None:
+    async def _await_result(self) -> None:
         """Wait for the workers, store their Measured in `result`, and end the job; on failure, as broken."""
         try:
             meters = await self._run.results()
             fields = {"benchmark": self.kind, "subject": self.subject}
-            self.result = Measured(self._job, meters, self._came, fields)
+            self.result = Measured(self._job, meters, self._summarize, fields)
         except (NatslabError, Refused) as e:
             if not self.why:
                 self.broken = True
-                await self.finish(client_errors.said(e.args[0]))
+                await self.finish(client_errors.error_text(e.args[0]))
             return
         self.count = self.result.count
         await self.finish("all came" if self.count >= self.limit else "nothing came any more")
 
-    def _ended(self) -> None:
+    def _on_end(self) -> None:
         """Stop the worker processes."""
         self._run.kill()
 
@@ -73,16 +73,16 @@ class Receiving(Handle):
     async def lines(self) -> list[bytes]:
         """Wait for the job to end, and return its text as one terminal line; [] on later calls."""
         await self._closed.wait()
-        printed, self._shown = self._shown, 1
+        printed, self._printed_count = self._printed_count, 1
         return [] if printed else [self.text().encode()]
 
     def text(self) -> str:
         """Return the result's text once there is one; otherwise the count so far, and any reason it ended."""
         if self.result is not None:
             return self.result.text()
-        return self._lead() + (f"; it ended: {self.why}" if self.ended else "")
+        return self._caption() + (f"; it ended: {self.why}" if self.ended else "")
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the job's heading, such as "bench sub foo as bench-sub: 5 of 100 messages"."""
         out_of = f" of {self.limit:,}" if self.limit else ""
         return f"{self.what} as {self.name}: {self.count:,}{out_of} {self._unit}"

@@ -9,7 +9,7 @@ from typing import Any
 from natslab._util.text import format_size, format_wait
 from natslab.bench.meter import Meter, bucket_of
 from natslab.commands.bench import csv_file, history, picture
-from natslab.commands.bench.running import Job
+from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.results import Result
 from natslab.drawing.svg import to_svg
 
@@ -30,7 +30,7 @@ class Measured(Result):
 
     def __init__(
         self,
-        job: Job,
+        job: BenchJob,
         meters: list[Meter],
         did: Callable[[int], str],
         facts: dict[str, Any],
@@ -52,8 +52,8 @@ class Measured(Result):
         self.heard: list[Result] = []  # the session's `bench sub` jobs that received it
         self.did = did(self.count)
         self.counts = counts or {}
-        self.lab, self.servers = job.place.seen(job.context)
-        self.loop = job.loop
+        self.lab, self.servers = job.server.describe_lab(job.context)
+        self.loop = job.loop_description
         self.where = f"{format_size(len(job.payload))} each, {os.cpu_count()} processors"
         #: The rates of other clients on the same benchmark, by name, in messages a second.
         self.beside = beside or {}
@@ -62,7 +62,7 @@ class Measured(Result):
         if job.flags.get("nats_py") and (job.spec["rate"] or job.flags.get("sleep")):
             self.warn("nats-py ran at full speed; --throughput and --sleep do not apply to it.")
         if job.flags["csv"] is not None:
-            csv_file.write(job.flags["csv"], meters)
+            csv_file.write_csv(job.flags["csv"], meters)
             self.notes.append(f"what each client measured is in {job.flags['csv']}.")
 
     def text(self) -> str:
@@ -90,7 +90,7 @@ class Measured(Result):
         if self.meter.waits:
             percentiles = ", ".join(
                 f"{name} within {format_wait(self.meter.percentile(fraction))}"
-                for name, fraction in picture.PARTS.items()
+                for name, fraction in picture.PERCENTILES.items()
             )
             text += f"; answers: {percentiles}, the last after {format_wait(self.meter.longest)}"
         return text
@@ -98,7 +98,11 @@ class Measured(Result):
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
         """Return Jupyter's MIME bundle: the text and, unless --json was given, the chart as SVG."""
         bundle = {"text/plain": repr(self)}
-        return bundle if self.shown_as_json else {**bundle, "image/svg+xml": to_svg(picture.scene(self))}
+        return (
+            bundle
+            if self.shown_as_json
+            else {**bundle, "image/svg+xml": to_svg(picture.draw_benchmark(self))}
+        )
 
     def json(self) -> Any:
         """Return a dict of the counts, rates, latencies (in seconds) and messages per tenth of a second."""

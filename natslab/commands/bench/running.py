@@ -18,19 +18,19 @@ from natslab.clients.address import Address, parse_addresses
 from natslab.clients.subject import check_subject
 from natslab.commands.common import client_errors, login_files
 from natslab.commands.common.context import Context
-from natslab.commands.core.message import header_of
+from natslab.commands.core.message import parse_header
 from natslab.errors import ClientError, CommandError
 
-_LONGEST = 3600.0  # the longest that a run may be planned to take
-_PARTS = 20  # characters of the progress bar
+_MAX_SECONDS = 3600.0  # the longest that a run may be planned to take
+_BAR_WIDTH = 20  # characters of the progress bar
 #: Flags that are passed to the workers unchanged.
-_TOLD = (
+_WORKER_FLAGS = (
     "subject", "sleep", "multisubject", "multisubjectmax", "multisubjectrandomize", "batch", "stream",
     "consumer", "acks", "doubleack", "filter", "bucket", "randomize", "max_outstanding_acks",
 )  # fmt: skip
 
 
-class Place:
+class BenchServer:
     """The server that a benchmark connects to, and the `login` for it. `name` is "" outside the lab."""
 
     def __init__(self, context: Context) -> None:
@@ -38,18 +38,18 @@ class Place:
         if flags.get("socks_proxy"):
             raise CommandError("bench connects without a proxy.", "Leave out --socks-proxy.")
         self.name = ""
-        if context.elsewhere and flags.get("server_url"):
+        if context.is_external and flags.get("server_url"):
             address = _first_reachable(context.addresses(), context.timeout)
             credentials = context.credentials().with_userinfo(address.userinfo)
         else:
-            context.alive()
+            context.require_running()
             fleet = context.lab.fleet
             home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
             self.name = str(flags.get("on") or "") or (home or fleet.topology.home)[0]
             login = context.lab_login(self.name)
             address = parse_addresses(login["servers"][0])[0]
             lab_flags = {**login, "creds": login.get("user_credentials"), "nkey": login.get("nkeys_seed")}
-            credentials = login_files.from_flags(flags if context.elsewhere else lab_flags, in_url=False)
+            credentials = login_files.from_flags(flags if context.is_external else lab_flags, in_url=False)
         self.host, self.port = address.host, address.port
         self.login: dict[str, Any] = {**credentials.unsigned_fields()}
         if credentials.seed:
@@ -61,7 +61,7 @@ class Place:
             check_subject(prefix)
             self.login["inbox"] = prefix
 
-    def seen(self, context: Context) -> tuple[str, list[tuple[str, str]]]:
+    def describe_lab(self, context: Context) -> tuple[str, list[tuple[str, str]]]:
         """Return the lab's name and each server's (name, state); if external, "elsewhere" and the host."""
         if not self.name:
             return "elsewhere", [(self.host, "up")]
@@ -79,7 +79,7 @@ def _first_reachable(addresses: list[Address], timeout: float) -> Address:
     return addresses[-1]
 
 
-class Job:
+class BenchJob:
     """The specification of a benchmark for its worker processes, and the methods that run it.
 
     Parameters
@@ -103,34 +103,36 @@ class Job:
     ) -> None:
         self.context = context
         self.flags = flags
-        self.place = Place(context)
-        if flags.get("nats_py") and self.place.login.keys() - {"user", "pass", "auth_token", "tls"}:
+        self.server = BenchServer(context)
+        if flags.get("nats_py") and self.server.login.keys() - {"user", "pass", "auth_token", "tls"}:
             raise CommandError(
                 "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
             )
-        self.msgs: int = flags["msgs"] if run == "serve" else _planned(flags)  # a service has no end
+        self.msgs: int = flags["msgs"] if run == "serve" else _planned_messages(flags)  # a service has no end
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
         self.total = self.msgs if shared else self.msgs * self.clients
         if subject := flags.get("subject"):
             check_subject(subject)
-        self.payload = _payload(flags)
+        self.payload = _load_payload(flags)
         self.spec: dict[str, Any] = {
             "run": run,
-            "host": self.place.host,
-            "port": self.place.port,
-            "login": {"name": context.name(f"bench-{run}"), **self.place.login},
+            "host": self.server.host,
+            "port": self.server.port,
+            "login": {"name": context.client_name(f"bench-{run}"), **self.server.login},
             "patience": context.timeout,
-            "headers": [header_of(h) for h in flags.get("header", ())],
+            "headers": [parse_header(h) for h in flags.get("header", ())],
             "rate": flags.get("throughput", 0) / self.clients,
-            **{name: flags[name] for name in _TOLD if name in flags},
+            **{name: flags[name] for name in _WORKER_FLAGS if name in flags},
             **extra,
             "clients": [
                 {**share, **fields}
-                for share, fields in zip(self._parts(shared), per_client or [{}] * self.clients, strict=True)
+                for share, fields in zip(
+                    self._split_messages(shared), per_client or [{}] * self.clients, strict=True
+                )
             ],
         }
 
-    def _parts(self, shared: bool) -> list[dict[str, Any]]:
+    def _split_messages(self, shared: bool) -> list[dict[str, Any]]:
         """Return each client's share: its "first" message, its "msgs" count and, if shared, its "phase"."""
         if not shared:
             return [{"first": 0, "msgs": self.msgs}] * self.clients
@@ -152,7 +154,7 @@ class Job:
             await run.start(self.spec, self.payload)
         except (Refused, ClientError) as e:
             if REFUSED.search(str(e)) or any(marker in str(e) for marker in ("_ssl.c", "TLS", "closed")):
-                await (await self.context.open("bench")).close()
+                await (await self.context.connect("bench")).close()
             raise
 
     async def measure(self) -> tuple[list[Meter], int | None]:
@@ -160,16 +162,16 @@ class Job:
 
         That count is None if it is unavailable, as for an external server.
         """
-        run = Run(self._progress)
+        run = Run(self._show_progress)
         try:
-            with self.context.lab.measured() if self.place.name else contextlib.nullcontext():
+            with self.context.lab.measured() if self.server.name else contextlib.nullcontext():
                 await self.start(run)
                 meters = await run.results()
-            return meters, await self._counted(run.cids)
+            return meters, await self._fetch_server_count(run.cids)
         finally:
             run.kill()
 
-    async def beside(self) -> dict[str, float]:
+    async def measure_nats_py(self) -> dict[str, float]:
         """With --nats-py, rerun the benchmark with nats-py and return {"nats-py": rate}; else {}."""
         if not self.flags.get("nats_py"):
             return {}
@@ -184,22 +186,22 @@ class Job:
             total.merge(meter.to_dict())
         return {"nats-py": total.rate}
 
-    def _progress(self, count: int) -> None:
+    def _show_progress(self, count: int) -> None:
         """Show a progress bar for `count` messages of the total, unless --no-progress was given."""
         if self.flags["progress"]:
             fraction = count / self.total
-            filled = round(fraction * _PARTS)
-            bar = "█" * filled + "░" * (_PARTS - filled)
-            self.context.waits(f"{bar} {fraction:.0%}, {count:,} of {self.total:,} messages")
+            filled = round(fraction * _BAR_WIDTH)
+            bar = "█" * filled + "░" * (_BAR_WIDTH - filled)
+            self.context.show_progress(f"{bar} {fraction:.0%}, {count:,} of {self.total:,} messages")
 
-    async def _counted(self, cids: list[int]) -> int | None:
+    async def _fetch_server_count(self, cids: list[int]) -> int | None:
         """Return how many messages the lab's server received from these connection ids.
 
         Returns None for an external server, or if it does not list all of the connections.
         """
-        if not self.place.name:
+        if not self.server.name:
             return None
-        connz = await self.context.lab.fleet.ask(self.place.name, "connz", limit=10_000)
+        connz = await self.context.lab.fleet.ask(self.server.name, "connz", limit=10_000)
         connections = [conn for conn in connz.get("connections") or [] if conn["cid"] in cids]
         return sum(conn["in_msgs"] for conn in connections) if len(connections) == len(cids) else None
 
@@ -209,7 +211,7 @@ class Job:
         return bool(self.spec["rate"]) and not self.flags.get("sleep")
 
     @property
-    def loop(self) -> str:
+    def loop_description(self) -> str:
         """A sentence on what the clients wait for before sending more, which defines the measured latency."""
         if self.open_loop:
             rate = f"{self.flags['throughput']:,}"
@@ -224,12 +226,12 @@ class Job:
         return "Closed loop: the next is sent when the answer is there."
 
     @property
-    def by(self) -> str:
+    def by_clients(self) -> str:
         """The phrase " by N clients" for a summary, or "" for one client."""
         return f" by {self.clients} clients" if self.clients > 1 else ""
 
 
-def _planned(flags: dict[str, Any]) -> int:
+def _planned_messages(flags: dict[str, Any]) -> int:
     """Return the number of messages to send: --msgs, or --throughput times --duration.
 
     Raises CommandError for --duration without --throughput, for no message at all, or for a run above an
@@ -244,7 +246,7 @@ def _planned(flags: dict[str, Any]) -> int:
         if not msgs:
             raise CommandError(f"{secs:g} s are too short for one message.", "Give a longer --duration.")
     estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
-    if estimate > _LONGEST:
+    if estimate > _MAX_SECONDS:
         raise CommandError(
             f"That would take {format_ns(int(estimate) * 10**9)}; a run is an hour at most.",
             "Give fewer --msgs.",
@@ -252,7 +254,7 @@ def _planned(flags: dict[str, Any]) -> int:
     return msgs
 
 
-def _payload(flags: dict[str, Any]) -> bytes:
+def _load_payload(flags: dict[str, Any]) -> bytes:
     """Return the contents of the --payload file, or else --size zero bytes. Raises NatslabError."""
     path: Path | None = flags.get("payload")
     if path is None:
@@ -263,5 +265,5 @@ def _payload(flags: dict[str, Any]) -> bytes:
         raise CommandError(f"{str(path)!r} cannot be a payload: {e}.", "Name a smaller file.") from None
     except OSError as e:
         raise ClientError(
-            f"{str(path)!r} cannot be read: {client_errors.said(e)}.", "Check the name of the file."
+            f"{str(path)!r} cannot be read: {client_errors.error_text(e)}.", "Check the name of the file."
         ) from None

@@ -6,11 +6,11 @@ from typing import Any
 
 import click
 
-from natslab.commands.bench.flags import BESIDE, PACE
+from natslab.commands.bench.flags import NATS_PY, PACE_FLAGS
 from natslab.commands.bench.groups import BENCH_SERVICE
 from natslab.commands.bench.receiving import Receiving
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
+from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag
 from natslab.commands.common.results import one_line
@@ -21,16 +21,16 @@ from natslab.commands.core.message import HEADER
 @click.argument("subject")
 @flag("--payload", type=FILE, help="send what is in this file")
 @HEADER
-@PACE
-@BESIDE
+@PACE_FLAGS
+@NATS_PY
 async def request(context: Context, **flags: Any) -> Measured:
     """Ask, wait for the answer, and ask again. Somebody has to serve: %nats bench service serve SUBJECT"""
-    job = Job(context, "request", flags)
+    job = BenchJob(context, "request", flags)
     meters, _ = await job.measure()
-    comparison = await job.beside()
+    comparison = await job.measure_nats_py()
     subject = flags["subject"]
     return Measured(
-        job, meters, lambda count: f"{count:,} requests on {one_line(subject)}{job.by}, all answered",
+        job, meters, lambda count: f"{count:,} requests on {one_line(subject)}{job.by_clients}, all answered",
         {"benchmark": "service-request", "subject": subject, "size": len(job.payload)}, beside=comparison,
     )  # fmt: skip
 
@@ -40,7 +40,7 @@ async def request(context: Context, **flags: Any) -> Measured:
 async def serve(context: Context, **flags: Any) -> Receiving:
     """Answer every request with "ok", in the background, until it is stopped."""
     subject = one_line(flags["subject"])
-    job = Job(context, "serve", flags, shared=False)
+    job = BenchJob(context, "serve", flags, shared=False)
     job.total = 0
     handle = Receiving(job, "bench-serve", f"bench service serve {subject}", str, "requests")
     await handle.go()

@@ -8,26 +8,26 @@ from typing import Any
 import click
 
 from natslab._util.text import command
-from natslab.commands.bench.flags import BATCH, BESIDE, MESSAGES, PACE, PURGE, STORAGE
+from natslab.commands.bench.flags import BATCH, MESSAGE_FLAGS, NATS_PY, PACE_FLAGS, PURGE, STORAGE_FLAGS
 from natslab.commands.bench.groups import JS_PUB
 from natslab.commands.bench.results import Measured
-from natslab.commands.bench.running import Job
-from natslab.commands.bench.streams import Counted, room
+from natslab.commands.bench.running import BenchJob
+from natslab.commands.bench.streams import StreamCounter, max_bytes_for
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import NANOS, Number, switch, together
+from natslab.commands.common.flags import NANOS, Number, combine_flags, switch
 from natslab.commands.common.flags import flag as with_value
 from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, CommandError
 
 #: The stream setting that a benchmark requires: its field and its flag.
-_NEEDS = {
+_REQUIRED_FEATURES = {
     "js-pub-atomic": ("allow_atomic", "--allow-batch"),
     "js-pub-fast": ("allow_batched", "--allow-fast"),
 }
-_FLOW = 65_535  # the most messages that one ack of a fast batch can cover
-_STREAM = together(
+_MAX_FLOW = 65_535  # the most messages that one ack of a fast batch can cover
+_STREAM_FLAGS = combine_flags(
     switch("--create", help="make the stream first, or see that it is as these flags say"),
-    STORAGE,
+    STORAGE_FLAGS,
     switch("--dedup", help="give each message an id, by which the stream knows it again"),
     with_value("--dedupwindow", type=NANOS, default="2m", show_default=True, help="for so long"),
     PURGE,
@@ -37,93 +37,95 @@ _STREAM = together(
 
 @JS_PUB.verb("sync", example="%nats bench js pub sync foo --create --msgs 20000")
 @click.argument("subject")
-@MESSAGES
-@_STREAM
-@PACE
-@BESIDE
+@MESSAGE_FLAGS
+@_STREAM_FLAGS
+@PACE_FLAGS
+@NATS_PY
 async def sync(context: Context, **flags: Any) -> Measured:
     """Send a message when the one before is acked: the time is that of one way there and back."""
-    return await _publish(context, "js-pub-sync", flags)
+    return await _run_publish_bench(context, "js-pub-sync", flags)
 
 
 @JS_PUB.verb("async", example="%nats bench js pub async foo --create")
 @click.argument("subject")
 @BATCH
-@MESSAGES
-@_STREAM
-@PACE
-@BESIDE
+@MESSAGE_FLAGS
+@_STREAM_FLAGS
+@PACE_FLAGS
+@NATS_PY
 async def async_(context: Context, **flags: Any) -> Measured:
     """Send a batch, wait for all its acks, and send the next."""
-    return await _publish(context, "js-pub-async", flags)
+    return await _run_publish_bench(context, "js-pub-async", flags)
 
 
 @JS_PUB.verb("atomic", "batch", example="%nats bench js pub atomic foo --create")
 @click.argument("subject")
 @BATCH
-@MESSAGES
-@_STREAM
-@PACE
+@MESSAGE_FLAGS
+@_STREAM_FLAGS
+@PACE_FLAGS
 async def atomic(context: Context, **flags: Any) -> Measured:
     """Send batches that the stream stores as a whole or not at all, each with one ack."""
     if flags["persistasync"]:
         raise CommandError(
             "A stream that stores asynchronously takes no batches.", "Leave out --persistasync."
         )
-    return await _publish(context, "js-pub-atomic", flags)
+    return await _run_publish_bench(context, "js-pub-atomic", flags)
 
 
 @JS_PUB.verb("fast", example="%nats bench js pub fast foo --create")
 @click.argument("subject")
 @BATCH
 @with_value(
-    "--max-outstanding-acks", type=Number(1, _FLOW), default=1, show_default=True,
+    "--max-outstanding-acks", type=Number(1, _MAX_FLOW), default=1, show_default=True,
     help="send on until so many acks are missing",
 )  # fmt: skip
-@MESSAGES
-@_STREAM
-@PACE
+@MESSAGE_FLAGS
+@_STREAM_FLAGS
+@PACE_FLAGS
 async def fast(context: Context, **flags: Any) -> Measured:
     """Send with flow control: one ack for --batch messages, or for fewer when the server says so."""
-    return await _publish(context, "js-pub-fast", {**flags, "batch": min(flags["batch"], _FLOW)})
+    return await _run_publish_bench(
+        context, "js-pub-fast", {**flags, "batch": min(flags["batch"], _MAX_FLOW)}
+    )
 
 
-async def _publish(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+async def _run_publish_bench(context: Context, run: str, flags: dict[str, Any]) -> Measured:
     """Run the JetStream publish benchmark `run`; return the result with sent, acked and stored counts.
 
     First creates or purges the stream if the flags say so. Raises ClientError if the stream does not accept
     the subject or the kind of batch.
     """
     stream = check_name(flags["stream"], "stream")
-    job = Job(context, run, flags, dedup=secrets.token_hex(8) if flags["dedup"] else "")
+    job = BenchJob(context, run, flags, dedup=secrets.token_hex(8) if flags["dedup"] else "")
     async with context.jetstream(named=False) as api:
         job.spec["api"] = api.prefix
         if flags["create"]:
-            await api.call(f"STREAM.CREATE.{stream}", _config(context, flags))
-        counter = Counted(api, stream)
+            await api.call(f"STREAM.CREATE.{stream}", _stream_config(context, flags))
+        counter = StreamCounter(api, stream)
         await counter.begin(purge=flags["purge"], hint="Let this line make it: --create")
         if not context.common.get("js_api_prefix"):  # an import may give the stream's subjects other names
-            counter.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
-        if run in _NEEDS and not counter.config.get(_NEEDS[run][0]):
+            counter.require_subject(flags["subject"] + (".0" if flags["multisubject"] else ""))
+        if run in _REQUIRED_FEATURES and not counter.config.get(_REQUIRED_FEATURES[run][0]):
             raise ClientError(
                 f"{stream} takes no {run.removeprefix('js-pub-')} batches.",
-                f"Allow them: {command('%js stream edit', stream, flags=f'{_NEEDS[run][1]} -f')}",
+                f"Allow them: {command('%js stream edit', stream, flags=f'{_REQUIRED_FEATURES[run][1]} -f')}",
             )
         meters, server_count = await job.measure()
         await counter.end()
-        comparison = await job.beside()
+        comparison = await job.measure_nats_py()
     fields: dict[str, Any] = {
         "benchmark": run,
         "subject": flags["subject"],
         "stream": stream,
         "size": len(job.payload),
     }
-    fields["stored"] = counter.new
-    summary, counts = counter.compared(job, meters, server_count)
+    fields["stored"] = counter.added
+    summary, counts = counter.compare_counts(job, meters, server_count)
     return Measured(job, meters, lambda _: summary, fields, counts, comparison)
 
 
-def _config(context: Context, flags: dict[str, Any]) -> dict[str, Any]:
+def _stream_config(context: Context, flags: dict[str, Any]) -> dict[str, Any]:
     """Return the configuration of the stream that --create makes, from the benchmark's flags."""
     subject = flags["subject"]
     persist = {"persist_mode": "async"} if flags["persistasync"] else {}
@@ -134,7 +136,7 @@ def _config(context: Context, flags: dict[str, Any]) -> dict[str, Any]:
         "discard": "new",
         "storage": flags["storage"],
         "num_replicas": flags["replicas"],
-        "max_bytes": room(context, flags),
+        "max_bytes": max_bytes_for(context, flags),
         "duplicate_window": flags["dedupwindow"],
         "allow_direct": True,
         "allow_atomic": not persist,

@@ -7,34 +7,34 @@ from typing import Any
 from natslab._util.text import format_size, join_names
 from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.commands.bench.running import Job
+from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.context import Context
-from natslab.commands.common.results import counted, one_line
+from natslab.commands.common.results import one_line, pluralize
 from natslab.errors import ClientError
 from natslab.tape.subject import matches
 
 _NO_STREAM = 10059
 
 
-def room(context: Context, flags: dict[str, Any]) -> int:
+def max_bytes_for(context: Context, flags: dict[str, Any]) -> int:
     """Return max_bytes for a new stream or bucket: --maxbytes, but -1 in a lab unless the flag was given.
 
     A limit reserves storage, which the lab would then lack for other streams.
     """
-    return int(flags["maxbytes"]) if context.elsewhere or "maxbytes" in context.given else -1
+    return int(flags["maxbytes"]) if context.is_external or "maxbytes" in context.explicit else -1
 
 
-class Counted:
+class StreamCounter:
     """A stream's `config` and `state`, and in `added` the messages it stored between `begin` and `end`."""
 
     def __init__(self, api: Api, stream: str) -> None:
         self._api = api
-        self._last = 0
-        self._held = 0  # messages before the run
+        self._last_seq = 0
+        self._messages_before = 0  # messages before the run
         self.stream = stream
         self.config: dict[str, Any] = {}
         self.state: dict[str, Any] = {}
-        self.new = 0
+        self.added = 0
 
     async def begin(self, *, purge: bool = False, hint: str = "") -> None:
         """Fetch the stream's info, purge the stream if `purge` is set, and keep its state as the baseline.
@@ -42,7 +42,7 @@ class Counted:
         Raises JetStreamError, with `hint` as its hint if the stream does not exist.
         """
         try:
-            await self._look()
+            await self._refresh()
         except JetStreamError as e:
             if e.code == _NO_STREAM and hint:
                 e.hint = hint
@@ -50,20 +50,20 @@ class Counted:
             raise
         if purge:
             await self._api.call(f"STREAM.PURGE.{self.stream}")
-            await self._look()
-        self._last, self._held = self.state["last_seq"], self.state["messages"]
+            await self._refresh()
+        self._last_seq, self._messages_before = self.state["last_seq"], self.state["messages"]
 
     async def end(self) -> None:
         """Fetch the stream's info again, and set `added` to the number of messages stored since `begin`."""
-        await self._look()
-        self.new = self.state["last_seq"] - self._last
+        await self._refresh()
+        self.added = self.state["last_seq"] - self._last_seq
 
-    async def _look(self) -> None:
+    async def _refresh(self) -> None:
         """Request STREAM.INFO, and store its `config` and `state`."""
         info = await self._api.call(f"STREAM.INFO.{self.stream}")
         self.config, self.state = info["config"], info["state"]
 
-    def takes(self, subject: str) -> None:
+    def require_subject(self, subject: str) -> None:
         """Raise ClientError if the stream does not capture `subject`."""
         subjects = self.config.get("subjects") or []
         if not any(matches(pattern, subject) for pattern in subjects):
@@ -73,7 +73,7 @@ class Counted:
                 "Use such a subject, or another --stream with --create.",
             )
 
-    def need(self, count: int, publish: str) -> None:
+    def require_messages(self, count: int, publish: str) -> None:
         """Raise ClientError, which suggests `publish`, if the stream has fewer than `count` messages."""
         stored = self.state["messages"]
         if stored < count:
@@ -84,7 +84,9 @@ class Counted:
                 else f"Publish some first: {publish}",
             )
 
-    def compared(self, job: Job, meters: list[Meter], server_count: int | None) -> tuple[str, dict[str, int]]:
+    def compare_counts(
+        self, job: BenchJob, meters: list[Meter], server_count: int | None
+    ) -> tuple[str, dict[str, int]]:
         """Return a summary of the run, and a dict of three independent counts: "sent", "acked" and "stored".
 
         Sent is the server's count of the clients' messages, or the planned total if `server_count` is None.
@@ -93,17 +95,17 @@ class Counted:
         """
         acked, duplicates = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
         sent = job.total if server_count is None else server_count
-        summary = f"{counted(sent, 'message')} of {format_size(len(job.payload))} sent{job.by}"
+        summary = f"{pluralize(sent, 'message')} of {format_size(len(job.payload))} sent{job.by_clients}"
         held = self.state["messages"]
         # at most this many remain
-        older = min(self._held, max(0, self._last + 1 - self.state["first_seq"]))
-        if sent == acked == self.new <= held - older:
+        older = min(self._messages_before, max(0, self._last_seq + 1 - self.state["first_seq"]))
+        if sent == acked == self.added <= held - older:
             summary += f", all of them acked, and {self.stream} has each of them once"
         else:
             duplicate_note = f", {duplicates:,} of them as duplicates" if duplicates else ""
             summary += f", {acked:,} acked{duplicate_note}; {self.stream} "
-            if held - self._held == self.new:
-                summary += f"has {self.new:,} more than before"
+            if held - self._messages_before == self.added:
+                summary += f"has {self.added:,} more than before"
             else:
-                summary += f"accepted {self.new:,} and now holds {counted(held, 'message')}"
-        return summary, {"sent": sent, "acked": acked, "stored": self.new}
+                summary += f"accepted {self.added:,} and now holds {pluralize(held, 'message')}"
+        return summary, {"sent": sent, "acked": acked, "stored": self.added}

@@ -15,26 +15,26 @@ from natslab._util.text import format_ns, format_size
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.subject import check_subject
-from natslab.commands.common.config_schema import KV, OBJECT, Known, agree, read_config
+from natslab.commands.common.config_schema import KV, OBJECT, Schema, check_no_conflict, parse_config
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, many
+from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, multi_flag
 from natslab.commands.common.info import STREAM_INFO, Info, Pairs
-from natslab.commands.common.info_pairs import cluster_pairs, limit, title_case
-from natslab.commands.common.json_view import wrapped
-from natslab.commands.common.protocol_lines import ask, value_of
-from natslab.commands.common.replication import made_of
+from natslab.commands.common.info_pairs import cluster_pairs, format_limit, title_case
+from natslab.commands.common.json_view import wrap_json
+from natslab.commands.common.protocol_lines import api_request_lines, format_argument
+from natslab.commands.common.replication import create_stream
 from natslab.commands.common.results import one_line
-from natslab.commands.stream.config_flags import metadata_pairs, origins, place
-from natslab.commands.stream.loss import loss
+from natslab.commands.stream.config_flags import apply_placement, parse_metadata, parse_sources
+from natslab.commands.stream.loss import describe_loss
 from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-HISTORY = 64  # values per key
-_WINDOW = 120 * 10**9  # nanoseconds
+MAX_HISTORY = 64  # values per key
+_MAX_DUPLICATE_WINDOW = 120 * 10**9  # nanoseconds
 
 
-class Unsaid(int):
+class DefaultInt(int):
     """An int flag's default, marked so that the cell body or the current value takes precedence."""
 
 
@@ -43,13 +43,13 @@ class _Count(Number):
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         """Return a DefaultInt unchanged, and parse any other value as a number."""
-        return value if isinstance(value, Unsaid) else super().convert(value, param, ctx)
+        return value if isinstance(value, DefaultInt) else super().convert(value, param, ctx)
 
 
 _COUNT = _Count(1)
 
 
-def _switch(name: str, help: str) -> Callable[[F], F]:
+def _optional_switch(name: str, help: str) -> Callable[[F], F]:
     """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(f"--{name}/--no-{name}", default=None, help=help, show_default=False)
 
@@ -57,28 +57,28 @@ def _switch(name: str, help: str) -> Callable[[F], F]:
 #: Each flag, with letters for the commands that accept it: k(v), o(bject); a(dd), e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("koae", flag("--description", help="what it is for")),
-    ("kae", flag("--history", type=_COUNT, default=Unsaid(1), help="keep so many values of each key")),
+    ("kae", flag("--history", type=_COUNT, default=DefaultInt(1), help="keep so many values of each key")),
     ("koa", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="where it is kept")),
     ("koae", flag("--ttl", type=NANOS, help="remove what is so old")),
     ("kae", flag("--marker-ttl", type=NANOS, help="a mark tells so long what expired; allows create --ttl")),
-    ("koae", flag("--replicas", type=_COUNT, default=Unsaid(1), help="copies on so many servers")),
+    ("koae", flag("--replicas", type=_COUNT, default=DefaultInt(1), help="copies on so many servers")),
     ("kae", flag("--max-value-size", type=MESSAGE_SIZE, help="take values up to this size")),
     ("koae", flag("--max-bucket-size", type=SIZE, help="keep so many bytes")),
-    ("koae", many("--tags", help="on servers with this tag")),
+    ("koae", multi_flag("--tags", help="on servers with this tag")),
     ("koae", flag("--cluster", help="in this cluster")),
-    ("koae", _switch("compress", "compress the files")),
-    ("koae", many("--metadata", help="a note, as key:value")),
+    ("koae", _optional_switch("compress", "compress the files")),
+    ("koae", multi_flag("--metadata", help="a note, as key:value")),
     ("kae", flag("--republish-source", help="publish again what comes to this subject")),
     ("kae", flag("--republish-destination", help="to this subject")),
-    ("kae", _switch("republish-headers", "without the value")),
+    ("kae", _optional_switch("republish-headers", "without the value")),
     ("ka", flag("--mirror", help="be a copy of this bucket")),
     ("ka", flag("--mirror-domain", help="… of another JetStream domain")),
     ("ke", click.option("--no-mirror/--no-no-mirror", default=False, help="be a copy no longer")),
-    ("kae", many("--source", help="copy from this bucket too")),
+    ("kae", multi_flag("--source", help="copy from this bucket too")),
 ]  # fmt: skip
 
 
-def configuring(kind: str, verb: str) -> Callable[[F], F]:
+def config_options(kind: str, verb: str) -> Callable[[F], F]:
     """Return a decorator that adds the bucket configuration flags to a command.
 
     `kind` is "k" (key-value) or "o" (object store); `verb` is "a" (add) or "e" (edit).
@@ -94,7 +94,7 @@ def configuring(kind: str, verb: str) -> Callable[[F], F]:
 
 
 #: The bucket configuration field of each flag whose value needs no conversion.
-_PLAIN = {
+_FLAG_FIELDS = {
     "description": "description",
     "history": "history",
     "ttl": "ttl",
@@ -106,31 +106,31 @@ _PLAIN = {
 }
 
 
-def fields(kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
+def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return the bucket settings from the cell body and the flags, keyed by bucket configuration field.
 
     Settings that were not given are absent. `kind` is "k" (key-value) or "o" (object store). Raises
     CommandError for contradictory or invalid values.
     """
     schema, noun = (KV, "bucket") if kind == "k" else (OBJECT, "object store")
-    settings = read_config(body, schema, noun) if body is not None else {}
+    settings = parse_config(body, schema, noun) if body is not None else {}
     from_body = dict(settings)
     if settings.get("bucket", bucket) != bucket:
         raise CommandError(
             f"The line names the bucket {bucket} and the configuration {settings['bucket']}.",
             "Leave out one of the two.",
         )
-    for flag_name, field in _PLAIN.items():
+    for flag_name, field in _FLAG_FIELDS.items():
         value = flags.get(flag_name)
-        if value is not None and not isinstance(value, Unsaid):
+        if value is not None and not isinstance(value, DefaultInt):
             settings[field] = value
     if flags.get("storage"):
         settings["storage"] = {"f": "file", "m": "memory"}.get(flags["storage"], flags["storage"])
     if flags.get("metadata"):
-        settings["metadata"] = {**settings.get("metadata", {}), **metadata_pairs(flags["metadata"])}
+        settings["metadata"] = {**settings.get("metadata", {}), **parse_metadata(flags["metadata"])}
     if flags.get("tags") or flags.get("cluster") is not None:
         settings.setdefault("placement", {})
-        place(settings, flags)
+        apply_placement(settings, flags)
     if flags.get("republish_destination") or flags.get("republish_source"):
         if not flags.get("republish_destination"):
             raise CommandError("A republish has a destination.", "Add --republish-destination SUBJECT")
@@ -141,29 +141,29 @@ def fields(kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]) -
         if flags.get("republish_headers"):
             settings["republish"]["headers_only"] = True
     if flags.get("mirror"):
-        [settings["mirror"]] = origins([flags["mirror"]])
+        [settings["mirror"]] = parse_sources([flags["mirror"]])
         if flags.get("mirror_domain"):
             settings["mirror"]["external"] = {"api": f"$JS.{flags['mirror_domain']}.API"}
     elif flags.get("mirror_domain"):
         raise CommandError("--mirror-domain says where the mirrored bucket is.", "Add --mirror BUCKET")
     if flags.get("source"):
-        settings["sources"] = origins(flags["source"])
+        settings["sources"] = parse_sources(flags["source"])
     if settings.get("mirror") and settings.get("sources"):
         raise CommandError("A bucket is a mirror or has sources, not both.", "Use --mirror or --source.")
-    if settings.get("history", 1) > HISTORY:
+    if settings.get("history", 1) > MAX_HISTORY:
         raise CommandError(
-            f"A bucket keeps at most {HISTORY} values of a key, and {settings['history']} were asked for.",
-            f"Use --history {HISTORY} or less.",
+            f"A bucket keeps at most {MAX_HISTORY} values of a key, and {settings['history']} were asked for.",
+            f"Use --history {MAX_HISTORY} or less.",
         )
     for subject in (settings.get("republish") or {}).values():
         if isinstance(subject, str) and subject:
             check_subject(subject, wildcards=True)
-    agree(from_body, settings, schema)
+    check_no_conflict(from_body, settings, schema)
     settings.pop("bucket", None)
     return settings
 
 
-def kv_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+def kv_stream_config(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return the stream configuration for a new key-value bucket with these settings (ADR-8)."""
     base: dict[str, Any] = {
         "name": f"KV_{bucket}",
@@ -176,7 +176,7 @@ def kv_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
         "storage": "file",
         "num_replicas": 1,
         "discard": "new",
-        "duplicate_window": _WINDOW,
+        "duplicate_window": _MAX_DUPLICATE_WINDOW,
         "allow_rollup_hdrs": True,
         "deny_delete": True,
         "allow_direct": True,
@@ -186,7 +186,7 @@ def kv_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
 
 def apply_kv(base: Mapping[str, Any], bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the stream configuration `base` with the key-value bucket's settings applied."""
-    config = _shared(base, settings)
+    config = _apply_common(base, settings)
     if "history" in settings:
         config["max_msgs_per_subject"] = settings["history"]
     if "max_value_size" in settings:
@@ -201,15 +201,15 @@ def apply_kv(base: Mapping[str, Any], bucket: str, settings: Mapping[str, Any]) 
             **{k: v for k, v in settings["republish"].items() if v},
         }
     if settings.get("mirror"):
-        config["mirror"] = {**settings["mirror"], "name": _stream(settings["mirror"]["name"])}
+        config["mirror"] = {**settings["mirror"], "name": _kv_stream_name(settings["mirror"]["name"])}
         config["mirror_direct"] = True
         config.pop("subjects", None)
     if "sources" in settings:
-        config["sources"] = [_source(source, bucket) for source in settings["sources"]]
+        config["sources"] = [_stream_source(source, bucket) for source in settings["sources"]]
     return config
 
 
-def object_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+def object_stream_config(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return the stream configuration for a new object store with these settings (ADR-20)."""
     base: dict[str, Any] = {
         "name": f"OBJ_{bucket}",
@@ -221,19 +221,19 @@ def object_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
         "storage": "file",
         "num_replicas": 1,
         "discard": "new",
-        "duplicate_window": _WINDOW,
+        "duplicate_window": _MAX_DUPLICATE_WINDOW,
         "allow_rollup_hdrs": True,
         "allow_direct": True,
     }
-    return _shared(base, settings)
+    return _apply_common(base, settings)
 
 
 def apply_object(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the stream configuration `base` with the object store's settings applied."""
-    return _shared(base, settings)
+    return _apply_common(base, settings)
 
 
-def _shared(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
+def _apply_common(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the stream configuration `base` with the settings that both bucket kinds share."""
     config = dict(base)
     for field in ("description", "max_bytes", "storage", "num_replicas", "placement", "metadata"):
@@ -243,18 +243,20 @@ def _shared(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, A
         config["compression"] = "s2" if settings["compression"] else "none"
     if "ttl" in settings:
         config["max_age"] = settings["ttl"]
-        config["duplicate_window"] = min(settings["ttl"], _WINDOW) if settings["ttl"] else _WINDOW
+        config["duplicate_window"] = (
+            min(settings["ttl"], _MAX_DUPLICATE_WINDOW) if settings["ttl"] else _MAX_DUPLICATE_WINDOW
+        )
     return config
 
 
-def _stream(bucket: str) -> str:
+def _kv_stream_name(bucket: str) -> str:
     """Return `KV_<bucket>`, or the name unchanged if it has that prefix. Raises CommandError if invalid."""
     return bucket if bucket.startswith("KV_") else f"KV_{check_bucket(bucket)}"
 
 
-def _source(source: Mapping[str, Any], bucket: str) -> dict[str, Any]:
+def _stream_source(source: Mapping[str, Any], bucket: str) -> dict[str, Any]:
     """Return the stream source that copies the keys of the bucket named in `source` into `bucket`."""
-    stream = _stream(source["name"])
+    stream = _kv_stream_name(source["name"])
     result = {**source, "name": stream}
     if not source.get("subject_transforms") and not source.get("filter_subject"):
         # Without a transform, the keys would keep the source bucket's name in their subjects.
@@ -264,30 +266,30 @@ def _source(source: Mapping[str, Any], bucket: str) -> dict[str, Any]:
     return result
 
 
-def named(context: Context) -> str:
+def bucket_argument(context: Context) -> str:
     """Return the command's bucket argument, or a placeholder, for `--explain`."""
-    return value_of(context, "bucket")
+    return format_argument(context, "bucket")
 
 
 #: The --explain text of the commands that watch a bucket.
-WATCHING = (
+WATCH_EXPLANATION = (
     "A consumer without acks hands out the newest message of each subject, and then every new one; when it "
     "breaks, a new one goes on behind the last message."
 )
 
 
-def watched(stream: str, subject: str) -> list[str]:
+def explain_watch(stream: str, subject: str) -> list[str]:
     """Return the protocol lines, for `--explain`, that create a watch's consumer on `subject`."""
     config = {"deliver_policy": "last_per_subject", "ack_policy": "none", "filter_subject": subject}
-    return ask(f"CONSUMER.CREATE.{stream}", {"stream_name": stream, "config": config})
+    return api_request_lines(f"CONSUMER.CREATE.{stream}", {"stream_name": stream, "config": config})
 
 
-def created(config: Mapping[str, Any]) -> list[str]:
+def explain_create(config: Mapping[str, Any]) -> list[str]:
     """Return the protocol lines, for `--explain`, that create a bucket's stream with this configuration."""
-    return ask(f"STREAM.CREATE.{config['name']}", config)
+    return api_request_lines(f"STREAM.CREATE.{config['name']}", config)
 
 
-def seen_as(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
+def to_bucket_config(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a stream configuration to bucket fields; `kind` "k" adds those of a key-value bucket."""
     settings = {
         "description": config.get("description", ""),
@@ -311,7 +313,7 @@ def seen_as(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
     return settings
 
 
-_STATUS: Known = {**KV, "stream": STREAM_INFO}
+_INFO_SCHEMA: Schema = {**KV, "stream": STREAM_INFO}
 
 
 class BucketInfo(Info):
@@ -319,14 +321,14 @@ class BucketInfo(Info):
     info.
     """
 
-    known = _STATUS
+    known = _INFO_SCHEMA
 
     def __init__(self, kind: str, bucket: str, stream: dict[str, Any], heading: str = "") -> None:
         state = stream["state"]
         super().__init__(
             {
                 "bucket": bucket,
-                **{k: v for k, v in seen_as(kind, stream["config"]).items() if v is not None},
+                **{k: v for k, v in to_bucket_config(kind, stream["config"]).items() if v is not None},
                 "values": state["messages"],
                 "bytes": state["bytes"],
                 "sealed": bool(stream["config"].get("sealed")),
@@ -344,7 +346,7 @@ class BucketInfo(Info):
 
     def sections(self) -> dict[str, Pairs]:
         """Return the bucket's configuration, usage and cluster state as (label, value) pairs by heading."""
-        status, stream = self.facts, wrapped(self.facts["stream"], STREAM_INFO)
+        status, stream = self.facts, wrap_json(self.facts["stream"], STREAM_INFO)
         config = stream.config
         kv = self.kind == "k"
         rows: list[tuple[str, Any]] = [
@@ -361,8 +363,8 @@ class BucketInfo(Info):
                 format_ns(status["limit_marker_ttl"]) if status.get("limit_marker_ttl") else "",
             ),
             ("Bucket Size", format_size(status["bytes"])),
-            ("Maximum Bucket Size", limit(status["max_bytes"], bytes=True)),
-            ("Maximum Value Size", limit(status["max_value_size"], bytes=True) if kv else ""),
+            ("Maximum Bucket Size", format_limit(status["max_bytes"], bytes=True)),
+            ("Maximum Value Size", format_limit(status["max_value_size"], bytes=True) if kv else ""),
             ("Storage", title_case(config.storage)),
             ("JetStream Stream", config.name),
             ("Mirror", str(config.mirror.name).removeprefix("KV_") if config.get("mirror") else ""),
@@ -378,26 +380,28 @@ class BucketInfo(Info):
         }
 
 
-async def streams_of(api: Api, prefix: str) -> list[dict[str, Any]]:
+async def list_bucket_streams(api: Api, prefix: str) -> list[dict[str, Any]]:
     """Fetch the info of every stream whose name starts with `prefix`, such as "KV_", sorted by name."""
     streams = await api.list_all("STREAM.LIST", "streams")
     matches = [s for s in streams if str(s["config"]["name"]).startswith(prefix)]
     return sorted(matches, key=lambda s: str(s["config"]["name"]))
 
 
-async def make(api: Api, config: dict[str, Any], what: str, bucket: str, group: str) -> dict[str, Any]:
+async def create_bucket(
+    api: Api, config: dict[str, Any], kind: str, bucket: str, group: str
+) -> dict[str, Any]:
     """Create a bucket's stream and return its stream info. Raises JetStreamError.
 
     `what` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name that is in
     use.
     """
     try:
-        return await made_of(api, config)
+        return await create_stream(api, config)
     except JetStreamError as e:
         if e.code != 10058:
             raise
         raise JetStreamError(
-            f"The {what} {bucket} is there already, and configured in another way (error {e.code}).",
+            f"The {kind} {bucket} is there already, and configured in another way (error {e.code}).",
             f"Change it: %js {group} edit {bucket}; see it: %js {group} info {bucket}",
             e.code,
             e.status,
@@ -405,7 +409,7 @@ async def make(api: Api, config: dict[str, Any], what: str, bucket: str, group: 
         ) from None
 
 
-async def keep(
+async def refuse_data_loss(
     api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any], label: str, force: bool
 ) -> None:
     """Raise CommandError if changing the stream configuration would delete stored values, unless `force` is
@@ -413,7 +417,7 @@ async def keep(
 
     `label` names the bucket in the error.
     """
-    lost = "" if force else await loss(api, before, wanted)
+    lost = "" if force else await describe_loss(api, before, wanted)
     if lost:
         raise CommandError(
             f"This would remove {lost} from {label} for good.",

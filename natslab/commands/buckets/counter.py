@@ -21,7 +21,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.info import Info, Listing, Pairs
 from natslab.commands.common.names import check_name
-from natslab.commands.common.protocol_lines import INBOX, ask, frame, value_of
+from natslab.commands.common.protocol_lines import INBOX, api_request_lines, format_argument, publish_lines
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
@@ -75,7 +75,7 @@ class Counted(Info):
         return {**sections, "Sources": parts} if parts else sections
 
 
-def _amount(text: str, sign: str) -> str:
+def _parse_increment(text: str, sign: str) -> str:
     """Return the integer in `text` as a signed string such as "+10", negated if `sign` is "-".
 
     Raises CommandError if `text` is not an integer.
@@ -89,7 +89,7 @@ def _amount(text: str, sign: str) -> str:
     return f"{number:+d}"
 
 
-async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
+async def _find_counter_stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
     """Fetch the configuration of stream `name`, or if that is None, of the stream that captures `subject`.
 
     Raises ClientError if there is none or it does not allow counters, CommandError if several match.
@@ -116,7 +116,7 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
     return config
 
 
-def _value(message: StoredMessage, stream: str) -> int:
+def _parse_value(message: StoredMessage, stream: str) -> int:
     """Return the counter value in a stored message. Raises ClientError if the message is not a counter."""
     try:
         return int(load_json(message.data)["val"])
@@ -127,7 +127,7 @@ def _value(message: StoredMessage, stream: str) -> int:
         ) from None
 
 
-def _check(subject: str) -> None:
+def _check_counter_subject(subject: str) -> None:
     """Raise CommandError if the subject is invalid or contains a wildcard."""
     check_subject(subject)
     if any(token in ("*", ">") for token in subject.split(".")):
@@ -137,11 +137,11 @@ def _check(subject: str) -> None:
         )
 
 
-async def _last(context: Context, subject: str, stream: str | None) -> tuple[str, StoredMessage]:
+async def _fetch_last(context: Context, subject: str, stream: str | None) -> tuple[str, StoredMessage]:
     """Return the stream name and the last message of a counter. Raises ClientError if there is no message."""
-    _check(subject)
+    _check_counter_subject(subject)
     async with context.jetstream() as api:
-        config = await _stream(api, subject, stream)
+        config = await _find_counter_stream(api, subject, stream)
         message = await StreamReader(api, config).last(subject)
     if message is None:
         raise ClientError(
@@ -157,14 +157,16 @@ async def _last(context: Context, subject: str, stream: str | None) -> tuple[str
     example="%js counter get hits",
     records="",
     why="The last message on the subject holds the sum, as a text: whole numbers of any size.",
-    wire=lambda context: ask(f"DIRECT.GET.{value_of(context, 'stream')}.{value_of(context, 'subject')}"),
+    wire=lambda context: api_request_lines(
+        f"DIRECT.GET.{format_argument(context, 'stream')}.{format_argument(context, 'subject')}"
+    ),
 )
 @click.argument("subject")
 @STREAM
 async def get(context: Context, subject: str, stream: str | None) -> Count:
     """Show the value of a counter."""
-    name, message = await _last(context, subject, stream)
-    value = _value(message, name)
+    name, message = await _fetch_last(context, subject, stream)
+    value = _parse_value(message, name)
     return Count(str(value), name, subject, value, message.seq)
 
 
@@ -177,24 +179,26 @@ async def get(context: Context, subject: str, stream: str | None) -> Count:
         "The last message on the subject holds the sum; its headers hold the last increment, and what each "
         "stream that is a source contributed."
     ),
-    wire=lambda context: ask(f"DIRECT.GET.{value_of(context, 'stream')}.{value_of(context, 'subject')}"),
+    wire=lambda context: api_request_lines(
+        f"DIRECT.GET.{format_argument(context, 'stream')}.{format_argument(context, 'subject')}"
+    ),
 )
 @click.argument("subject")
 @STREAM
 async def view(context: Context, subject: str, stream: str | None) -> Counted:
     """Show the value of a counter, its last increment, and what other streams contribute."""
-    name, message = await _last(context, subject, stream)
+    name, message = await _fetch_last(context, subject, stream)
     try:
         sources = load_json(message.headers.get("Nats-Counter-Sources", "{}"))
     except ValueError:
         sources = {}
-    return Counted(name, subject, _value(message, name), message.headers.get("Nats-Incr", ""), sources)
+    return Counted(name, subject, _parse_value(message, name), message.headers.get("Nats-Incr", ""), sources)
 
 
-def _added(context: Context, sign: str) -> list[str]:
+def _explain_increment(context: Context, sign: str) -> list[str]:
     """Return the protocol lines, for `--explain`, of an increment (`sign` "+") or a decrement ("-")."""
-    amount = _amount(str(context.values["value"]), sign)
-    return frame(value_of(context, "subject"), INBOX, [("Nats-Incr", amount)], b"")
+    amount = _parse_increment(str(context.values["value"]), sign)
+    return publish_lines(format_argument(context, "subject"), INBOX, [("Nats-Incr", amount)], b"")
 
 
 @COUNTER.verb(
@@ -207,13 +211,13 @@ def _added(context: Context, sign: str) -> list[str]:
         "A publish without payload whose header Nats-Incr says how much. The stream reads, adds and "
         "stores in one step, and answers with the new value: nothing is lost when many add at once."
     ),
-    wire=lambda context: _added(context, "+"),
+    wire=lambda context: _explain_increment(context, "+"),
 )
 @click.argument("subject")
 @click.argument("value")
 async def increment(context: Context, subject: str, value: str) -> Count:
     """Add to a counter, and show its value then."""
-    return await _add(context, subject, _amount(value, "+"))
+    return await _add_to_counter(context, subject, _parse_increment(value, "+"))
 
 
 @COUNTER.verb(
@@ -223,21 +227,21 @@ async def increment(context: Context, subject: str, value: str) -> Count:
     "d",
     example="%js counter decr hits 10",
     why="An increment by a negative number.",
-    wire=lambda context: _added(context, "-"),
+    wire=lambda context: _explain_increment(context, "-"),
 )
 @click.argument("subject")
 @click.argument("value")
 async def decrement(context: Context, subject: str, value: str) -> Count:
     """Take away from a counter, and show its value then."""
-    return await _add(context, subject, _amount(value, "-"))
+    return await _add_to_counter(context, subject, _parse_increment(value, "-"))
 
 
-async def _add(context: Context, subject: str, amount: str) -> Count:
+async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
     """Publish the signed increment `amount` to a counter and return its new value.
 
     Raises ClientError if the stream does not allow counters.
     """
-    _check(subject)
+    _check_counter_subject(subject)
     async with context.jetstream() as api:
         try:
             # The server does the addition, so nothing is read first and concurrent increments all count.
@@ -246,7 +250,7 @@ async def _add(context: Context, subject: str, amount: str) -> Count:
             )
         except JetStreamError as e:
             if e.code == 10168:
-                await _stream(api, subject, None)
+                await _find_counter_stream(api, subject, None)
             raise
         if not ack.val:
             raise ClientError(
@@ -263,8 +267,9 @@ async def _add(context: Context, subject: str, amount: str) -> Count:
     example="%js counter ls --stream HITS",
     records="",
     why="The stream's info lists its subjects; the last message of each holds its value.",
-    wire=lambda context: ask(
-        f"STREAM.INFO.{value_of(context, 'stream')}", {"subjects_filter": value_of(context, "subject", ">")}
+    wire=lambda context: api_request_lines(
+        f"STREAM.INFO.{format_argument(context, 'stream')}",
+        {"subjects_filter": format_argument(context, "subject", ">")},
     ),
 )
 @click.argument("subject", required=False)
@@ -285,10 +290,12 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
                     problem, hint or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
                 )
             stream = names[0]
-        config = await _stream(api, subject or ">", stream)
+        config = await _find_counter_stream(api, subject or ">", stream)
         messages = await StreamReader(api, config).last_per_subject(subject or ">")
     name = str(config["name"])
-    counters = [{"subject": message.subject, "value": str(_value(message, name))} for message in messages]
+    counters = [
+        {"subject": message.subject, "value": str(_parse_value(message, name))} for message in messages
+    ]
     empty = f"Stream {name} has no counter" + (f" that matches {one_line(subject)}" if subject else " yet")
     return Listing(
         "", ["Counter", "Value"], [[f["subject"], f["value"]] for f in counters], counters, empty=empty

@@ -14,72 +14,74 @@ from natslab import frontend
 from natslab._util.text import available_hint, command, format_count, format_ns, format_size, pluralize
 from natslab.clients.keyvalue import DEL, PURGE, STREAM_PREFIX, KeyValue, check_bucket, check_key
 from natslab.commands.buckets.config import (
-    WATCHING,
+    WATCH_EXPLANATION,
     BucketInfo,
     apply_kv,
-    configuring,
-    created,
-    fields,
-    keep,
-    kv_stream,
-    make,
-    named,
-    seen_as,
-    streams_of,
-    watched,
+    bucket_argument,
+    config_options,
+    create_bucket,
+    explain_create,
+    explain_watch,
+    kv_stream_config,
+    list_bucket_streams,
+    read_settings,
+    refuse_data_loss,
+    to_bucket_config,
 )
-from natslab.commands.buckets.kv_results import Entries, Keys, Value, Written, shown
+from natslab.commands.buckets.kv_results import Entries, Keys, Value, Written, format_value
 from natslab.commands.buckets.kv_watch import Watch
 from natslab.commands.common import shell_words
 from natslab.commands.common.config_schema import KV as FIELDS
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, FORCE, NUMBER, flag, need_force, switch
-from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, changes
-from natslab.commands.common.protocol_lines import INBOX, ask, frame, value_of
+from natslab.commands.common.flags import COUNT, DURATION, FORCE, NUMBER, flag, require_force, switch
+from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, diff_configs
+from natslab.commands.common.protocol_lines import INBOX, api_request_lines, format_argument, publish_lines
 from natslab.commands.common.registry import NATS
-from natslab.commands.common.replication import SOON, calm
+from natslab.commands.common.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
 
 KV = NATS.group("kv", help="Key-value buckets: a stream whose subjects are keys.")
 
-_EXPECTED = "Nats-Expected-Last-Subject-Sequence"
-_AT_ONCE = 100  # keys that are deleted or purged concurrently
+_EXPECTED_SEQ = "Nats-Expected-Last-Subject-Sequence"
+_BATCH_SIZE = 100  # keys that are deleted or purged concurrently
 
 
-def _subject(context: Context) -> str:
+def _key_subject(context: Context) -> str:
     """Return the subject `$KV.<bucket>.<key>` of the command's arguments, for `--explain`."""
-    return f"$KV.{named(context)}.{value_of(context, 'key')}"
+    return f"$KV.{bucket_argument(context)}.{format_argument(context, 'key')}"
 
 
-def _info_wire(context: Context) -> list[str]:
+def _explain_info(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that request the info of the bucket's stream."""
-    return ask(f"STREAM.INFO.KV_{named(context)}")
+    return api_request_lines(f"STREAM.INFO.KV_{bucket_argument(context)}")
 
 
-def _read(context: Context, body: dict[str, Any]) -> list[str]:
+def _explain_direct_get(context: Context, body: dict[str, Any]) -> list[str]:
     """Return the protocol lines, for `--explain`, that open the bucket and send a direct get with `body`."""
-    return [*_info_wire(context), *ask(f"DIRECT.GET.KV_{named(context)}", body)]
+    return [*_explain_info(context), *api_request_lines(f"DIRECT.GET.KV_{bucket_argument(context)}", body)]
 
 
-def _message(context: Context, headers: list[tuple[str, str]], value: bytes = b"") -> list[str]:
+def _explain_publish(context: Context, headers: list[tuple[str, str]], value: bytes = b"") -> list[str]:
     """Return the protocol lines, for `--explain`, that open the bucket and publish to the key's subject."""
-    return [*_info_wire(context), *frame(_subject(context), INBOX, headers, value)]
+    return [*_explain_info(context), *publish_lines(_key_subject(context), INBOX, headers, value)]
 
 
-def _value(context: Context) -> bytes:
+def _value_bytes(context: Context) -> bytes:
     """Return the cell body, or else the command's value argument, as bytes; empty if there is neither."""
-    return shell_words.as_bytes(context.body if context.body is not None else context.values["value"] or "")
+    return shell_words.encode_payload(
+        context.body if context.body is not None else context.values["value"] or ""
+    )
 
 
-def _lifetime(context: Context) -> list[tuple[str, str]]:
+def _ttl_headers(context: Context) -> list[tuple[str, str]]:
     """Return a list with the Nats-TTL header for the command's --ttl, or [] without that flag."""
     ttl = context.values["ttl"]
     return [("Nats-TTL", f"{round(ttl)}s")] if ttl else []
 
 
 @contextlib.asynccontextmanager
-async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[KeyValue]:
+async def open_bucket(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[KeyValue]:
     """Yield the key-value bucket, opened on the command's connection.
 
     With `named` false, the connection ignores the name given by --as.
@@ -89,7 +91,7 @@ async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncI
         yield await KeyValue.open(api, bucket)
 
 
-def payload(context: Context, value: str | None) -> bytes:
+def read_value(context: Context, value: str | None) -> bytes:
     """Return the value to write: the argument or the cell body, or b"" for an empty pipe.
 
     Raises CommandError if both or neither are given.
@@ -104,7 +106,7 @@ def payload(context: Context, value: str | None) -> bytes:
         raise CommandError(
             "There is no value.", f"Write it behind the key, or in the cell body of {cell_magic}"
         )
-    return shell_words.as_bytes(context.body if context.body is not None else value or "")
+    return shell_words.encode_payload(context.body if context.body is not None else value or "")
 
 
 @KV.verb(
@@ -116,21 +118,24 @@ def payload(context: Context, value: str | None) -> bytes:
         "A bucket is a stream named KV_<bucket> with the subjects $KV.<bucket>.>, one for each key. "
         "max_msgs_per_subject is how many values of a key it keeps; purging is done by roll-up messages."
     ),
-    wire=lambda context: created(
-        kv_stream(named(context), fields("k", named(context), context.body, context.values))
+    wire=lambda context: explain_create(
+        kv_stream_config(
+            bucket_argument(context),
+            read_settings("k", bucket_argument(context), context.body, context.values),
+        )
     ),
 )
 @click.argument("bucket")
-@configuring("k", "a")
+@config_options("k", "a")
 async def add(context: Context, bucket: str, **flags: Any) -> Result:
     """Make a bucket.
 
     The cell body may say how, in YAML or JSON: history, ttl, limit_marker_ttl, max_value_size,
     max_bytes, storage, … A bucket that is there and is exactly so is left alone.
     """
-    config = kv_stream(check_bucket(bucket), fields("k", bucket, context.body, flags))
+    config = kv_stream_config(check_bucket(bucket), read_settings("k", bucket, context.body, flags))
     async with context.jetstream() as api:
-        stream = await make(api, config, "bucket", bucket, "kv")
+        stream = await create_bucket(api, config, "bucket", bucket, "kv")
     return BucketInfo("k", bucket, stream, f"Bucket {bucket} was created")
 
 
@@ -139,21 +144,24 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
     example="%js kv edit CONFIG --history 10",
     takes_body=True,
     why="The stream of the bucket is read, changed, and given back whole.",
-    wire=lambda context: [*_info_wire(context), *ask(f"STREAM.UPDATE.KV_{named(context)}", {"…": "…"})],
+    wire=lambda context: [
+        *_explain_info(context),
+        *api_request_lines(f"STREAM.UPDATE.KV_{bucket_argument(context)}", {"…": "…"}),
+    ],
 )
 @click.argument("bucket")
-@configuring("k", "e")
+@config_options("k", "e")
 @switch("--force", "-f", help="also when values go by it")
 async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **flags: Any) -> Change:
     """Change how a bucket is; what is not said stays. A change by which values go needs -f."""
-    async with opened(context, bucket) as kv:
-        config = apply_kv(kv.config, bucket, fields("k", bucket, context.body, flags))
+    async with open_bucket(context, bucket) as kv:
+        config = apply_kv(kv.config, bucket, read_settings("k", bucket, context.body, flags))
         if no_mirror:
             config.pop("mirror", None)
             config.setdefault("subjects", [f"$KV.{bucket}.>"])
-        await keep(kv.api, kv.info, config, f"bucket {bucket}", force)
+        await refuse_data_loss(kv.api, kv.info, config, f"bucket {bucket}", force)
         after = await kv.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
-        diff = changes(seen_as("k", kv.config), seen_as("k", after["config"]), FIELDS)
+        diff = diff_configs(to_bucket_config("k", kv.config), to_bucket_config("k", after["config"]), FIELDS)
     return Change(f"Bucket {bucket}", after, diff, FIELDS, STREAM_INFO)
 
 
@@ -165,28 +173,31 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **fl
         "A put is a publish to the subject of the key; the sequence with which the stream stores it is the "
         "revision. Whoever writes last wins."
     ),
-    wire=lambda context: _message(context, [], _value(context)),
+    wire=lambda context: _explain_publish(context, [], _value_bytes(context)),
 )
 @click.argument("bucket")
 @click.argument("key")
 @click.argument("value", required=False)
 async def put(context: Context, bucket: str, key: str, value: str | None) -> Written:
     """Write a value; the cell body may hold it."""
-    data = payload(context, value)
-    async with opened(context, bucket) as kv:
-        return _written(bucket, key, await kv.put(key, data))
+    data = read_value(context, value)
+    async with open_bucket(context, bucket) as kv:
+        return _write_result(bucket, key, await kv.put(key, data))
 
 
-def _written(bucket: str, key: str, revision: int) -> Written:
+def _write_result(bucket: str, key: str, revision: int) -> Written:
     """Return the command result that reports the revision at which a key was written."""
     return Written(f"{bucket} > {key} revision: {revision}", bucket, key, revision)
 
 
-def _get_wire(context: Context) -> list[str]:
+def _explain_get(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that read a key's latest value or the given revision."""
     if revision := context.values["revision"]:
-        return _read(context, {"seq": revision})
-    return [*_info_wire(context), *ask(f"DIRECT.GET.KV_{named(context)}.{_subject(context)}")]
+        return _explain_direct_get(context, {"seq": revision})
+    return [
+        *_explain_info(context),
+        *api_request_lines(f"DIRECT.GET.KV_{bucket_argument(context)}.{_key_subject(context)}"),
+    ]
 
 
 @KV.verb(
@@ -194,7 +205,7 @@ def _get_wire(context: Context) -> list[str]:
     example="%js kv get CONFIG user.sue --raw",
     records="",
     why="The last message on the key's subject is its value; a revision is a sequence.",
-    wire=_get_wire,
+    wire=_explain_get,
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -202,7 +213,7 @@ def _get_wire(context: Context) -> list[str]:
 @switch("--raw", help="show only the value")
 async def get(context: Context, bucket: str, key: str, revision: int | None, raw: bool) -> Value:
     """Read a value. A key that was deleted, purged or has expired has none."""
-    async with opened(context, bucket) as kv:
+    async with open_bucket(context, bucket) as kv:
         return Value(await kv.get(key, revision or 0), raw)
 
 
@@ -214,7 +225,9 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
         "A publish that the stream takes only if the key's subject has no message: the expected sequence is "
         "0. After a delete the mark of it is the last message, and its sequence is expected instead."
     ),
-    wire=lambda context: _message(context, [(_EXPECTED, "0"), *_lifetime(context)], _value(context)),
+    wire=lambda context: _explain_publish(
+        context, [(_EXPECTED_SEQ, "0"), *_ttl_headers(context)], _value_bytes(context)
+    ),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -222,10 +235,10 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
 @flag("--ttl", type=DURATION, help="the key lives so long; the bucket needs --marker-ttl")
 async def create(context: Context, bucket: str, key: str, value: str | None, ttl: float | None) -> Written:
     """Write a key that has no value: of several who try, one succeeds."""
-    data = payload(context, value)
+    data = read_value(context, value)
     _check_ttl(ttl)
-    async with opened(context, bucket) as kv:
-        result = _written(bucket, key, await kv.create(key, data, ttl or 0.0))
+    async with open_bucket(context, bucket) as kv:
+        result = _write_result(bucket, key, await kv.create(key, data, ttl or 0.0))
         min_ttl = int(kv.config.get("subject_delete_marker_ttl") or 0)
     # In a bucket without history, the server leaves the TTL unchanged.
     if ttl and ttl * 1e9 < min_ttl and kv.config.get("max_msgs_per_subject") != 1:
@@ -248,7 +261,9 @@ def _check_ttl(ttl: float | None) -> None:
         "Compare and set: the stream stores the message only if the last one on the key's subject has the "
         "revision given. Of two who read the same and write, the second is refused (10071)."
     ),
-    wire=lambda context: _message(context, [(_EXPECTED, str(context.values["revision"]))], _value(context)),
+    wire=lambda context: _explain_publish(
+        context, [(_EXPECTED_SEQ, str(context.values["revision"]))], _value_bytes(context)
+    ),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -256,8 +271,8 @@ def _check_ttl(ttl: float | None) -> None:
 @click.argument("revision", type=NUMBER)
 async def update(context: Context, bucket: str, key: str, value: str, revision: int) -> Written:
     """Write a value if the key is still at this revision (compare and set); 0: if it was never written."""
-    async with opened(context, bucket) as kv:
-        return _written(bucket, key, await kv.update(key, shell_words.as_bytes(value), revision))
+    async with open_bucket(context, bucket) as kv:
+        return _write_result(bucket, key, await kv.update(key, shell_words.encode_payload(value), revision))
 
 
 @KV.verb(
@@ -266,9 +281,9 @@ async def update(context: Context, bucket: str, key: str, value: str, revision: 
     example="%js kv del CONFIG user.sue -f",
     why="A delete is a message too: empty, with the header KV-Operation: DEL. Older revisions stay.",
     wire=lambda context: (
-        _message(context, [("KV-Operation", "DEL")])
+        _explain_publish(context, [("KV-Operation", "DEL")])
         if context.values["key"] is not None
-        else [*_info_wire(context), *ask(f"STREAM.DELETE.KV_{named(context)}")]
+        else [*_explain_info(context), *api_request_lines(f"STREAM.DELETE.KV_{bucket_argument(context)}")]
     ),
 )
 @click.argument("bucket")
@@ -279,10 +294,10 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
 
     A pattern such as 'session.*' means every key that matches.
     """
-    async with opened(context, bucket) as kv:
+    async with open_bucket(context, bucket) as kv:
         if key is None:
             count = 0 if force else sum(e.has_value for e in await kv.entries(">"))
-            need_force(
+            require_force(
                 force,
                 f"del without a key removes the bucket {bucket} for good, with "
                 f"{count:,} key{'s' * (count != 1)}.",
@@ -292,9 +307,9 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
             return Text(f"Bucket {bucket} was removed", bucket=bucket)
         if _is_pattern(key):
             keys = [e.key for e in await kv.entries(key) if e.has_value]
-            return await _of_each(kv.delete, "del", "deleted", bucket, keys, key, force)
+            return await _apply_to_keys(kv.delete, "del", "deleted", bucket, keys, key, force)
         check_key(key)
-        need_force(
+        require_force(
             force,
             f"del would delete the key {key} of bucket {bucket}.",
             command("%js kv del", bucket, key, flags="-f"),
@@ -310,8 +325,8 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
         "An empty message with KV-Operation: PURGE, and a header that tells the stream to roll up: what the "
         "subject had before goes away."
     ),
-    wire=lambda context: _message(
-        context, [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"), *_lifetime(context)]
+    wire=lambda context: _explain_publish(
+        context, [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"), *_ttl_headers(context)]
     ),
 )
 @click.argument("bucket")
@@ -324,14 +339,14 @@ async def purge(context: Context, bucket: str, key: str, force: bool, ttl: float
     A pattern such as 'session.*' means every key that matches; '>' is all.
     """
     _check_ttl(ttl)
-    async with opened(context, bucket) as kv:
+    async with open_bucket(context, bucket) as kv:
         if _is_pattern(key):
             keys = [e.key for e in await kv.entries(key) if e.operation != PURGE]
-            return await _of_each(
+            return await _apply_to_keys(
                 lambda k: kv.purge(k, ttl or 0.0), "purge", "purged", bucket, keys, key, force
             )
         check_key(key)
-        need_force(
+        require_force(
             force,
             f"purge would remove all revisions of the key {key} of bucket {bucket}.",
             command("%js kv purge", bucket, key, flags="-f"),
@@ -345,7 +360,7 @@ def _is_pattern(key: str) -> bool:
     return any(token in ("*", ">") for token in key.split("."))
 
 
-async def _of_each(
+async def _apply_to_keys(
     operation: Callable[[str], Awaitable[int]],
     verb: str,
     done: str,
@@ -360,13 +375,13 @@ async def _of_each(
     is false.
     """
     amount = pluralize(len(keys), "key")
-    need_force(
+    require_force(
         force or not keys,
         f"{verb} would take {amount} out of bucket {bucket}.",
         command(f"%js kv {verb}", bucket, pattern, flags="-f"),
     )
-    for first in range(0, len(keys), _AT_ONCE):
-        await asyncio.gather(*map(operation, keys[first : first + _AT_ONCE]))
+    for first in range(0, len(keys), _BATCH_SIZE):
+        await asyncio.gather(*map(operation, keys[first : first + _BATCH_SIZE]))
     return Text(
         f"{amount} of bucket {bucket} {'was' if len(keys) == 1 else 'were'} {done}", bucket=bucket, keys=keys
     )
@@ -377,13 +392,15 @@ async def _of_each(
     example="%js kv history CONFIG user.sue",
     records="",
     why="Every message that the stream still has on the key's subject, oldest first.",
-    wire=lambda context: _read(context, {"seq": 1, "next_by_subj": _subject(context), "batch": 1000}),
+    wire=lambda context: _explain_direct_get(
+        context, {"seq": 1, "next_by_subj": _key_subject(context), "batch": 1000}
+    ),
 )
 @click.argument("bucket")
 @click.argument("key")
 async def history(context: Context, bucket: str, key: str) -> Entries:
     """Show every revision of a key that the bucket keeps."""
-    async with opened(context, bucket) as kv:
+    async with open_bucket(context, bucket) as kv:
         return Entries.history(f"History for {bucket} > {key}", await kv.history(key))
 
 
@@ -392,8 +409,8 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
     example="%js kv revert CONFIG user.sue 3 --force",
     why="The value of the old revision is read and written again, as a compare-and-set.",
     wire=lambda context: [
-        *_read(context, {"seq": context.values["revision"]}),
-        *frame(_subject(context), INBOX, [(_EXPECTED, "…")], "…".encode()),
+        *_explain_direct_get(context, {"seq": context.values["revision"]}),
+        *publish_lines(_key_subject(context), INBOX, [(_EXPECTED_SEQ, "…")], "…".encode()),
     ],
 )
 @click.argument("bucket")
@@ -402,7 +419,7 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
 @switch("--force", help="do it without being asked")
 async def revert(context: Context, bucket: str, key: str, revision: int, force: bool) -> Entries:
     """Write the value of an older revision again, as a new one."""
-    async with opened(context, bucket) as kv:
+    async with open_bucket(context, bucket) as kv:
         revisions = await kv.history(key)
         if kv.config.get("max_msgs_per_subject") == 1:
             raise ClientError(
@@ -410,7 +427,7 @@ async def revert(context: Context, bucket: str, key: str, revision: int, force: 
                 f"From now on more: {command('%js kv edit', bucket, flags='--history 5')}",
             )
         old = await kv.get(key, revision)
-        need_force(
+        require_force(
             force,
             f"revert would write {one_line(old.value, 40)!r} to {key} again.",
             command("%js kv revert", bucket, key, revision, flags="--force"),
@@ -426,7 +443,7 @@ async def revert(context: Context, bucket: str, key: str, revision: int, force: 
     example="%js kv info CONFIG",
     records="",
     why="The info of the bucket's stream says how it is configured and what it holds.",
-    wire=_info_wire,
+    wire=_explain_info,
 )
 @click.argument("bucket", required=False)
 async def info(context: Context, bucket: str | None) -> BucketInfo:
@@ -434,22 +451,30 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
     async with context.jetstream() as api:
         if bucket is None:
             names = [
-                s["config"]["name"].removeprefix(STREAM_PREFIX) for s in await streams_of(api, STREAM_PREFIX)
+                s["config"]["name"].removeprefix(STREAM_PREFIX)
+                for s in await list_bucket_streams(api, STREAM_PREFIX)
             ]
             if len(names) != 1:
                 hint = available_hint(names) if names else "Make one: %js kv add CONFIG"
                 raise CommandError("Which bucket?" if names else "There is no bucket yet.", hint)
             bucket = str(names[0])
         info = (await KeyValue.open(api, bucket)).info
-        return BucketInfo("k", bucket, await calm(api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", info, SOON))
+        return BucketInfo(
+            "k",
+            bucket,
+            await wait_for_replicas(api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", info, PUBLISH_WAIT),
+        )
 
 
 @KV.verb(
     "watch",
     example="%js kv watch CONFIG 'user.>' --count 3",
     records="",
-    why=WATCHING,
-    wire=lambda context: [*_info_wire(context), *watched(f"KV_{named(context)}", _subject(context))],
+    why=WATCH_EXPLANATION,
+    wire=lambda context: [
+        *_explain_info(context),
+        *explain_watch(f"KV_{bucket_argument(context)}", _key_subject(context)),
+    ],
 )
 @click.argument("bucket")
 @click.argument("key", default=">")
@@ -480,7 +505,7 @@ async def watch(
     modes = [n for n, v in (("--history", history), ("--updates", updates), ("--revision", revision)) if v]
     if len(modes) > 1:
         raise CommandError(f"{' and '.join(modes)} exclude each other.", "Use one of them.")
-    async with opened(context, bucket, named=False) as kv:
+    async with open_bucket(context, bucket, named=False) as kv:
         handle = Watch(context, kv, key, count or 0, deletes)
     policy = "all" if history else "new" if updates else "last_per_subject"
     await handle.follow(policy, revision or 0)
@@ -495,9 +520,9 @@ async def watch(
     records="",
     why="The stream's info counts its subjects; their last messages say which keys are not deleted.",
     wire=lambda context: (
-        _read(context, {"multi_last": ["…"], "batch": 500})
+        _explain_direct_get(context, {"multi_last": ["…"], "batch": 500})
         if context.values["bucket"]
-        else _info_wire(context)
+        else _explain_info(context)
     ),
 )
 @click.argument("bucket", required=False)
@@ -511,19 +536,19 @@ async def ls(
     """List the buckets, or the keys of one."""
     if bucket is None:
         async with context.jetstream() as api:
-            streams = await streams_of(api, STREAM_PREFIX)
-        return _list(streams, names)
-    async with opened(context, bucket) as kv:
+            streams = await list_bucket_streams(api, STREAM_PREFIX)
+        return _list_buckets(streams, names)
+    async with open_bucket(context, bucket) as kv:
         entries = [e for e in await kv.entries(key or ">") if e.has_value]
     empty = f"No keys found in bucket {bucket}" + (f" that match {key}" if key else "")
     if not verbose:
         return Keys(entries, empty)
     columns = ["Key", "Revision", *(["Value"] if display_value else [])]
-    rows = [[e.key, str(e.revision), *([shown(e)] if display_value else [])] for e in entries]
+    rows = [[e.key, str(e.revision), *([format_value(e)] if display_value else [])] for e in entries]
     return Entries(f"Contents for bucket {bucket}", columns, rows, entries, empty)
 
 
-def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
+def _list_buckets(streams: list[dict[str, Any]], only_names: bool) -> Listing:
     """Return a table of the key-value buckets with these stream infos, or only their names."""
     empty = "No Key-Value buckets found"
     buckets = [str(s["config"]["name"]).removeprefix(STREAM_PREFIX) for s in streams]
@@ -551,16 +576,19 @@ def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
         "the mark when that is younger than 30 minutes."
     ),
     wire=lambda context: [
-        *_info_wire(context),
-        *ask(f"STREAM.PURGE.KV_{named(context)}", {"filter": f"$KV.{named(context)}.…", "keep": 1}),
+        *_explain_info(context),
+        *api_request_lines(
+            f"STREAM.PURGE.KV_{bucket_argument(context)}",
+            {"filter": f"$KV.{bucket_argument(context)}.…", "keep": 1},
+        ),
     ],
 )
 @click.argument("bucket")
 @FORCE
 async def compact(context: Context, bucket: str, force: bool) -> Text:
     """Remove what deleted keys left behind; marks younger than 30 minutes stay."""
-    async with opened(context, bucket) as kv:
-        need_force(
+    async with open_bucket(context, bucket) as kv:
+        require_force(
             force,
             f"compact would remove the old values of all deleted keys of bucket {bucket}.",
             command("%js kv compact", bucket, flags="-f"),

@@ -7,18 +7,18 @@ from collections.abc import Iterator
 from typing import Any
 
 from natslab.clients.keyvalue import PUT, Entry
-from natslab.commands.common.results import Result, Rows, Text, one_line, plain
+from natslab.commands.common.results import Result, Rows, Text, escape_text, one_line
 
-_LONGEST = 10_000  # characters of a value shown on its own
-_CELL = 40  # characters of a value in a table
+_MAX_VALUE_LENGTH = 10_000  # characters of a value shown on its own
+_MAX_CELL_LENGTH = 40  # characters of a value in a table
 
 
-def shown(entry: Entry, limit: int = _CELL) -> str:
+def format_value(entry: Entry, limit: int = _MAX_CELL_LENGTH) -> str:
     """Return the entry's value as one line of at most `limit` characters; "" for a delete or purge marker."""
     return one_line(entry.value, limit) if entry.operation == PUT else ""
 
 
-def facts(entry: Entry) -> dict[str, Any]:
+def entry_json(entry: Entry) -> dict[str, Any]:
     """Return the entry as a JSON-ready dict; delete and purge markers have no "value"."""
     return {
         "bucket": entry.bucket,
@@ -79,16 +79,16 @@ class Value(Result):
 
     def text(self) -> str:
         """Return bucket, key, revision and value, or with --raw only the value; long values are truncated."""
-        value = plain(self.entry.text)
-        if len(value) > _LONGEST:
-            value = value[: _LONGEST - 1] + "…"
+        value = escape_text(self.entry.text)
+        if len(value) > _MAX_VALUE_LENGTH:
+            value = value[: _MAX_VALUE_LENGTH - 1] + "…"
         if self.raw:
             return value
         return f"{self.bucket} > {self.key} revision: {self.revision}\n\n{value}"
 
     def json(self) -> Any:
         """Return the entry as a dict with bucket, key, revision, operation, created and value."""
-        return facts(self.entry)
+        return entry_json(self.entry)
 
 
 class Written(Text):
@@ -111,13 +111,13 @@ class Entries(Rows):
     def __init__(
         self, title: str, columns: list[str], rows: list[list[str]], entries: list[Entry], empty: str = ""
     ) -> None:
-        super().__init__(title, columns, rows, [facts(e) for e in entries], empty)
+        super().__init__(title, columns, rows, [entry_json(e) for e in entries], empty)
         self.entries = entries
 
     @classmethod
     def history(cls, title: str, entries: list[Entry]) -> Entries:
         """Return a table of a key's revisions, with the operation, length and value of each."""
-        rows = [[e.key, str(e.revision), e.operation, f"{len(e.value):,}", shown(e)] for e in entries]
+        rows = [[e.key, str(e.revision), e.operation, f"{len(e.value):,}", format_value(e)] for e in entries]
         return cls(title, ["Key", "Revision", "Op", "Length", "Value"], rows, entries)
 
     @property

@@ -9,12 +9,12 @@ from typing import Any
 from natslab.clients.direct_get import StoredMessage
 from natslab.clients.jsapi import Api
 from natslab.clients.keyvalue import PUT, Entry, KeyValue
-from natslab.commands.buckets.kv_results import facts, shown
+from natslab.commands.buckets.kv_results import entry_json, format_value
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message
-from natslab.commands.jobs.job import KEPT, Handle
+from natslab.commands.jobs.job import MAX_KEPT, Handle
 from natslab.commands.jobs.pull import StreamMessage
-from natslab.commands.jobs.stream_readers import Ordered, Reader, Start
+from natslab.commands.jobs.stream_readers import OrderedReader, Reader, StartPosition
 
 
 class Watch(Handle):
@@ -27,7 +27,7 @@ class Watch(Handle):
         self._stream = str(kv.config["name"])
         self._key = key
         self._deletes = deletes
-        self._entries: deque[Entry] = deque(maxlen=KEPT)
+        self._entries: deque[Entry] = deque(maxlen=MAX_KEPT)
 
     @property
     def entries(self) -> list[Entry]:
@@ -36,39 +36,44 @@ class Watch(Handle):
 
     async def follow(self, policy: str, revision: int = 0) -> None:
         """Start watching in the background, from `revision` or, if that is 0, by deliver `policy`."""
-        start = Start("by_start_sequence" if revision else policy, (self._prefix + self._key,))
+        start = StartPosition("by_start_sequence" if revision else policy, (self._prefix + self._key,))
         if revision:
-            start.more["opt_start_seq"] = revision
+            start.options["opt_start_seq"] = revision
 
         async def make_reader(_api: Api) -> Reader:
-            return Ordered(self._place, self._stream, start)
+            return OrderedReader(self._context, self._stream, start)
 
         await self.read(make_reader)
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Record a delivered message as an entry; markers are skipped unless deletes are watched."""
         assert isinstance(message, StreamMessage)
         entry = Entry(
             self.bucket,
             message.subject.removeprefix(self._prefix),
             StoredMessage(
-                message.subject, message.seq, message.data, message.headers, when(message), message.pending
+                message.subject,
+                message.seq,
+                message.data,
+                message.headers,
+                stored_at(message),
+                message.pending,
             ),
         )
         if entry.operation == PUT or self._deletes:
             self._entries.append(entry)
-            await super()._got(message)
+            await super()._on_message(message)
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the heading, which names the watch and counts its entries."""
         return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
-    def _row(self, _message: Message, number: int) -> list[str]:
+    def _format_row(self, _message: Message, number: int) -> list[str]:
         """Return the cells [operation and key, revision and value] of entry `number`, counted from 1."""
         entry = self._entries[number - 1 - (self.count - len(self._entries))]
         detail = f"revision {entry.revision}"
         if entry.operation == PUT:
-            detail += f": {shown(entry, 200)}"
+            detail += f": {format_value(entry, 200)}"
         return [f"{entry.operation} {entry.key}", detail]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
@@ -80,10 +85,10 @@ class Watch(Handle):
         """Return the handle's status, the bucket's name and all retained entries as a dict."""
         status: dict[str, Any] = super().json()
         del status["messages"]
-        return {**status, "bucket": self.bucket, "entries": [facts(e) for e in self.entries]}
+        return {**status, "bucket": self.bucket, "entries": [entry_json(e) for e in self.entries]}
 
 
-def when(message: StreamMessage) -> datetime.datetime:
+def stored_at(message: StreamMessage) -> datetime.datetime:
     """Return the UTC time at which the stream stored a delivered message."""
     # A delivery's reply subject contains the storage time in nanoseconds.
     tokens = message.reply.split(".")

@@ -18,32 +18,32 @@ from natslab._util.text import available_hint, command, format_size, quoted
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.objectstore import STREAM_PREFIX, ObjectInfo, ObjectStore, check_name
 from natslab.commands.buckets.config import (
-    WATCHING,
+    WATCH_EXPLANATION,
     BucketInfo,
     apply_object,
-    configuring,
-    created,
-    fields,
-    keep,
-    make,
-    named,
-    object_stream,
-    seen_as,
-    streams_of,
-    watched,
+    bucket_argument,
+    config_options,
+    create_bucket,
+    explain_create,
+    explain_watch,
+    list_bucket_streams,
+    object_stream_config,
+    read_settings,
+    refuse_data_loss,
+    to_bucket_config,
 )
 from natslab.commands.buckets.object_results import ObjectFacts, Objects, Saved
 from natslab.commands.buckets.object_watch import ObjectWatch
 from natslab.commands.common import shell_words
 from natslab.commands.common.config_schema import OBJECT as FIELDS
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, FILE, FORCE, SIZE, flag, need_force, switch
-from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, changes
-from natslab.commands.common.protocol_lines import INBOX, ask, frame
+from natslab.commands.common.flags import COUNT, DURATION, FILE, FORCE, SIZE, flag, require_force, switch
+from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, diff_configs
+from natslab.commands.common.protocol_lines import INBOX, api_request_lines, publish_lines
 from natslab.commands.common.registry import NATS
-from natslab.commands.common.replication import SOON, calm
+from natslab.commands.common.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.commands.common.results import Result, Text, one_line
-from natslab.commands.core.message import HEADER, header_of
+from natslab.commands.core.message import HEADER, parse_header
 from natslab.errors import ClientError, CommandError
 
 OBJECT = NATS.group("object", "obj", help="Object stores: files cut into messages of a stream.")
@@ -51,18 +51,18 @@ OBJECT = NATS.group("object", "obj", help="Object stores: files cut into message
 PROGRESS = switch("--progress", default=True, help="accepted; nothing is drawn here")
 
 
-def _info_wire(context: Context) -> list[str]:
+def _explain_info(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that request the info of the store's stream."""
-    return ask(f"STREAM.INFO.OBJ_{named(context)}")
+    return api_request_lines(f"STREAM.INFO.OBJ_{bucket_argument(context)}")
 
 
-def _parts(context: Context) -> tuple[str, str]:
+def _object_subjects(context: Context) -> tuple[str, str]:
     """Return (chunk subject, metadata subject) of an object, with placeholders, for `--explain`."""
-    return f"$O.{named(context)}.C.…", f"$O.{named(context)}.M.…"
+    return f"$O.{bucket_argument(context)}.C.…", f"$O.{bucket_argument(context)}.M.…"
 
 
 @contextlib.asynccontextmanager
-async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[ObjectStore]:
+async def open_store(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[ObjectStore]:
     """Yield the object store, opened on the command's connection.
 
     With `named` false, the connection ignores the name given by --as.
@@ -80,20 +80,25 @@ async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncI
         "An object store is a stream named OBJ_<bucket>: the chunks of an object are messages on "
         "$O.<bucket>.C.<id>, its description is the last message on $O.<bucket>.M.<name in base64>."
     ),
-    wire=lambda context: created(
-        object_stream(named(context), fields("o", named(context), context.body, context.values))
+    wire=lambda context: explain_create(
+        object_stream_config(
+            bucket_argument(context),
+            read_settings("o", bucket_argument(context), context.body, context.values),
+        )
     ),
 )
 @click.argument("bucket")
-@configuring("o", "a")
+@config_options("o", "a")
 async def add(context: Context, bucket: str, **flags: Any) -> Result:
     """Make an object store.
 
     The cell body may say how, in YAML or JSON: description, ttl, max_bytes, storage, …
     """
-    config = object_stream(check_bucket(bucket, "object store"), fields("o", bucket, context.body, flags))
+    config = object_stream_config(
+        check_bucket(bucket, "object store"), read_settings("o", bucket, context.body, flags)
+    )
     async with context.jetstream() as api:
-        stream = await make(api, config, "object store", bucket, "object")
+        stream = await create_bucket(api, config, "object store", bucket, "object")
     return BucketInfo("o", bucket, stream, f"Object store {bucket} was created")
 
 
@@ -102,28 +107,33 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
     example="%js object edit FILES --ttl 1h",
     takes_body=True,
     why="The stream of the store is read, changed, and given back whole.",
-    wire=lambda context: [*_info_wire(context), *ask(f"STREAM.UPDATE.OBJ_{named(context)}", {"…": "…"})],
+    wire=lambda context: [
+        *_explain_info(context),
+        *api_request_lines(f"STREAM.UPDATE.OBJ_{bucket_argument(context)}", {"…": "…"}),
+    ],
 )
 @click.argument("bucket")
-@configuring("o", "e")
+@config_options("o", "e")
 @switch("--force", "-f", help="also when objects go by it")
 async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
     """Change how an object store is; what is not said stays. A change by which objects go needs -f."""
-    async with opened(context, bucket) as objects:
-        config = apply_object(objects.config, fields("o", bucket, context.body, flags))
-        await keep(objects.api, objects.info, config, f"object store {bucket}", force)
+    async with open_store(context, bucket) as objects:
+        config = apply_object(objects.config, read_settings("o", bucket, context.body, flags))
+        await refuse_data_loss(objects.api, objects.info, config, f"object store {bucket}", force)
         after = await objects.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
-        diff = changes(seen_as("o", objects.config), seen_as("o", after["config"]), FIELDS)
+        diff = diff_configs(
+            to_bucket_config("o", objects.config), to_bucket_config("o", after["config"]), FIELDS
+        )
     return Change(f"Object store {bucket}", after, diff, FIELDS, STREAM_INFO)
 
 
-def _put_wire(context: Context) -> list[str]:
+def _explain_put(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that publish an object's chunks and metadata."""
-    chunks, meta = _parts(context)
+    chunks, meta = _object_subjects(context)
     return [
-        *_info_wire(context),
+        *_explain_info(context),
         f"(for each chunk) PUB {chunks} {INBOX} <bytes>",
-        *frame(meta, INBOX, [("Nats-Rollup", "sub")], "{…}".encode()),
+        *publish_lines(meta, INBOX, [("Nats-Rollup", "sub")], "{…}".encode()),
     ]
 
 
@@ -135,7 +145,7 @@ def _put_wire(context: Context) -> list[str]:
         "The file is cut into chunks of 128 KB, each published and acknowledged. Then its description with "
         "size and SHA-256 is published; only from then on the object is there. Old chunks are purged last."
     ),
-    wire=_put_wire,
+    wire=_explain_put,
 )
 @click.argument("bucket")
 @click.argument("file", required=False, type=FILE)
@@ -169,19 +179,19 @@ async def put(
         raise CommandError("What is in the cell body has no name.", "Add --name notes.txt")
     if chunk_size is not None and chunk_size < 1:
         raise CommandError("--chunk-size: a chunk has one byte at least.", "Leave it out for 128KB.")
-    name = check_name(name if name is not None else _named(file))
-    headers = dict(map(header_of, header))
-    async with opened(context, bucket) as objects:
+    name = check_name(name if name is not None else _default_name(file))
+    headers = dict(map(parse_header, header))
+    async with open_store(context, bucket) as objects:
         chunk = chunk_size or objects.default_chunk_size
         existing = await objects.find(name)
         if existing is not None and not existing.deleted:
-            need_force(
+            require_force(
                 force,
                 f"put would replace {one_line(name, 60)} of {bucket} ({existing.size:,} bytes).",
                 "the same line with -f",
             )
         if file is not None:
-            with _reading(file) as pieces:
+            with _open_chunked(file) as pieces:
                 stored = await objects.put(
                     name, pieces(chunk), description=description or "", headers=headers, chunk=chunk
                 )
@@ -190,7 +200,7 @@ async def put(
                 name, _stdin_chunks(chunk), description=description or "", headers=headers, chunk=chunk
             )
         else:
-            data = shell_words.as_bytes(context.body or "")
+            data = shell_words.encode_payload(context.body or "")
             chunks = (data[i : i + chunk] for i in range(0, len(data), chunk))
             stored = await objects.put(
                 name, chunks, description=description or "", headers=headers, chunk=chunk
@@ -210,13 +220,13 @@ async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
         raise ClientError(f"Standard input cannot be read: {e.strerror}.", "Name a file instead.") from None
 
 
-def _named(file: Path | None) -> str:
+def _default_name(file: Path | None) -> str:
     """Return the default object name for a file: its normalised path."""
     return os.path.normpath(str(file))
 
 
 @contextlib.contextmanager
-def _reading(path: Path) -> Iterator[Any]:
+def _open_chunked(path: Path) -> Iterator[Any]:
     """Open a file and yield a function that takes a chunk size and iterates over the file's chunks.
 
     Raises CommandError if the file cannot be opened.
@@ -241,13 +251,13 @@ def _reading(path: Path) -> Iterator[Any]:
         yield read_chunks
 
 
-def _get_wire(context: Context) -> list[str]:
+def _explain_get(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that read an object's metadata and chunks."""
-    (chunks, meta), stream = _parts(context), f"OBJ_{named(context)}"
+    (chunks, meta), stream = _object_subjects(context), f"OBJ_{bucket_argument(context)}"
     return [
-        *_info_wire(context),
-        *ask(f"DIRECT.GET.{stream}.{meta}"),
-        *ask(f"DIRECT.GET.{stream}", {"seq": 1, "next_by_subj": chunks, "batch": 64}),
+        *_explain_info(context),
+        *api_request_lines(f"DIRECT.GET.{stream}.{meta}"),
+        *api_request_lines(f"DIRECT.GET.{stream}", {"seq": 1, "next_by_subj": chunks, "batch": 64}),
     ]
 
 
@@ -259,7 +269,7 @@ def _get_wire(context: Context) -> list[str]:
         "The description says where the chunks are and what their digest must be. The file takes its name "
         "only when the digest is right."
     ),
-    wire=_get_wire,
+    wire=_explain_get,
 )
 @click.argument("bucket")
 @click.argument("file")
@@ -273,20 +283,20 @@ async def get(
 
     Without --output the file is in the current folder and has the last part of the object's name.
     """
-    async with opened(context, bucket) as objects:
+    async with open_store(context, bucket) as objects:
         entry = await objects.get(file)
         source, target = objects, entry
         link = (entry.fields.get("options") or {}).get("link")
         if link:
-            source, target = await _linked(objects, link)
-        path = _target(entry, output)
+            source, target = await _resolve_link(objects, link)
+        path = _output_path(entry, output)
         if path.exists() or path.is_symlink():
-            need_force(force, f"get would replace the file {path.name}.", "the same line with -f")
-        await _save(source, target, path)
+            require_force(force, f"get would replace the file {path.name}.", "the same line with -f")
+        await _download(source, target, path)
     return Saved(target, path)
 
 
-async def _linked(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectStore, ObjectInfo]:
+async def _resolve_link(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectStore, ObjectInfo]:
     """Return the store and the info of the object that `link` points to.
 
     Raises ClientError for a link to a whole store.
@@ -300,7 +310,7 @@ async def _linked(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectSto
     return source, await source.get(str(link["name"]))
 
 
-def _target(entry: ObjectInfo, output: Path | None) -> Path:
+def _output_path(entry: ObjectInfo, output: Path | None) -> Path:
     """Return `output`, or if that is a folder or None, a path in it named after the object's last component.
 
     None means the current folder. Raises CommandError if the object's name is not a usable file name.
@@ -316,7 +326,7 @@ def _target(entry: ObjectInfo, output: Path | None) -> Path:
     return (output or Path()) / name
 
 
-async def _save(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None:
+async def _download(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None:
     """Write the object to `path`, which changes only once the digest has been verified."""
     if not path.parent.is_dir():
         raise CommandError(
@@ -332,15 +342,15 @@ async def _save(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None:
         raise ClientError(f"{str(path)!r} cannot be written: {e.strerror}.", "Name another file.") from None
 
 
-def _delete_wire(context: Context) -> list[str]:
+def _explain_delete(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that delete an object, or the store if none is named."""
-    (chunks, meta), stream = _parts(context), f"OBJ_{named(context)}"
+    (chunks, meta), stream = _object_subjects(context), f"OBJ_{bucket_argument(context)}"
     if context.values["file"] is None:
-        return [*_info_wire(context), *ask(f"STREAM.DELETE.{stream}")]
+        return [*_explain_info(context), *api_request_lines(f"STREAM.DELETE.{stream}")]
     return [
-        *_info_wire(context),
-        *frame(meta, INBOX, [("Nats-Rollup", "sub")], '{…, "deleted": true}'.encode()),
-        *ask(f"STREAM.PURGE.{stream}", {"filter": chunks}),
+        *_explain_info(context),
+        *publish_lines(meta, INBOX, [("Nats-Rollup", "sub")], '{…, "deleted": true}'.encode()),
+        *api_request_lines(f"STREAM.PURGE.{stream}", {"filter": chunks}),
     ]
 
 
@@ -349,16 +359,16 @@ def _delete_wire(context: Context) -> list[str]:
     "rm",
     example="%js object del FILES model.bin -f",
     why="The description is replaced by one that says deleted, and the chunks are purged.",
-    wire=_delete_wire,
+    wire=_explain_delete,
 )
 @click.argument("bucket")
 @click.argument("file", required=False)
 @FORCE
 async def delete(context: Context, bucket: str, file: str | None, force: bool) -> Text:
     """Delete an object, or without one the whole store."""
-    async with opened(context, bucket) as objects:
+    async with open_store(context, bucket) as objects:
         if file is None:
-            need_force(
+            require_force(
                 force,
                 f"del without an object removes the object store {bucket} with all its objects for good.",
                 command("%js object del", bucket, flags="-f"),
@@ -366,7 +376,7 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
             await objects.api.call(f"STREAM.DELETE.{STREAM_PREFIX}{bucket}")
             return Text(f"Object store {bucket} was removed", bucket=bucket)
         entry = await objects.get(file)
-        need_force(
+        require_force(
             force,
             f"del would delete {one_line(file, 60)} of {bucket} ({entry.size:,} bytes).",
             "the same line with -f",
@@ -382,7 +392,7 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
     example="%js object info FILES model.bin",
     records="",
     why="The info of the bucket's stream says how it is configured and what it holds.",
-    wire=_info_wire,
+    wire=_explain_info,
 )
 @click.argument("bucket", required=False)
 @click.argument("file", required=False)
@@ -392,7 +402,7 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
         if bucket is None:
             names = [
                 str(s["config"]["name"]).removeprefix(STREAM_PREFIX)
-                for s in await streams_of(api, STREAM_PREFIX)
+                for s in await list_bucket_streams(api, STREAM_PREFIX)
             ]
             if len(names) != 1:
                 hint = available_hint(names) if names else "Make one: %js object add FILES"
@@ -400,7 +410,9 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
             bucket = names[0]
         objects = await ObjectStore.open(api, bucket)
         if file is None:
-            info = await calm(objects.api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", objects.info, SOON)
+            info = await wait_for_replicas(
+                objects.api, f"STREAM.INFO.{STREAM_PREFIX}{bucket}", objects.info, PUBLISH_WAIT
+            )
             return BucketInfo("o", bucket, info)
         return ObjectFacts(await objects.get(file))
 
@@ -410,17 +422,17 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
     example="%js object ls FILES",
     records="",
     why="The last message on each subject of descriptions, without the deleted ones.",
-    wire=_info_wire,
+    wire=_explain_info,
 )
 @click.argument("bucket", required=False)
 @switch("--names", "-n", help="only the names")
 async def ls(context: Context, bucket: str | None, names: bool) -> Result:
     """List the object stores, or the objects of one."""
     if bucket is not None:
-        async with opened(context, bucket) as objects:
+        async with open_store(context, bucket) as objects:
             return Objects(bucket, await objects.objects(context.problems), names)
     async with context.jetstream() as api:
-        streams = await streams_of(api, STREAM_PREFIX)
+        streams = await list_bucket_streams(api, STREAM_PREFIX)
     empty = "No Object Store buckets found"
     stores = [str(s["config"]["name"]).removeprefix(STREAM_PREFIX) for s in streams]
     if names:
@@ -439,16 +451,16 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
     example="%js object seal FILES -f",
     why="An update that says sealed: from then on nothing is added, changed or removed.",
     wire=lambda context: [
-        *_info_wire(context),
-        *ask(f"STREAM.UPDATE.OBJ_{named(context)}", {"…": "…", "sealed": True}),
+        *_explain_info(context),
+        *api_request_lines(f"STREAM.UPDATE.OBJ_{bucket_argument(context)}", {"…": "…", "sealed": True}),
     ],
 )
 @click.argument("bucket")
 @FORCE
 async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
     """Make a store read-only, for good."""
-    async with opened(context, bucket) as objects:
-        need_force(
+    async with open_store(context, bucket) as objects:
+        require_force(
             force,
             f"seal would make the object store {bucket} read-only, and nothing undoes that.",
             command("%js object seal", bucket, flags="-f"),
@@ -463,10 +475,10 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
     "watch",
     example="%js object watch FILES --count 1",
     records="",
-    why=WATCHING,
+    why=WATCH_EXPLANATION,
     wire=lambda context: [
-        *_info_wire(context),
-        *watched(f"OBJ_{named(context)}", f"$O.{named(context)}.M.>"),
+        *_explain_info(context),
+        *explain_watch(f"OBJ_{bucket_argument(context)}", f"$O.{bucket_argument(context)}.M.>"),
     ],
 )
 @click.argument("bucket")
@@ -479,7 +491,7 @@ async def watch(context: Context, bucket: str, count: int | None, wait: float | 
 
     First comes every object that is there, then every change.
     """
-    async with opened(context, bucket, named=False) as objects:
+    async with open_store(context, bucket, named=False) as objects:
         handle = ObjectWatch(context, objects, count or 0)
     await handle.follow()
     await handle.waited(wait)

@@ -11,7 +11,7 @@ from natslab.commands.common.info import Info, Pairs
 from natslab.commands.common.results import Rows, Text, one_line
 
 
-def bytes_of(info: ObjectInfo) -> str:
+def format_object_size(info: ObjectInfo) -> str:
     """Return an object's size and chunk count as text, in the form "<size> in 3 chunks"."""
     return f"{format_size(info.size)} in {info.chunks:,} chunk{'s' * (info.chunks != 1)}"
 
@@ -48,7 +48,7 @@ class Saved(Text):
 
     def __init__(self, info: ObjectInfo, path: Path) -> None:
         super().__init__(
-            f"Wrote {bytes_of(info)} to {one_line(path.name)}",
+            f"Wrote {format_object_size(info)} to {one_line(path.name)}",
             bucket=info.bucket,
             name=info.name,
             path=str(path),

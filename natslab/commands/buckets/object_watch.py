@@ -8,13 +8,13 @@ from typing import Any
 from natslab.clients.direct_get import StoredMessage
 from natslab.clients.jsapi import Api
 from natslab.clients.objectstore import ObjectInfo, ObjectStore
-from natslab.commands.buckets.kv_watch import when
-from natslab.commands.buckets.object_results import bytes_of
+from natslab.commands.buckets.kv_watch import stored_at
+from natslab.commands.buckets.object_results import format_object_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message, one_line
-from natslab.commands.jobs.job import KEPT, Handle
+from natslab.commands.jobs.job import MAX_KEPT, Handle
 from natslab.commands.jobs.pull import StreamMessage
-from natslab.commands.jobs.stream_readers import Ordered, Reader, Start
+from natslab.commands.jobs.stream_readers import OrderedReader, Reader, StartPosition
 from natslab.errors import ClientError
 
 
@@ -25,7 +25,7 @@ class ObjectWatch(Handle):
         super().__init__(context, "watch", f"object watch {objects.name}", limit)
         self.bucket = objects.name
         self._objects = objects
-        self._entries: deque[ObjectInfo] = deque(maxlen=KEPT)
+        self._entries: deque[ObjectInfo] = deque(maxlen=MAX_KEPT)
 
     @property
     def entries(self) -> list[ObjectInfo]:
@@ -34,34 +34,36 @@ class ObjectWatch(Handle):
 
     async def follow(self) -> None:
         """Start watching in the background: first the latest info of each object, then every change."""
-        start = Start("last_per_subject", (f"$O.{self.bucket}.M.>",))
+        start = StartPosition("last_per_subject", (f"$O.{self.bucket}.M.>",))
 
         async def make_reader(_api: Api) -> Reader:
-            return Ordered(self._place, str(self._objects.config["name"]), start)
+            return OrderedReader(self._context, str(self._objects.config["name"]), start)
 
         await self.read(make_reader)
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Record a delivered metadata message as an entry; one that cannot be parsed is ignored."""
         assert isinstance(message, StreamMessage)
-        stored = StoredMessage(message.subject, message.seq, message.data, message.headers, when(message))
+        stored = StoredMessage(
+            message.subject, message.seq, message.data, message.headers, stored_at(message)
+        )
         try:
             entry = self._objects.parse_info(stored)
         except ClientError:
             return  # the message is not valid object metadata
         self._entries.append(entry)
-        await super()._got(message)
+        await super()._on_message(message)
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the heading, which names the watch and counts its entries."""
         return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
-    def _row(self, _message: Message, number: int) -> list[str]:
+    def _format_row(self, _message: Message, number: int) -> list[str]:
         """Return the cells [operation and name, size] of entry `number`, counted from 1."""
         entry = self._entries[number - 1 - (self.count - len(self._entries))]
         if entry.deleted:
             return [f"DEL {one_line(entry.name)}", ""]
-        return [f"PUT {one_line(entry.name)}", bytes_of(entry)]
+        return [f"PUT {one_line(entry.name)}", format_object_size(entry)]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return the column names and the rows of the newest entries."""

@@ -14,14 +14,14 @@ from collections.abc import Callable
 
 from natslab.errors import CommandError
 
-_SIGN = re.compile(r"""\{\{\s*\.?([A-Za-z]\w*)((?:\s+(?:"[^"{}]*"|[^\s{}"]+))*)\s*\}\}""")
+_PLACEHOLDER = re.compile(r"""\{\{\s*\.?([A-Za-z]\w*)((?:\s+(?:"[^"{}]*"|[^\s{}"]+))*)\s*\}\}""")
 _ARGUMENT = re.compile(r'"[^"]*"|\S+')
-_VERB = re.compile(r"%(?:%|-?\d*[dsvxXo])")  # the Go formats that Python's % also has
+_FORMAT_SPEC = re.compile(r"%(?:%|-?\d*[dsvxXo])")  # the Go formats that Python's % also has
 _LETTERS = string.ascii_letters + string.digits
-_LONGEST = 8 * 1024 * 1024
+_MAX_EXPANSION = 8 * 1024 * 1024
 NAMES = ("Count", "TimeStamp", "Unix", "UnixNano", "Time", "ID", "Random")
 
-Piece = Callable[[int, str], str]
+Renderer = Callable[[int, str], str]
 
 
 class Template:
@@ -37,27 +37,29 @@ class Template:
 
     def __init__(self, text: str, *, request: bool = False) -> None:
         self.unknown: list[str] = []
-        self._pieces: list[str | Piece] = []
+        self._pieces: list[str | Renderer] = []
         offset = expansion = 0
-        for match in _SIGN.finditer(text):
-            piece = self._piece(match[1], _ARGUMENT.findall(match[2]), request)
+        for match in _PLACEHOLDER.finditer(text):
+            piece = self._make_renderer(match[1], _ARGUMENT.findall(match[2]), request)
             if piece is None:
                 self.unknown.append(match[0])
                 continue
             expansion += _requested_length(match[1], match[2])
-            if expansion > _LONGEST:
-                raise _too_long()
+            if expansion > _MAX_EXPANSION:
+                raise _too_long_error()
             self._pieces += [text[offset : match.start()], piece]
             offset = match.end()
         self._pieces.append(text[offset:])
-        self._requests = sum(match[0].count("Request") for match in _SIGN.finditer(text)) if request else 0
+        self._request_uses = (
+            sum(match[0].count("Request") for match in _PLACEHOLDER.finditer(text)) if request else 0
+        )
 
-    def counting(self) -> bytes | None:
+    def count_format(self) -> bytes | None:
         """Return the text as a bytes %-format with `%d` for each `{{Count}}`, which is 10 times as fast.
 
         Returns None if the text has other placeholders, or cannot be encoded.
         """
-        if not all(isinstance(p, str) or p is _count for p in self._pieces):
+        if not all(isinstance(p, str) or p is _render_count for p in self._pieces):
             return None
         parts = [p.replace("%", "%%") if isinstance(p, str) else "%d" for p in self._pieces]
         try:
@@ -66,7 +68,7 @@ class Template:
             return None
 
     @property
-    def constant(self) -> bool:
+    def is_constant(self) -> bool:
         """Whether the text has no placeholders, so that every rendering is the same."""
         return len(self._pieces) == 1
 
@@ -75,12 +77,12 @@ class Template:
 
         Raises CommandError if repeating the request would exceed 8 MiB.
         """
-        if self._requests > 1 and self._requests * len(request) > _LONGEST:
-            raise _too_long()
+        if self._request_uses > 1 and self._request_uses * len(request) > _MAX_EXPANSION:
+            raise _too_long_error()
         return "".join(p if isinstance(p, str) else p(count, request) for p in self._pieces)
 
     @staticmethod
-    def _piece(name: str, args: list[str], request: bool) -> Piece | None:
+    def _make_renderer(name: str, args: list[str], request: bool) -> Renderer | None:
         """Return a function (count, request) -> text for a placeholder, or None if it is not valid.
 
         Raises CommandError for a `Random` above 8 MiB.
@@ -88,25 +90,25 @@ class Template:
         if name == "Random":
             if len(args) != 2 or not all(a.isdecimal() for a in args):
                 return None
-            low, high = sorted(map(_length, args))
-            if high > _LONGEST:
+            low, high = sorted(map(_parse_length, args))
+            if high > _MAX_EXPANSION:
                 raise CommandError(
                     f"{{{{Random {args[0][:20]} {args[1][:20]}}}}} would be longer than 8 MiB.",
                     "Ask for a shorter text.",
                 )
-            return lambda _c, _r: _random(low, high)
+            return lambda _c, _r: _random_text(low, high)
         if name == "printf" and args:
-            return _formatted(
-                args[0], [Template._piece(arg.removeprefix("."), [], request) for arg in args[1:]]
+            return _printf_renderer(
+                args[0], [Template._make_renderer(arg.removeprefix("."), [], request) for arg in args[1:]]
             )
         if args:
             return None
         if name == "Request" and request:
             return lambda _c, r: r
-        return _PLAIN.get(name)
+        return _RENDERERS.get(name)
 
 
-def _length(digits: str) -> int:
+def _parse_length(digits: str) -> int:
     """Convert digits to an int, using only the first 12 significant ones: int() refuses thousands."""
     return int(digits.lstrip("0")[:12] or 0)
 
@@ -114,32 +116,35 @@ def _length(digits: str) -> int:
 def _requested_length(name: str, arguments: str) -> int:
     """Return the maximum length of a `Random`, or the sum of the field widths of a `printf`."""
     if name == "Random":
-        return max(map(_length, arguments.split()))
-    widths = (spec.strip("%-")[:-1] for spec in _VERB.findall(arguments))
-    return sum(map(_length, widths))
+        return max(map(_parse_length, arguments.split()))
+    widths = (spec.strip("%-")[:-1] for spec in _FORMAT_SPEC.findall(arguments))
+    return sum(map(_parse_length, widths))
 
 
-def _too_long() -> CommandError:
+def _too_long_error() -> CommandError:
     """Return the error for templates that would expand to more than 8 MiB."""
     return CommandError("The templates would expand to more than 8 MiB.", "Use fewer or shorter templates.")
 
 
-def _random(low: int, high: int) -> str:
+def _random_text(low: int, high: int) -> str:
     """Return a random string of `low` to `high` letters and digits."""
     return "".join(random.choices(_LETTERS, k=random.randint(low, high)))
 
 
-def _formatted(form: str, pieces: list[Piece | None]) -> Piece | None:
+def _printf_renderer(form: str, pieces: list[Renderer | None]) -> Renderer | None:
     """Return a renderer that formats `pieces` as Go's `printf` does with the quoted format `form`.
 
     Returns None if the format is unsupported or does not match the pieces.
     """
     form = form[1:-1]
-    specs = [spec for spec in _VERB.findall(form) if spec != "%%"]
-    if "%" in _VERB.sub("", form) or len(specs) != len(pieces) or None in pieces:
+    specs = [spec for spec in _FORMAT_SPEC.findall(form) if spec != "%%"]
+    if "%" in _FORMAT_SPEC.sub("", form) or len(specs) != len(pieces) or None in pieces:
         return None
     numeric = [spec[-1] in "dxXo" for spec in specs]
-    if any(is_number and piece not in _NUMBERS for is_number, piece in zip(numeric, pieces, strict=True)):
+    if any(
+        is_number and piece not in _NUMERIC_RENDERERS
+        for is_number, piece in zip(numeric, pieces, strict=True)
+    ):
         return None
     form = re.sub(r"(%-?\d*)v", r"\1s", form)
 
@@ -151,36 +156,36 @@ def _formatted(form: str, pieces: list[Piece | None]) -> Piece | None:
     return render
 
 
-def _kitchen() -> str:
+def _kitchen_time() -> str:
     """Return the local time in Go's Kitchen format, such as "3:04PM"."""
     return time.strftime("%I:%M%p").lstrip("0")
 
 
-def _stamp() -> str:
+def _timestamp() -> str:
     """Return the local time as an RFC 3339 timestamp, to the second."""
     zone = time.strftime("%z")
     return time.strftime("%Y-%m-%dT%H:%M:%S") + (zone[:3] + ":" + zone[3:] if zone.strip("+-0") else "Z")
 
 
-def _id() -> str:
+def _new_id() -> str:
     """Return a new NUID, a unique string of 22 characters."""
     from nats.nuid import NUID
 
     return NUID().next().decode()
 
 
-def _count(count: int, _: str) -> str:
+def _render_count(count: int, _: str) -> str:
     """Return the message number as text, for `{{Count}}`."""
     return str(count)
 
 
-_PLAIN: dict[str, Piece] = {
-    "Count": _count,
-    "Cnt": _count,
+_RENDERERS: dict[str, Renderer] = {
+    "Count": _render_count,
+    "Cnt": _render_count,
     "Unix": lambda _c, _r: str(int(time.time())),
     "UnixNano": lambda _c, _r: str(time.time_ns()),
-    "Time": lambda _c, _r: _kitchen(),
-    "TimeStamp": lambda _c, _r: _stamp(),
-    "ID": lambda _c, _r: _id(),
+    "Time": lambda _c, _r: _kitchen_time(),
+    "TimeStamp": lambda _c, _r: _timestamp(),
+    "ID": lambda _c, _r: _new_id(),
 }
-_NUMBERS = [_PLAIN[name] for name in ("Count", "Unix", "UnixNano")]
+_NUMERIC_RENDERERS = [_RENDERERS[name] for name in ("Count", "Unix", "UnixNano")]

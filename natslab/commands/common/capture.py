@@ -17,28 +17,28 @@ from natslab.commands.common import client_errors
 from natslab.errors import ClientError, CommandError
 
 #: The artifact type of each monitoring endpoint's reply about a server.
-OF_SERVERS = {
+SERVER_ARTIFACTS = {
     "VARZ": "variables", "CONNZ": "connections", "ROUTEZ": "routes", "GATEWAYZ": "gateways",
     "LEAFZ": "leafs", "SUBSZ": "subs", "JSZ": "jetstream_info", "ACCOUNTZ": "accounts", "HEALTHZ": "health",
 }  # fmt: skip
 #: The artifact type of each monitoring endpoint's reply about an account.
-OF_ACCOUNTS = {
+ACCOUNT_ARTIFACTS = {
     "CONNZ": "account_connections", "LEAFZ": "account_leafs", "SUBSZ": "account_subs",
     "JSZ": "account_jetstream_info", "ACCOUNTZ": "account_info", "RAFTZ": "account_raftz",
     "IPQUEUESZ": "account_ipqueues",
 }  # fmt: skip
-STREAM = "stream_info"
-ALONE = "unclustered"
+STREAM_ARTIFACT = "stream_info"
+UNCLUSTERED = "unclustered"
 _MANIFEST = "capture/misc/manifest.json"
-_ABOUT = "capture/misc/audit_gather_metadata.json"
+_METADATA = "capture/misc/audit_gather_metadata.json"
 _MAX_RATIO = 200  # monitoring data compresses about 10 to 50 times
-_ANY_RATIO = 16 * MB  # up to this size the ratio does not matter
-_DAMAGE = (KeyError, ValueError, EOFError, OSError, RuntimeError, zipfile.BadZipFile, zlib.error)
+_RATIO_EXEMPT_SIZE = 16 * MB  # up to this size the ratio does not matter
+_READ_ERRORS = (KeyError, ValueError, EOFError, OSError, RuntimeError, zipfile.BadZipFile, zlib.error)
 
 Tags = dict[str, str]
 
 
-class Writer:
+class ArchiveWriter:
     """Collects monitoring replies in memory; `write` saves them as an audit archive."""
 
     def __init__(self) -> None:
@@ -63,7 +63,7 @@ class Writer:
 
         The reply is skipped if one of the names is not safe in a path.
         """
-        cluster = cluster or ALONE
+        cluster = cluster or UNCLUSTERED
         if any("/" in part or "\\" in part or ".." in part for part in (cluster, server, account, stream)):
             return
         folder = f"clusters/{cluster}/{server}"
@@ -86,7 +86,7 @@ class Writer:
 
     def add_profile(self, name: str, content: bytes, *, cluster: str, server: str) -> None:
         """Add a server's Go profile. It is skipped if the cluster or server name is not safe in a path."""
-        cluster = cluster or ALONE
+        cluster = cluster or UNCLUSTERED
         if not any("/" in part or ".." in part for part in (cluster, server)):
             file = f"capture/profiles/{cluster}/{server}__{name}.prof"
             self._files[file] = content
@@ -96,31 +96,31 @@ class Writer:
 
     def write(self, path: Path, metadata: Mapping[str, Any]) -> None:
         """Write the zip file with manifest and metadata, readable only by its owner. Raises ClientError."""
-        tags = {**self._tags, _ABOUT: {"special": "audit_gather_metadata"}}
+        tags = {**self._tags, _METADATA: {"special": "audit_gather_metadata"}}
         manifest = {
             name: [{"Name": k, "Value": v} for k, v in file_tags.items()] for name, file_tags in tags.items()
         }
         try:
             with rewriting(path, 0o600) as out, zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
-                for name, content in {**self._files, _ABOUT: metadata, _MANIFEST: manifest}.items():
+                for name, content in {**self._files, _METADATA: metadata, _MANIFEST: manifest}.items():
                     archive.writestr(name, content if isinstance(content, bytes) else json.dumps(content))
         except OSError as e:
             raise ClientError(
-                f"{path} cannot be written: {client_errors.said(e)}.", "Name another file."
+                f"{path} cannot be written: {client_errors.error_text(e)}.", "Name another file."
             ) from None
 
 
 def _too_compressed(size: int, compressed: int) -> bool:
     """Return whether `size` bytes are above 16 MB and above 200 times `compressed`, as in a zip bomb."""
-    return size > max(_ANY_RATIO, _MAX_RATIO * compressed)
+    return size > max(_RATIO_EXEMPT_SIZE, _MAX_RATIO * compressed)
 
 
-def _oversized(member: zipfile.ZipInfo) -> bool:
+def _is_oversized(member: zipfile.ZipInfo) -> bool:
     """Return whether a zip member expands beyond the size limit or the compression ratio limit."""
     return member.file_size > MAX_FILE_SIZE or _too_compressed(member.file_size, member.compress_size)
 
 
-class Capture:
+class AuditArchive:
     """An audit archive opened for reading.
 
     A damaged reply is skipped and listed in `problems`. Raises ClientError if the file cannot be read, and
@@ -135,7 +135,7 @@ class Capture:
             if path.is_char_device():  # zipfile would read /dev/zero to its end
                 raise zipfile.BadZipFile
             self._archive = zipfile.ZipFile(path)
-            total = sum(member.file_size for member in self._archive.infolist() if not _oversized(member))
+            total = sum(member.file_size for member in self._archive.infolist() if not _is_oversized(member))
             if _too_compressed(total, path.stat().st_size):
                 raise LimitError(f"it expands to more than {_MAX_RATIO} times its size")
             manifest = self._read(_MANIFEST)
@@ -143,10 +143,10 @@ class Capture:
         except FileNotFoundError:
             raise CommandError(f"There is no file {path}.", hint) from None
         except OSError as e:
-            raise ClientError(f"{path} cannot be read: {client_errors.said(e)}.", hint) from None
+            raise ClientError(f"{path} cannot be read: {client_errors.error_text(e)}.", hint) from None
         except LimitError as e:
             raise CommandError(f"{path} cannot be read: {e}.", hint) from None
-        except (*_DAMAGE, TypeError):
+        except (*_READ_ERRORS, TypeError):
             raise CommandError(f"{path} is no audit archive.", hint) from None
 
     @property
@@ -161,7 +161,7 @@ class Capture:
         damaged.
         """
         member = self._archive.getinfo(name)
-        if _oversized(member):
+        if _is_oversized(member):
             raise LimitError(
                 f"it expands to more than {MAX_FILE_SIZE // MB} MB or {_MAX_RATIO} times its size"
             )
@@ -182,16 +182,16 @@ class Capture:
                 if not all(isinstance(content.get(key) or {}, dict) for key in ("server", "data")):
                     raise ValueError(name)
                 return content
-            except _DAMAGE as e:
+            except _READ_ERRORS as e:
                 self._damaged[name] = str(e) if isinstance(e, LimitError) else "it is damaged or missing"
         return None
 
     @property
-    def about(self) -> dict[str, Any]:
+    def metadata(self) -> dict[str, Any]:
         """When the archive was made, by whom, and through which server; {} if that is missing or damaged."""
-        return (self._read_or_skip(_ABOUT) or {}) if _ABOUT in self._tags else {}
+        return (self._read_or_skip(_METADATA) or {}) if _METADATA in self._tags else {}
 
-    def each(self, artifact_type: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
+    def iter_artifacts(self, artifact_type: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
         """Yield (tags, reply) for each file of this artifact type that has the given tags, page by page."""
         wanted = {"artifact_type": artifact_type, **tags}
         for name in sorted(self._tags):
@@ -201,19 +201,19 @@ class Capture:
                 if content is not None:
                     yield file_tags, content
 
-    def answers(self, endpoint: str, account: str = "") -> list[dict[str, Any]]:
+    def replies(self, endpoint: str, account: str = "") -> list[dict[str, Any]]:
         """Return each server's reply from a monitoring endpoint such as "CONNZ", with its pages merged.
 
         With `account`, return the replies about that account. Raises CommandError if archives do not store
         this endpoint.
         """
-        kind = (OF_ACCOUNTS if account else OF_SERVERS).get(endpoint)
+        kind = (ACCOUNT_ARTIFACTS if account else SERVER_ARTIFACTS).get(endpoint)
         if kind is None:
             raise CommandError(
                 f"An archive has no {endpoint} of servers.", "Ask the servers: leave out --archive."
             )
         by_server: dict[tuple[str, str], dict[str, Any]] = {}
-        for tags, page in self.each(kind, **({"account": account} if account else {})):
+        for tags, page in self.iter_artifacts(kind, **({"account": account} if account else {})):
             # Servers of two domains may have the same name.
             domain = str((page.get("server") or {}).get("domain") or "")
             first = by_server.setdefault((tags.get("server", ""), domain), page)

@@ -13,10 +13,10 @@ from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 _PERMISSION = re.compile(r"permissions violation for (publish|subscription) to \"(.*?)\"", re.IGNORECASE)
 
 #: The server's error for claims that are no longer valid.
-_NO_LONGER = re.compile(r"authentication (expired|revoked)", re.IGNORECASE)
+_EXPIRED_OR_REVOKED = re.compile(r"authentication (expired|revoked)", re.IGNORECASE)
 
 
-def said(error: BaseException | str) -> str:
+def error_text(error: BaseException | str) -> str:
     """Return an error's message on one line, without the "nats: " prefix, quotes or final period."""
     text = str(error) or type(error).__name__
     if isinstance(error, OSError) and error.filename is not None and error.strerror:
@@ -24,8 +24,8 @@ def said(error: BaseException | str) -> str:
     return " ".join(text.removeprefix("nats: ").strip("'\"").split()).rstrip(".")
 
 
-def sentence(
-    error: BaseException, *, doing: str, where: str = "the server", timeout: float = 0.0
+def translate_error(
+    error: BaseException, *, action: str, server: str = "the server", timeout: float = 0.0
 ) -> NatslabError:
     """Return a NatslabError with a message and hint for any exception. A NatslabError is returned as is.
 
@@ -40,21 +40,21 @@ def sentence(
         return error
     if isinstance(error, nats.errors.NoRespondersError):
         return NoResponders(
-            f"{doing}: nobody answers there.",
+            f"{action}: nobody answers there.",
             "Is a subscriber or a stream on that subject? %nats trace SUBJECT shows.",
         )
     if isinstance(error, nats.errors.MaxPayloadError):
         return ClientError(
-            f"{doing}: the payload is larger than {where} takes.", "Send less, or raise max_payload."
+            f"{action}: the payload is larger than {server} takes.", "Send less, or raise max_payload."
         )
     if isinstance(error, nats.errors.AuthorizationError) or "authorization violation" in str(error).lower():
         return ClientError(
-            f"{where} refused the login (authorization violation).",
+            f"{server} refused the login (authorization violation).",
             "Check the user and password, token or credentials.",
         )
-    if (expired := _NO_LONGER.search(str(error))) is not None:
+    if (expired := _EXPIRED_OR_REVOKED.search(str(error))) is not None:
         return ClientError(
-            f"{where} no longer accepts this login: it has {expired[1].lower()}.",
+            f"{server} no longer accepts this login: it has {expired[1].lower()}.",
             "Take a new one, for example: %nats auth user credential FILE USER",
         )
     if (denied := _PERMISSION.search(str(error))) is not None:
@@ -66,54 +66,56 @@ def sentence(
     if isinstance(
         error, (nats.errors.ConnectionClosedError, nats.errors.StaleConnectionError, ConnectionResetError)
     ):
-        if doing == "Connecting":  # the reset that follows a refusal may overtake its reason
+        if action == "Connecting":  # the reset that follows a refusal may overtake its reason
             return ClientError(
-                f"{where} closed the connection at once: it refused the login, or is going down.",
+                f"{server} closed the connection at once: it refused the login, or is going down.",
                 "Check user, password or credentials; %natslab status shows whether the server is up.",
             )
         return ClientError(
-            f"{doing}: the connection to {where} was closed.", "Is the server up? %natslab status shows."
+            f"{action}: the connection to {server} was closed.", "Is the server up? %natslab status shows."
         )
     if isinstance(error, nats.errors.OutboundBufferLimitError):
         return ClientError(
-            f"{doing}: {where} is not connected and the client's buffer is full.",
+            f"{action}: {server} is not connected and the client's buffer is full.",
             "%natslab status shows the server.",
         )
     if isinstance(error, (nats.errors.TimeoutError, TimeoutError, asyncio.TimeoutError)):
         waited = f" within {timeout:g} s" if timeout else ""
         return Timeout(
-            f"{doing}: {where} did not answer{waited}.",
+            f"{action}: {server} did not answer{waited}.",
             "Is it frozen or gone? %natslab status shows; --timeout waits longer.",
         )
     if isinstance(error, ConnectionRefusedError) or "connect call failed" in str(error).lower():
         return ClientError(
-            f"Nothing listens at {where}: connection refused.",
+            f"Nothing listens at {server}: connection refused.",
             "Start that server, or leave out --server to use the lab of this notebook.",
         )
     if isinstance(error, nats.errors.NoServersError):
-        return ClientError(f"No server could be reached at {where}.", "Check the address and the login.")
-    if (tls_error := handshake_error(error, where)) is not None:
+        return ClientError(f"No server could be reached at {server}.", "Check the address and the login.")
+    if (tls_error := handshake_error(error, server)) is not None:
         return tls_error
     if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
         return ClientError(
-            f"{doing}: a text holds half of a character (a lone surrogate).", "Write the whole character."
+            f"{action}: a text holds half of a character (a lone surrogate).", "Write the whole character."
         )
     if isinstance(error, UnicodeError):
-        return ClientError(f"{where} is not an address: {said(error)}.", "Write it as nats://HOST:PORT")
+        return ClientError(
+            f"{server} is not an address: {error_text(error)}.", "Write it as nats://HOST:PORT"
+        )
     if isinstance(error, OSError):
-        reason = error.strerror or said(error)
-        return ClientError(f"{where} cannot be reached: {reason}.", "Check the address.")
+        reason = error.strerror or error_text(error)
+        return ClientError(f"{server} cannot be reached: {reason}.", "Check the address.")
     if isinstance(error, nats.errors.Error):
         return ClientError(
-            f"{doing}: {said(error)}.", f"{where} said so; %natslab log shows the server's side."
+            f"{action}: {error_text(error)}.", f"{server} said so; %natslab log shows the server's side."
         )
     return ClientError(
-        f"{doing} failed: {type(error).__name__}: {said(error)}.",
+        f"{action} failed: {type(error).__name__}: {error_text(error)}.",
         "This is a fault of natslab; please report the line you typed.",
     )
 
 
-def without_lab(error: NatslabError) -> None:
+def remove_lab_hints(error: NatslabError) -> None:
     """Rewrite the error's hint in place for an external NATS, removing advice that needs a lab."""
     hint = re.sub(r"(;|, or) [^;,]*\bthe lab\b[^;]*$", ".", error.hint)
     hint = re.sub(r"(^|[.?] )%natslab log", r"\1The server's log", hint)

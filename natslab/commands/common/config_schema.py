@@ -21,16 +21,16 @@ from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import (
     parse_timestamp,
 )
-from natslab.commands.common.config_value import Scalar, whole
-from natslab.commands.common.flags import LARGEST, LARGEST_MESSAGE, seconds, size
+from natslab.commands.common.config_value import Scalar, join_surrogates
+from natslab.commands.common.flags import MAX_INT, MAX_MESSAGE_SIZE, parse_seconds, parse_size
 from natslab.errors import CommandError
 
-_LARGEST = 1_000_000  # characters of a configuration
-_SHORTEST = 1_000_000  # a smaller bare number was probably meant as seconds
+_MAX_LENGTH = 1_000_000  # characters of a configuration
+_MIN_NANOSECONDS = 1_000_000  # a smaller bare number was probably meant as seconds
 
 
 @dataclass(frozen=True)
-class Kind:
+class FieldType:
     """The type of a configuration field.
 
     `name` describes it in messages, `zero` is the empty value that the server omits, and `maximum` is the
@@ -40,35 +40,35 @@ class Kind:
     name: str
     zero: Any = None
     example: str = ""
-    most: int = dataclasses.field(default=LARGEST, kw_only=True)
+    maximum: int = dataclasses.field(default=MAX_INT, kw_only=True)
 
 
 @dataclass(frozen=True)
-class Choice(Kind):
+class Choice(FieldType):
     """A field type whose value is one of the strings in `choices`."""
 
-    words: tuple[str, ...] = ()
+    choices: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
-class Each(Kind):
+class ListOf(FieldType):
     """A field type whose value is a list. `item_type` is the FieldType or Schema of its items."""
 
-    of: Kind | Mapping[str, Any] | None = None
+    item_type: FieldType | Mapping[str, Any] | None = None
 
 
-Known = Mapping[str, Any]  # field name -> FieldType, or a nested Schema
+Schema = Mapping[str, Any]  # field name -> FieldType, or a nested Schema
 
-TEXT = Kind("a text", "")
-INT = Kind("a whole number", 0, "100")
-BOOL = Kind("true or false", False, "true")
-DURATION = Kind("a duration", 0, "1h")
-SIZE = Kind("a size", 0, "1MB")
-MESSAGE = Kind("a size", 0, "1MB", most=LARGEST_MESSAGE)
-TIME = Kind("a time", None, "2026-01-31T12:00:00Z")
-WORDS = Kind("a mapping of texts", {}, "{team: shop}")
-TEXTS = Each("a list", [], '["orders.>"]', TEXT)
-DURATIONS = Each("a list", [], "[1s, 5s]", DURATION)
+TEXT = FieldType("a text", "")
+INT = FieldType("a whole number", 0, "100")
+BOOL = FieldType("true or false", False, "true")
+DURATION = FieldType("a duration", 0, "1h")
+SIZE = FieldType("a size", 0, "1MB")
+MESSAGE_SIZE = FieldType("a size", 0, "1MB", maximum=MAX_MESSAGE_SIZE)
+TIME = FieldType("a time", None, "2026-01-31T12:00:00Z")
+TEXT_MAP = FieldType("a mapping of texts", {}, "{team: shop}")
+TEXT_LIST = ListOf("a list", [], '["orders.>"]', TEXT)
+DURATION_LIST = ListOf("a list", [], "[1s, 5s]", DURATION)
 
 
 def _one_of(*choices: str) -> Choice:
@@ -76,32 +76,32 @@ def _one_of(*choices: str) -> Choice:
     return Choice("one of " + ", ".join(choices), choices[0], choices[0], choices)
 
 
-_TRANSFORM: Known = {"src": TEXT, "dest": TEXT}
-_PLACEMENT: Known = {"cluster": TEXT, "tags": TEXTS, "preferred": TEXT}
-_REPUBLISH: Known = {"src": TEXT, "dest": TEXT, "headers_only": BOOL}
-SOURCE: Known = {
+_TRANSFORM: Schema = {"src": TEXT, "dest": TEXT}
+_PLACEMENT: Schema = {"cluster": TEXT, "tags": TEXT_LIST, "preferred": TEXT}
+_REPUBLISH: Schema = {"src": TEXT, "dest": TEXT, "headers_only": BOOL}
+SOURCE: Schema = {
     "name": TEXT,
     "opt_start_seq": INT,
     "opt_start_time": TIME,
     "filter_subject": TEXT,
-    "subject_transforms": Each("a list", [], '[{src: "a.>", dest: "b.>"}]', _TRANSFORM),
+    "subject_transforms": ListOf("a list", [], '[{src: "a.>", dest: "b.>"}]', _TRANSFORM),
     "external": {"api": TEXT, "deliver": TEXT},
     "consumer": {"name": TEXT, "deliver_subject": TEXT},
 }
-_SOURCES = Each("a list", [], "[{name: ORDERS}]", SOURCE)
+_SOURCES = ListOf("a list", [], "[{name: ORDERS}]", SOURCE)
 _STORAGE = _one_of("file", "memory")
 
-STREAM: Known = {
+STREAM: Schema = {
     "name": TEXT,
     "description": TEXT,
-    "subjects": TEXTS,
+    "subjects": TEXT_LIST,
     "retention": _one_of("limits", "interest", "workqueue"),
     "max_consumers": INT,
     "max_msgs": INT,
     "max_bytes": SIZE,
     "max_age": DURATION,
     "max_msgs_per_subject": INT,
-    "max_msg_size": MESSAGE,
+    "max_msg_size": MESSAGE_SIZE,
     "discard": _one_of("old", "new"),
     "discard_new_per_subject": BOOL,
     "storage": _STORAGE,
@@ -129,10 +129,10 @@ STREAM: Known = {
     "allow_batched": BOOL,
     "allow_msg_schedules": BOOL,
     "persist_mode": _one_of("default", "async"),
-    "metadata": WORDS,
+    "metadata": TEXT_MAP,
 }
 
-CONSUMER: Known = {
+CONSUMER: Schema = {
     "name": TEXT,
     "durable_name": TEXT,
     "description": TEXT,
@@ -142,9 +142,9 @@ CONSUMER: Known = {
     "ack_policy": _one_of("none", "all", "explicit", "flow_control"),
     "ack_wait": DURATION,
     "max_deliver": INT,
-    "backoff": DURATIONS,
+    "backoff": DURATION_LIST,
     "filter_subject": TEXT,
-    "filter_subjects": TEXTS,
+    "filter_subjects": TEXT_LIST,
     "replay_policy": _one_of("instant", "original"),
     "rate_limit_bps": INT,
     "sample_freq": TEXT,
@@ -162,19 +162,19 @@ CONSUMER: Known = {
     "num_replicas": INT,
     "mem_storage": BOOL,
     "pause_until": TIME,
-    "priority_groups": TEXTS,
+    "priority_groups": TEXT_LIST,
     "priority_policy": _one_of("none", "overflow", "pinned_client", "prioritized"),
     "priority_timeout": DURATION,
-    "metadata": WORDS,
+    "metadata": TEXT_MAP,
 }
 
-KV: Known = {
+KV: Schema = {
     "bucket": TEXT,
     "description": TEXT,
     "history": INT,
     "ttl": DURATION,
     "limit_marker_ttl": DURATION,
-    "max_value_size": MESSAGE,
+    "max_value_size": MESSAGE_SIZE,
     "max_bytes": SIZE,
     "storage": _STORAGE,
     "num_replicas": INT,
@@ -183,10 +183,10 @@ KV: Known = {
     "mirror": SOURCE,
     "sources": _SOURCES,
     "compression": BOOL,
-    "metadata": WORDS,
+    "metadata": TEXT_MAP,
 }
 
-OBJECT: Known = {
+OBJECT: Schema = {
     "bucket": TEXT,
     "description": TEXT,
     "ttl": DURATION,
@@ -195,11 +195,11 @@ OBJECT: Known = {
     "num_replicas": INT,
     "placement": _PLACEMENT,
     "compression": BOOL,
-    "metadata": WORDS,
+    "metadata": TEXT_MAP,
 }
 
 #: Names that users write by mistake (CLI flags, other clients' fields), and the field to suggest.
-_ALSO = {
+_FIELD_SYNONYMS = {
     "replicas": "num_replicas",
     "subject": "subjects",
     "dupe_window": "duplicate_window",
@@ -227,15 +227,15 @@ _ALSO = {
 }
 
 
-def nanoseconds(text: str) -> int | None:
+def parse_nanoseconds(text: str) -> int | None:
     """Return a CLI duration such as "1h" in nanoseconds: 0 for "-1" (no limit), None if invalid."""
     if text.strip() == "-1":
         return 0
-    secs = seconds(text)
+    secs = parse_seconds(text)
     return None if secs is None else round(secs * 1e9)
 
 
-def read_config(text: str, schema: Known, noun: str) -> dict[str, Any]:
+def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
     """Parse and validate a configuration, and return it in the form the server takes.
 
     Parameters
@@ -248,16 +248,16 @@ def read_config(text: str, schema: Known, noun: str) -> dict[str, Any]:
     type.
     """
     from natslab.commands.common.config_text import (
-        document,  # yaml is slow to import, and few commands need it
+        parse_document,  # yaml is slow to import, and few commands need it
     )
 
-    if len(text) > _LARGEST:
+    if len(text) > _MAX_LENGTH:
         raise CommandError(f"The configuration has {len(text):,} characters.", "Leave out what is no field.")
-    config = document(text, noun)
+    config = parse_document(text, noun)
     if not isinstance(config, dict):
         raise CommandError(
-            f"The configuration of a {noun} is a mapping of fields, and this is {_shape(config)}.",
-            f"Write one field a line, for example: {_example(schema)}",
+            f"The configuration of a {noun} is a mapping of fields, and this is {_short_repr(config)}.",
+            f"Write one field a line, for example: {_example_field(schema)}",
         )
     if "apiVersion" in config:
         raise CommandError(
@@ -266,39 +266,43 @@ def read_config(text: str, schema: Known, noun: str) -> dict[str, Any]:
         )
     if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
         config = config["config"]
-    return _mapping(config, schema, noun, "")
+    return _convert_mapping(config, schema, noun, "")
 
 
-def read_file(path: Path, schema: Known, noun: str) -> dict[str, Any]:
+def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:
     """Read a `--config` file and return its validated configuration. Raises CommandError."""
     try:
         with path.open("rb") as file:
-            text = decode_text(file.read(_LARGEST * 4))
+            text = decode_text(file.read(_MAX_LENGTH * 4))
     except OSError as e:
         raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
     except UnicodeDecodeError:
         raise CommandError(f"{str(path)!r} is no text.", "It holds YAML or JSON.") from None
-    return read_config(text, schema, noun)
+    return parse_config(text, schema, noun)
 
 
-def shown(value: Any, kind: Any) -> str:
+def format_config_value(value: Any, kind: Any) -> str:
     """Return a configuration value as a user would write it, such as "1h"; "none" if it is empty."""
-    if value is None or (value == [] and isinstance(kind, Each)):
+    if value is None or (value == [] and isinstance(kind, ListOf)):
         return "none"
     if kind is DURATION and isinstance(value, int):
         return format_ns(value) if value else "none"
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, list):
-        item_type = kind.of if isinstance(kind, Each) else None
-        return ", ".join(shown(v, item_type) for v in value)
+        item_type = kind.item_type if isinstance(kind, ListOf) else None
+        return ", ".join(format_config_value(v, item_type) for v in value)
     if isinstance(value, dict):
         schema = kind if isinstance(kind, Mapping) else {}
-        return "{" + ", ".join(f"{k}: {shown(v, schema.get(k))}" for k, v in sorted(value.items())) + "}"
+        return (
+            "{"
+            + ", ".join(f"{k}: {format_config_value(v, schema.get(k))}" for k, v in sorted(value.items()))
+            + "}"
+        )
     return str(value) if value != "" else "none"
 
 
-def _mapping(fields: dict[Any, Any], schema: Known, noun: str, path: str) -> dict[str, Any]:
+def _convert_mapping(fields: dict[Any, Any], schema: Schema, noun: str, path: str) -> dict[str, Any]:
     """Return `fields` with each value converted by the schema, and None values dropped.
 
     Raises CommandError for an unknown field or a bad value; `path` prefixes field names in the message.
@@ -306,17 +310,19 @@ def _mapping(fields: dict[Any, Any], schema: Known, noun: str, path: str) -> dic
     config: dict[str, Any] = {}
     for key, value in fields.items():
         if not isinstance(key, str) or key not in schema:
-            raise _unknown(str(key), fields, schema, noun, path)
+            raise _unknown_field_error(str(key), fields, schema, noun, path)
         if value is None:
             continue
-        config[key] = _value(value, schema[key], f"{path}{key}", noun)
+        config[key] = _convert_value(value, schema[key], f"{path}{key}", noun)
     return config
 
 
-def _unknown(key: str, fields: dict[Any, Any], schema: Known, noun: str, path: str) -> CommandError:
+def _unknown_field_error(
+    key: str, fields: dict[Any, Any], schema: Schema, noun: str, path: str
+) -> CommandError:
     """Return the error for the unknown field `key`, which suggests the closest field or lists all."""
     normalized = re.sub(r"[^a-z0-9]+", "_", key.lower()).strip("_")
-    synonym = _ALSO.get(normalized, "")
+    synonym = _FIELD_SYNONYMS.get(normalized, "")
     unused = [k for k in schema if k not in fields]
     suggestion = (
         normalized
@@ -331,26 +337,26 @@ def _unknown(key: str, fields: dict[Any, Any], schema: Known, noun: str, path: s
     return CommandError(f"The configuration of a {noun} has no field {key!r}{location}.", hint)
 
 
-def _value(value: Any, kind: Any, path: str, noun: str) -> Any:
+def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
     """Return `value` converted to `kind`, a FieldType or Schema. Raises CommandError naming `path`."""
     if isinstance(kind, Mapping):
         if isinstance(value, dict):
-            return _mapping(value, kind, noun, f"{path}.")
-        raise _wrong(path, value, "a mapping", f"{{{_example(kind)}}}")
-    if isinstance(kind, Each):
+            return _convert_mapping(value, kind, noun, f"{path}.")
+        raise _wrong_type_error(path, value, "a mapping", f"{{{_example_field(kind)}}}")
+    if isinstance(kind, ListOf):
         if not isinstance(value, list):
-            raise _wrong(path, value, kind.name, f"{path.rpartition('.')[2]}: {kind.example}")
-        if kind.of is TEXT and "" in value:
+            raise _wrong_type_error(path, value, kind.name, f"{path.rpartition('.')[2]}: {kind.example}")
+        if kind.item_type is TEXT and "" in value:
             raise CommandError(
                 f"{path} holds an empty text.", 'A lone > is YAML\'s; put quotes around it: ">"'
             )
-        return [_value(v, kind.of, f"{path}[{i}]", noun) for i, v in enumerate(value)]
-    assert isinstance(kind, Kind)
+        return [_convert_value(v, kind.item_type, f"{path}[{i}]", noun) for i, v in enumerate(value)]
+    assert isinstance(kind, FieldType)
     if isinstance(value, Scalar):
         value = value.text if kind is TEXT else value.value
-    converted = _scalar(value, kind)
-    if isinstance(converted, int) and abs(converted) > kind.most:
-        raise CommandError(f"{path}: {_shape(value)} is too large.", f"At most {kind.most}.")
+    converted = _convert_scalar(value, kind)
+    if isinstance(converted, int) and abs(converted) > kind.maximum:
+        raise CommandError(f"{path}: {_short_repr(value)} is too large.", f"At most {kind.maximum}.")
     if converted is not None:
         return converted
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
@@ -358,16 +364,16 @@ def _value(value: Any, kind: Any, path: str, noun: str) -> Any:
             f"{path}: {value} are nanoseconds, as in the server's JSON.", f"Write the unit: {value}s"
         )
     if isinstance(kind, Choice) and isinstance(value, str):
-        *choices, last = kind.words
+        *choices, last = kind.choices
         raise CommandError(
-            f"{_shape(value)} is no {path.rpartition('.')[2].replace('_', ' ')}: "
+            f"{_short_repr(value)} is no {path.rpartition('.')[2].replace('_', ' ')}: "
             f"{', '.join(choices)} or {last}.",
             "Use one of these words.",
         )
-    raise _wrong(path, value, kind.name, kind.example)
+    raise _wrong_type_error(path, value, kind.name, kind.example)
 
 
-def agree(body: Mapping[str, Any], merged: Mapping[str, Any], schema: Known) -> None:
+def check_no_conflict(body: Mapping[str, Any], merged: Mapping[str, Any], schema: Schema) -> None:
     """Raise CommandError if a flag changed a field that the cell body sets. Flags may add fields.
 
     `merged` is the configuration with both the body and the flags applied.
@@ -380,23 +386,23 @@ def agree(body: Mapping[str, Any], merged: Mapping[str, Any], schema: Known) -> 
             continue
         kind = schema.get(field)
         raise CommandError(
-            f"The cell body says {field}: {shown(value, kind)}, and the line says {shown(current, kind)}.",
+            f"The cell body says {field}: {format_config_value(value, kind)}, and the line says {format_config_value(current, kind)}.",
             "Leave out one of the two.",
         )
 
 
-def _scalar(value: Any, kind: Kind) -> Any:
+def _convert_scalar(value: Any, kind: FieldType) -> Any:
     """Return `value` as the server takes it for the type `kind`, or None if it is not of that type."""
     is_int = isinstance(value, int) and not isinstance(value, bool)
     if isinstance(kind, Choice):
         word = value.lower() if isinstance(value, str) else ""
         word = {"work": "workqueue", "workq": "workqueue", "f": "file", "m": "memory"}.get(word, word)
-        return word if word in kind.words else None
+        return word if word in kind.choices else None
     if kind is TEXT:
         return (
             str(value).lower()
             if isinstance(value, bool)
-            else whole(value)
+            else join_surrogates(value)
             if isinstance(value, str)
             else None
         )
@@ -407,25 +413,25 @@ def _scalar(value: Any, kind: Kind) -> Any:
         return value if isinstance(value, bool) else None
     if kind is DURATION:
         if is_int:
-            return 0 if value == -1 else value if value == 0 or value >= _SHORTEST else None
-        return nanoseconds(value) if isinstance(value, str) else None
-    if kind in (SIZE, MESSAGE):
-        return value if is_int else size(value) if isinstance(value, str) else None
+            return 0 if value == -1 else value if value == 0 or value >= _MIN_NANOSECONDS else None
+        return parse_nanoseconds(value) if isinstance(value, str) else None
+    if kind in (SIZE, MESSAGE_SIZE):
+        return value if is_int else parse_size(value) if isinstance(value, str) else None
     if kind is TIME:
-        return _time(value)
-    if kind is WORDS and isinstance(value, dict):
-        return {whole(key): _note(v) for key, v in value.items()}
+        return _to_timestamp(value)
+    if kind is TEXT_MAP and isinstance(value, dict):
+        return {join_surrogates(key): _metadata_text(v) for key, v in value.items()}
     return None
 
 
-def _note(value: Any) -> str:
+def _metadata_text(value: Any) -> str:
     """Return a metadata value as a string: scalars as they were written, anything else as JSON."""
     if isinstance(value, (str, Scalar)):
-        return whole(value if isinstance(value, str) else value.text)
+        return join_surrogates(value if isinstance(value, str) else value.text)
     return json.dumps(value, default=lambda v: v.value if isinstance(v, Scalar) else str(v))
 
 
-def _time(value: Any) -> str | None:
+def _to_timestamp(value: Any) -> str | None:
     """Return a date, datetime or time string as RFC 3339, in UTC if it has no zone; None if invalid."""
     if isinstance(value, str):
         value = parse_timestamp(value)
@@ -439,13 +445,13 @@ def _time(value: Any) -> str | None:
     return text.replace("+00:00", "Z")
 
 
-def _wrong(path: str, value: Any, expected: str, example: str) -> CommandError:
+def _wrong_type_error(path: str, value: Any, expected: str, example: str) -> CommandError:
     """Return the error for a value at `path` that is not of the `expected` type."""
     hint = f"Write for example: {example}" if example else "Put it in quotes."
-    return CommandError(f"{path} is {expected}, and {_shape(value)} is none.", hint)
+    return CommandError(f"{path} is {expected}, and {_short_repr(value)} is none.", hint)
 
 
-def _shape(value: Any) -> str:
+def _short_repr(value: Any) -> str:
     """Return a shortened repr of a value for an error message; "nothing" for None."""
     if value is None:
         return "nothing"
@@ -454,7 +460,7 @@ def _shape(value: Any) -> str:
     return reprlib.repr(value)
 
 
-def _example(schema: Known) -> str:
+def _example_field(schema: Schema) -> str:
     """Return one example "field: value" that fits the schema, for a hint."""
     for key in ("subjects", "ack_policy", "history", "name", "src", "tags", "max_ack_pending"):
         if key in schema:

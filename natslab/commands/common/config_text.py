@@ -14,51 +14,53 @@ from natslab._util.files import LimitError, load_json, load_yaml
 from natslab.commands.common.config_value import Scalar
 from natslab.errors import CommandError
 
-_JSON = re.compile(r'\s*\{\s*(?:"|\})')
-_PYTHON = re.compile(r"\s*\{\s*'")  # a dict's repr, whose None YAML would read as a string
-_CURLY = re.compile(r"[“„”‟]([^“„”‟]*)[“”‟]|[‘‚’‛]([^‘‚’‛]*)[’‘‛]")
-_BLANK = "\N{NO-BREAK SPACE}"
+_JSON_START = re.compile(r'\s*\{\s*(?:"|\})')
+_PYTHON_DICT_START = re.compile(r"\s*\{\s*'")  # a dict's repr, whose None YAML would read as a string
+_CURLY_QUOTED = re.compile(r"[“„”‟]([^“„”‟]*)[“”‟]|[‘‚’‛]([^‘‚’‛]*)[’‘‛]")
+_NBSP = "\N{NO-BREAK SPACE}"
 #: Code fences and leading // comments, which come along when a configuration is pasted.
-_AROUND = re.compile(r"\A(?:\s*(?:```\w*|//[^\n]*)\r?\n)+|\n```\s*\Z")
+_FENCE_OR_COMMENT = re.compile(r"\A(?:\s*(?:```\w*|//[^\n]*)\r?\n)+|\n```\s*\Z")
 
 
-def document(text: str, noun: str) -> Any:
+def parse_document(text: str, noun: str) -> Any:
     """Parse YAML, JSON or a Python dict's repr into dicts, lists, strings, Scalars, bools and None.
 
     Raises CommandError if the text is none of these; `noun` names what it configures, such as "stream".
     """
-    text = _AROUND.sub(lambda match: "\n" * match[0].count("\n"), text.removeprefix("\ufeff"))
-    if _PYTHON.match(text):
+    text = _FENCE_OR_COMMENT.sub(lambda match: "\n" * match[0].count("\n"), text.removeprefix("\ufeff"))
+    if _PYTHON_DICT_START.match(text):
         with contextlib.suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
             text = json.dumps(ast.literal_eval(text.strip()))
     error: Exception | None = None
-    if _JSON.match(text):  # tabs and surrogate pair escapes are valid JSON but invalid YAML
+    if _JSON_START.match(text):  # tabs and surrogate pair escapes are valid JSON but invalid YAML
         try:
-            return load_json(text, object_pairs_hook=_once, parse_int=_number, parse_float=_number)
+            return load_json(
+                text, object_pairs_hook=_unique_dict, parse_int=_parse_number, parse_float=_parse_number
+            )
         except LimitError as e:
-            raise _beyond_limit(e, noun) from None
+            raise _limit_error(e, noun) from None
         except ValueError as e:
             error = e
     try:
         value = load_yaml(text, _Loader)
     except LimitError as e:
-        raise _beyond_limit(e, noun) from None
+        raise _limit_error(e, noun) from None
     except (yaml.YAMLError, ValueError) as e:
         value, error = None, error or e
-    if not isinstance(value, dict) and _BLANK in text:  # pasted from a web page
-        return document(text.replace(_BLANK, " "), noun)
+    if not isinstance(value, dict) and _NBSP in text:  # pasted from a web page
+        return parse_document(text.replace(_NBSP, " "), noun)
     if error is not None and value is None:
-        raise _unreadable(error, noun)
+        raise _syntax_error(error, noun)
     return value
 
 
-def _number(text: str) -> Scalar:
+def _parse_number(text: str) -> Scalar:
     """Return a JSON number as a Scalar that keeps its text; a whole number becomes an int."""
     value = float(text) if re.search("[.eEnN]", text) else int(text)
     return Scalar(int(value) if value == value // 1 and abs(value) < 1e300 else value, text)
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _unique_dict(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Return the pairs as a dict. Raises CommandError for a duplicate key."""
     fields: dict[str, Any] = {}
     for name, value in pairs:
@@ -72,46 +74,48 @@ class _Loader(yaml.SafeLoader):
     """A safe YAML loader that keeps the source text of scalars and rejects duplicate keys."""
 
 
-def _mapping(loader: _Loader, node: yaml.MappingNode) -> dict[Any, Any]:
+def _construct_mapping(loader: _Loader, node: yaml.MappingNode) -> dict[Any, Any]:
     """Return a YAML mapping as a dict with string keys. Raises CommandError for a duplicate key."""
-    _once([(str(key.value), None) for key, _ in node.value if key.value != "<<"])
+    _unique_dict([(str(key.value), None) for key, _ in node.value if key.value != "<<"])
     loader.flatten_mapping(node)
-    return {_key(loader, key): loader.construct_object(value, deep=True) for key, value in node.value}
+    return {
+        _construct_key(loader, key): loader.construct_object(value, deep=True) for key, value in node.value
+    }
 
 
-def _key(loader: _Loader, node: yaml.Node) -> str:
+def _construct_key(loader: _Loader, node: yaml.Node) -> str:
     """Return a YAML mapping key as a string, whatever type it looks like."""
-    return _text(loader, node) if isinstance(node, yaml.ScalarNode) else str(node.value)
+    return _construct_text(loader, node) if isinstance(node, yaml.ScalarNode) else str(node.value)
 
 
-def _text(loader: _Loader, node: yaml.ScalarNode) -> str:
+def _construct_text(loader: _Loader, node: yaml.ScalarNode) -> str:
     """Return a YAML scalar's text, without the curly quotes that a word processor put around it."""
     text = str(node.value)
-    match = _CURLY.fullmatch(text) if node.style is None else None
+    match = _CURLY_QUOTED.fullmatch(text) if node.style is None else None
     return text if match is None else match[1] or match[2] or ""
 
 
-def _scalar(loader: _Loader, node: yaml.ScalarNode) -> Scalar:
+def _construct_scalar(loader: _Loader, node: yaml.ScalarNode) -> Scalar:
     """Return a YAML number, boolean or timestamp as a Scalar that keeps its source text."""
-    value = _PLAIN[node.tag](loader, node)
+    value = _CONSTRUCTORS[node.tag](loader, node)
     return Scalar(int(value) if isinstance(value, float) and value.is_integer() else value, str(node.value))
 
 
 _TAG = "tag:yaml.org,2002:"
-_PLAIN = {
+_CONSTRUCTORS = {
     f"{_TAG}int": yaml.SafeLoader.construct_yaml_int,
     f"{_TAG}float": yaml.SafeLoader.construct_yaml_float,
     f"{_TAG}bool": yaml.SafeLoader.construct_yaml_bool,
     f"{_TAG}timestamp": yaml.SafeLoader.construct_yaml_timestamp,
 }
-for _tag in _PLAIN:
-    _Loader.add_constructor(_tag, _scalar)
-_Loader.add_constructor(f"{_TAG}str", _text)
-_Loader.add_constructor(f"{_TAG}map", _mapping)
+for _tag in _CONSTRUCTORS:
+    _Loader.add_constructor(_tag, _construct_scalar)
+_Loader.add_constructor(f"{_TAG}str", _construct_text)
+_Loader.add_constructor(f"{_TAG}map", _construct_mapping)
 _Loader.add_implicit_resolver(f"{_TAG}float", re.compile(r"[-+]?\d+[eE][-+]?\d+$"), list("-+0123456789"))
 
 
-def _beyond_limit(error: LimitError, noun: str) -> CommandError:
+def _limit_error(error: LimitError, noun: str) -> CommandError:
     """Return the CommandError for a configuration that exceeds a limit of the parser."""
     return CommandError(
         f"The configuration of the {noun} cannot be read: {error}.",
@@ -119,7 +123,7 @@ def _beyond_limit(error: LimitError, noun: str) -> CommandError:
     )
 
 
-def _unreadable(error: Exception, noun: str) -> CommandError:
+def _syntax_error(error: Exception, noun: str) -> CommandError:
     """Return the CommandError for a YAML or JSON syntax error, with its line and a likely fix."""
     mark = getattr(error, "problem_mark", None)
     line = mark.line + 1 if mark is not None else getattr(error, "lineno", 0)

@@ -19,7 +19,7 @@ class Scalar:
         return repr(self.value)
 
 
-def whole(text: str) -> str:
+def join_surrogates(text: str) -> str:
     """Return the text with each surrogate pair joined into one character.
 
     Raises CommandError for a lone surrogate.

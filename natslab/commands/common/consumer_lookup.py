@@ -9,13 +9,15 @@ import nats.errors
 from natslab._util.text import available_hint, command, did_you_mean, quoted
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.names import check_name, pick_stream
-from natslab.commands.common.replication import SOON, calm
+from natslab.commands.common.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.errors import CommandError, NatslabError
 
 NO_STREAM, NO_CONSUMER = 10059, 10014
 
 
-async def pick(api: Api, stream: str | None, consumer: str | None, all: bool = False) -> tuple[str, str]:
+async def pick_consumer(
+    api: Api, stream: str | None, consumer: str | None, all: bool = False
+) -> tuple[str, str]:
     """Return the (stream, consumer) names; one that is None defaults to the only one that exists.
 
     With `all`, the streams of buckets count too. Raises CommandError for an invalid name, or if there are
@@ -24,7 +26,7 @@ async def pick(api: Api, stream: str | None, consumer: str | None, all: bool = F
     stream = await pick_stream(api, stream, all)
     if consumer is not None:
         return stream, check_name(consumer, "consumer")
-    candidates = await names(api, stream)
+    candidates = await fetch_consumer_names(api, stream)
     if len(candidates) == 1:
         return stream, candidates[0]
     if not candidates:
@@ -35,19 +37,19 @@ async def pick(api: Api, stream: str | None, consumer: str | None, all: bool = F
     raise CommandError("Which consumer?", available_hint(candidates))
 
 
-async def info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
+async def fetch_consumer_info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
     """Return the CONSUMER.INFO reply, after waiting briefly for replicas to catch up.
 
     Raises JetStreamError, with a suggested name, if the stream or consumer does not exist.
     """
     subject = f"CONSUMER.INFO.{stream}.{consumer}"
     try:
-        return await calm(api, subject, await api.call(subject), SOON)
+        return await wait_for_replicas(api, subject, await api.call(subject), PUBLISH_WAIT)
     except JetStreamError as e:
-        raise await missing(api, stream, consumer, e) from None
+        raise await explain_not_found(api, stream, consumer, e) from None
 
 
-async def maybe(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
+async def find_consumer(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
     """Return the CONSUMER.INFO reply, or None if the stream has no such consumer.
 
     Raises JetStreamError if the stream does not exist.
@@ -57,27 +59,27 @@ async def maybe(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
     except JetStreamError as e:
         if e.code == NO_CONSUMER:
             return None
-        raise await missing(api, stream, consumer, e) from None
+        raise await explain_not_found(api, stream, consumer, e) from None
 
 
-async def names(api: Api, stream: str) -> list[str]:
+async def fetch_consumer_names(api: Api, stream: str) -> list[str]:
     """Return a stream's consumer names, sorted. Raises JetStreamError if there is no such stream."""
     try:
         return sorted(await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers"))
     except JetStreamError as e:
-        raise await missing(api, stream, "", e) from None
+        raise await explain_not_found(api, stream, "", e) from None
 
 
-async def consumers(api: Api, stream: str) -> list[dict[str, Any]]:
+async def fetch_consumers(api: Api, stream: str) -> list[dict[str, Any]]:
     """Return the info of each consumer of a stream, sorted by name. Raises JetStreamError."""
     try:
         infos = await api.list_all(f"CONSUMER.LIST.{stream}", "consumers")
     except JetStreamError as e:
-        raise await missing(api, stream, "", e) from None
+        raise await explain_not_found(api, stream, "", e) from None
     return sorted(infos, key=lambda c: str(c["name"]))
 
 
-async def missing(api: Api, stream: str, consumer: str, error: JetStreamError) -> JetStreamError:
+async def explain_not_found(api: Api, stream: str, consumer: str, error: JetStreamError) -> JetStreamError:
     """Return a "stream/consumer not found" error with a hint that suggests or lists existing names.
 
     Requests the names from the server. Returns `error` itself if it has another code or that request fails.

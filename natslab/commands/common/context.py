@@ -26,7 +26,7 @@ from natslab.clients.tls import client_context
 from natslab.clients.tls_errors import SILENT_HINT
 from natslab.commands.common import client_errors, locations, login_files, stored_context
 from natslab.commands.common.results import one_line
-from natslab.commands.common.server_names import place
+from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.loop import loop
 from natslab.servers.cluster.names import Names
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from natslab.lab import Lab
 
 _TLS_FILES = ("tlsca", "tlscert", "tlskey")
-_ELSEWHERE = (
+_CONNECTION_FLAGS = (
     "server_url",
     "socks_proxy",
     "user",
@@ -51,8 +51,8 @@ _ELSEWHERE = (
     *_TLS_FILES,
 )
 #: Flags that the shared clients of a lab cannot honour.
-_OWN_CONNECTION = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
-_ELECTION = 12.0  # seconds; measured 3 to 11
+_DEDICATED_FLAGS = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
+_ELECTION_TIMEOUT = 12.0  # seconds; measured 3 to 11
 _VALUE = r"""('[^']*'|"[^"]*"|\S+)"""
 _SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))" + _VALUE)
 _LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
@@ -62,13 +62,13 @@ _URL_FLAG = re.compile(
 )
 
 
-def masked(line: str) -> str:
+def mask_credentials(line: str) -> str:
     """Return a command line with passwords, tokens, seeds, JWTs and credentials in URLs masked."""
-    line = _LOCATION_FLAG.sub(_masked_location, _URL_FLAG.sub(_masked_urls, line))
+    line = _LOCATION_FLAG.sub(_mask_location, _URL_FLAG.sub(_mask_urls, line))
     return _SECRET_FLAG.sub(r"\1****", redact_urls(line))
 
 
-def _masked_urls(match: re.Match[str]) -> str:
+def _mask_urls(match: re.Match[str]) -> str:
     """Return a matched flag and its URLs, with any credentials in them replaced by "****"."""
     flag, value = match.groups()
     quote = value[0] if value[0] in "'\"" else ""
@@ -77,14 +77,14 @@ def _masked_urls(match: re.Match[str]) -> str:
     )
 
 
-def _masked_location(match: re.Match[str]) -> str:
+def _mask_location(match: re.Match[str]) -> str:
     """Return a matched --creds or --nkey flag with embedded content masked; file names are kept."""
     flag, value = match.groups()
     return flag + (MASK if locations.scheme_of(value.strip("'\"")) == "data" else redact(value))
 
 
 @contextlib.asynccontextmanager
-async def _closed_after(client: Client) -> AsyncIterator[Client]:
+async def _closing(client: Client) -> AsyncIterator[Client]:
     """Yield the client, and close it on exit, even when cancelled. Errors on closing are ignored."""
     try:
         yield client
@@ -102,27 +102,27 @@ class Context:
     def __init__(self, text: str, path: str, common: dict[str, Any], body: str | None) -> None:
         self.session = current_session()
         self.text = text
-        self.typed = text  # as typed, before {=expr} is evaluated
+        self.raw_text = text  # as typed, before {=expr} is evaluated
         self.path = path
         self.body = body
         self.common = common
-        self.names = self.session.variables()  # for Python in the cell body
+        self.variables = self.session.variables()  # for Python in the cell body
         self.trace: list[str] = []  # API requests and replies
         self.notes: list[str] = []  # added to the command's result
         self.problems: list[str] = []  # damaged input that was skipped; sets the exit status
         self.warnings: list[str] = []  # shown with the result, also with --quiet
         self.values: dict[str, Any] = {}  # the command's arguments and own flags
-        self.given: frozenset[str] = frozenset()  # the names of those that the user typed
+        self.explicit: frozenset[str] = frozenset()  # the names of those that the user typed
         self.attached: Attached | None = None  # set if the command targets the attached NATS
         self._same_login = False  # it logs in as the attached NATS's observer does
-        self._shares = False  # it can reuse that observer's connection
-        self.place = ""  # the server it last connected to
+        self._can_share = False  # it can reuse that observer's connection
+        self.connected_server = ""  # the server it last connected to
         #: Notified of each connection that the command uses, except those of an attached NATS's observers.
-        self.connected: Listeners[[BaseClient]] = Listeners()
+        self.on_connect: Listeners[[BaseClient]] = Listeners()
         #: Describes what has been received so far, for the error when the server goes down.
-        self.came: Callable[[], str] = str
+        self.describe_received: Callable[[], str] = str
         #: Called repeatedly with what a slow command is waiting for; an interactive frontend shows it.
-        self.waits: Callable[[str], None] = lambda status: None
+        self.show_progress: Callable[[str], None] = lambda status: None
 
     def __getattr__(self, name: str) -> Any:
         """Return the value of the common flag `name`. Raises AttributeError if there is none."""
@@ -137,15 +137,15 @@ class Context:
         return max(0.001, float(self.common.get("timeout") or 5.0))
 
     @property
-    def election(self) -> float:
+    def election_timeout(self) -> float:
         """Seconds to wait for a leader election: at least 12, but just `timeout` if the lab has no quorum."""
-        if not self.elsewhere:
+        if not self.is_external:
             fleet = self.lab.fleet
             state_of, links = states(fleet), wires(fleet)
-            origin = str(self.common.get("on") or self.place or middle(fleet))
+            origin = str(self.common.get("on") or self.connected_server or middle(fleet))
             if len(reached(origin, state_of, links)) <= len(state_of) // 2:
                 return self.timeout
-        return max(self.timeout, _ELECTION)
+        return max(self.timeout, _ELECTION_TIMEOUT)
 
     @property
     def has_attached_login(self) -> bool:
@@ -153,7 +153,7 @@ class Context:
         return self._same_login
 
     @property
-    def trace_on(self) -> bool:
+    def tracing(self) -> bool:
         """Whether API requests and replies are to be shown (--trace)."""
         return bool(self.common.get("trace"))
 
@@ -165,9 +165,9 @@ class Context:
     @property
     def lab_user(self) -> str:
         """The lab user named by --user, if no other address or credential flag is given; else ""."""
-        only_user = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == [
-            "user"
-        ]
+        only_user = [
+            name for name in _CONNECTION_FLAGS if self.common.get(name) and name not in _TLS_FILES
+        ] == ["user"]
         exists = (
             only_user
             and self.session.lab is not None
@@ -178,9 +178,9 @@ class Context:
     @property
     def lab_token(self) -> str:
         """The --token for the lab's auth callout, if no address or other credential is given; else ""."""
-        only_token = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == [
-            "token"
-        ]
+        only_token = [
+            name for name in _CONNECTION_FLAGS if self.common.get(name) and name not in _TLS_FILES
+        ] == ["token"]
         has_callout = (
             only_token and self.session.lab is not None and self.session.lab.fleet.callout is not None
         )
@@ -192,7 +192,7 @@ class Context:
         return login | {"user": None, "password": None, "token": self.lab_token} if self.lab_token else login
 
     @property
-    def elsewhere(self) -> bool:
+    def is_external(self) -> bool:
         """Whether the command does not use the lab's clients.
 
         That is the case for an attached NATS, an --archive, and an address or credentials that natslab does
@@ -200,21 +200,21 @@ class Context:
         """
         if self.values.get("archive") or self.attached is not None:
             return True
-        if self.lab_user or self.lab_token or not any(self.common.get(name) for name in _ELSEWHERE):
+        if self.lab_user or self.lab_token or not any(self.common.get(name) for name in _CONNECTION_FLAGS):
             return False
         only_server = self.path != "natslab attach" and not any(
-            self.common.get(name) for name in _ELSEWHERE[1:]
+            self.common.get(name) for name in _CONNECTION_FLAGS[1:]
         )
-        return not (only_server and self._own_url(self.common["server_url"]) is not None)
+        return not (only_server and self._lab_server_at(self.common["server_url"]) is not None)
 
     @property
-    def accounts(self) -> Names:
+    def account_names(self) -> Names:
         """The translator from an operator-mode lab's public keys to names; empty for other targets."""
-        other_server = self.elsewhere and self.common.get("server_url")
+        other_server = self.is_external and self.common.get("server_url")
         return Names() if self.session.lab is None or other_server else self.session.lab.fleet.names
 
     @property
-    def where(self) -> str:
+    def target_name(self) -> str:
         """The target for messages: the attached NATS's name, a URL, a server, "the lab" or "the server"."""
         if self.attached is not None:
             return self.attached.name
@@ -225,7 +225,7 @@ class Context:
             return str(self.common.get("on") or (names[0] if len(names) == 1 else "the lab"))
         return "the server"
 
-    def _own_url(self, url: str) -> str | None:
+    def _lab_server_at(self, url: str) -> str | None:
         """Return the name of the lab server whose URL is exactly `url`, or None."""
         try:
             fleet = self.lab.fleet
@@ -233,26 +233,26 @@ class Context:
             return None
         return next((name for name in fleet.servers if fleet.url(name) == url), None)
 
-    def check(self) -> None:
+    def resolve_target(self) -> None:
         """Merge the flags of --context and the attached NATS into `common`, and resolve --on to a name.
 
         Raises CommandError for flags that conflict with the target.
         """
         if self.common.get("context") and not self.common.get("no_context"):
-            self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
+            self.common |= stored_context.load_flags(str(self.common["context"]), self.common)
         remote = self.session.remote
         if (
             remote is not None
             and not self.common.get("server_url")
             and not self.path.startswith("nats context")
         ):
-            self._go_to(remote)
+            self._use_attached(remote)
         if self.common.get("on"):
-            if self.elsewhere:
+            if self.is_external:
                 raise CommandError("--on and --server name two places.", "Use one of them.")
-            self.common["on"] = place(self.common["on"], self.lab).name
+            self.common["on"] = resolve_server(self.common["on"], self.lab).name
 
-    def _go_to(self, attached: Attached) -> None:
+    def _use_attached(self, attached: Attached) -> None:
         """Target the attached NATS: add its address and credentials to `common`, unless flags override them.
 
         Raises LabError if it has been detached, and CommandError for --on.
@@ -263,20 +263,23 @@ class Context:
             raise CommandError(f"--on names a server of a lab, and {attached.name} is none.", "Leave it out.")
         explicit = {
             name
-            for name in (*_ELSEWHERE, "inbox_prefix", "as_name", "connection_name")
+            for name in (*_CONNECTION_FLAGS, "inbox_prefix", "as_name", "connection_name")
             if self.common.get(name)
         }
-        login_flags = {login_files.LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
+        login_flags = {
+            login_files.LITERAL_USER,
+            *(name for kind in stored_context.LOGIN_FLAGS for name in kind),
+        }
         flags = dict(attached.flags)
         if explicit & login_flags:
             flags = {name: value for name, value in flags.items() if name not in login_flags}
             flags["server_url"] = without_credentials(flags["server_url"])
         self.common |= {name: value for name, value in flags.items() if not self.common.get(name)}
-        self.attached, self._shares = attached, not explicit
+        self.attached, self._can_share = attached, not explicit
         self._same_login = not explicit & login_flags
 
     @contextlib.asynccontextmanager
-    async def _shared(self, client: Client) -> AsyncIterator[Client]:
+    async def _borrow(self, client: Client) -> AsyncIterator[Client]:
         """Yield an observer's connection to the attached NATS, leaving it open afterwards.
 
         A timeout is replaced by any error the server sent meanwhile, because a refusal looks like silence.
@@ -284,19 +287,19 @@ class Context:
         """
         if not client.is_connected:
             raise ClientError(
-                f"The connection to {self.where} is lost.", "%natslab status shows when it is back."
+                f"The connection to {self.target_name} is lost.", "%natslab status shows when it is back."
             )
         before = client.last_error
         try:
-            yield self._at(client)
+            yield self._note_server(client)
         except (Timeout, TimeoutError) as e:
-            raise (error_after(client, before) or e) from None
+            raise (new_error_since(client, before) or e) from None
 
     def spawn(self, work: Awaitable[object]) -> asyncio.Task[Any]:
         """Start a background task that keeps this command's session and target; call it on natslab's loop."""
         return loop().spawn(self.session.bind(self.session.remote, work))
 
-    def name(self, default: str) -> str:
+    def client_name(self, default: str) -> str:
         """Return the connection name from --as or --connection-name, or else `default`.
 
         Raises CommandError if it is unprintable or longer than 100 characters.
@@ -316,36 +319,36 @@ class Context:
         """
         if default == "you":
             default = self.lab_user or default
-        name = self.name(default) if named else default
-        if self.attached is not None and self._shares:
-            async with self._shared(self.attached.survey.observers[-1].client) as shared:
+        name = self.client_name(default) if named else default
+        if self.attached is not None and self._can_share:
+            async with self._borrow(self.attached.survey.observers[-1].client) as shared:
                 yield shared
-        elif self.elsewhere or self.lab_user or any(map(self.common.get, _OWN_CONNECTION)):
-            async with _closed_after(await self.open(name)) as dedicated:
-                yield self._at(dedicated)
+        elif self.is_external or self.lab_user or any(map(self.common.get, _DEDICATED_FLAGS)):
+            async with _closing(await self.connect(name)) as dedicated:
+                yield self._note_server(dedicated)
         else:
-            self.alive()
+            self.require_running()
             async with asyncio.timeout(self.timeout):
                 lab_client = await self.lab.client(name)
             if lab_client.locked_out:
                 await self.lab.reconnected(1.0)  # the certificate may have just been fixed
             if error := lab_client.locked_out:
                 raise error
-            self.connected.notify(lab_client)
-            yield self._at(lab_client)
+            self.on_connect.notify(lab_client)
+            yield self._note_server(lab_client)
 
-    def _at(self, client: Client) -> Client:
+    def _note_server(self, client: Client) -> Client:
         """Store the name of the client's server in `connected_server`, and return the client."""
-        self.place = str(getattr(client, "_server_info", {}).get("server_name", ""))
+        self.connected_server = str(getattr(client, "_server_info", {}).get("server_name", ""))
         return client
 
     @contextlib.asynccontextmanager
     async def jetstream(self, default: str = "you", *, named: bool = True) -> AsyncIterator[Api]:
         """Yield a JetStream API client over the connection that `client` provides."""
         async with self.client(default, named=named) as client:
-            yield self.api(client)
+            yield self.make_api(client)
 
-    def api(self, client: Client) -> Api:
+    def make_api(self, client: Client) -> Api:
         """Return a JetStream API client over `client`, with the command's domain, timeout and --trace."""
         prefix = (self.common.get("js_api_prefix") or "").rstrip(".")
         domain = self.common.get("js_domain") or self.common.get("domain")
@@ -353,46 +356,46 @@ class Context:
             client,
             prefix or (f"$JS.{domain}.API" if domain else PREFIX),
             self.timeout,
-            self.heard(),
-            self._passes,
+            self.trace_callback(),
+            self._is_transient,
         )
 
-    def _passes(self, error: JetStreamError) -> bool:
+    def _is_transient(self, error: JetStreamError) -> bool:
         """Return whether a JetStream error is worth a retry: no leader or peer yet, in a healthy lab."""
         peer_offline = error.code == 10005 and "offline" in error.description
-        if not (peer_offline or error.code in (10008, 10009)) or self.elsewhere:
+        if not (peer_offline or error.code in (10008, 10009)) or self.is_external:
             return False
         fleet = self.lab.fleet
         state_of = states(fleet)
         return len(reached(middle(fleet), state_of, wires(fleet))) == len(state_of)
 
-    def heard(self) -> Callable[[str, bytes, bytes], None] | None:
+    def trace_callback(self) -> Callable[[str, bytes, bytes], None] | None:
         """Return the callback that records API requests and replies for --trace, or None without it."""
-        return self._passed if self.trace_on else None
+        return self._record_exchange if self.tracing else None
 
-    def _passed(self, subject: str, request: bytes, reply: bytes) -> None:
+    def _record_exchange(self, subject: str, request: bytes, reply: bytes) -> None:
         """Append an API request's subject and body, and its reply, to `trace`."""
         self.trace += [f">>> {subject}", *([one_line(request)] if request else []), f"<<< {one_line(reply)}"]
 
-    async def open(self, name: str, **options: Any) -> Client:
+    async def connect(self, name: str, **options: Any) -> Client:
         """Open a new connection called `name`, notify `on_connect`, and return it. The caller closes it."""
-        client = await self._open(name, **options)
-        self.connected.notify(client)
+        client = await self._connect(name, **options)
+        self.on_connect.notify(client)
         return client
 
-    async def _open(self, name: str, **options: Any) -> BaseClient:
+    async def _connect(self, name: str, **options: Any) -> BaseClient:
         """Open and return a new connection to the command's target; `options` are passed to the client."""
         if self.common.get("inbox_prefix"):
-            options["inbox_prefix"] = _inbox_prefix(self.common["inbox_prefix"])
-        if self.elsewhere:
-            client = await self._foreign(name, **options)
+            options["inbox_prefix"] = _check_inbox_prefix(self.common["inbox_prefix"])
+        if self.is_external:
+            client = await self._connect_external(name, **options)
             if self.attached is not None and self._same_login:
                 client.permit = self.attached.survey.observers[-1].permit
             return client
-        self.alive()
+        self.require_running()
         lab = self.lab
         login = self.lab_login() | self.tls_options()
-        on = self.common.get("on") or self._own_url(self.common.get("server_url") or "")
+        on = self.common.get("on") or self._lab_server_at(self.common.get("server_url") or "")
         if on:
             login = {**login, "servers": [f"nats://127.0.0.1:{lab.fleet.servers[on].port}"]}
         async with asyncio.timeout(self.timeout):
@@ -407,21 +410,21 @@ class Context:
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
                 raise ClientError(
-                    f"That needs the system account, and {self.where} is attached without it.",
+                    f"That needs the system account, and {self.target_name} is attached without it.",
                     "Attach again with a second login: --system CONTEXT",
                 )
-            async with self._shared(observer.client) as shared:
+            async with self._borrow(observer.client) as shared:
                 yield shared
-        elif self.elsewhere or self.lab_token or self.lab_user not in ("", "sys"):
-            async with _closed_after(await self.open("natslab")) as dedicated:
+        elif self.is_external or self.lab_token or self.lab_user not in ("", "sys"):
+            async with _closing(await self.connect("natslab")) as dedicated:
                 yield dedicated
         else:
-            self.alive()
+            self.require_running()
             async with asyncio.timeout(self.timeout):
                 lab_client = await self.lab.fleet.system(self.common.get("on") or middle(self.lab.fleet))
-            yield self._at(lab_client)
+            yield self._note_server(lab_client)
 
-    def alive(self) -> None:
+    def require_running(self) -> None:
         """Raise ServerError if the --on server is down, or without --on if all lab servers are."""
         servers = self.lab.fleet.servers
         on = self.common.get("on")
@@ -433,18 +436,18 @@ class Context:
                 f"{names} {'is' if len(used) == 1 else 'are'} down.", f"Start {pronoun} again: {restarts}"
             )
 
-    def trouble(self) -> NatslabError | None:
+    def explain_outage(self) -> NatslabError | None:
         """Return an error saying that the command's lab or server is down or frozen, or None if not.
 
         Its message includes what the command has received so far.
         """
-        error = self._trouble()
-        if error is not None and (received := self.came()):
+        error = self._outage_error()
+        if error is not None and (received := self.describe_received()):
             error.what = f"{error.what} {received}"
             error.args = (error.what, error.hint)
         return error
 
-    def _trouble(self) -> NatslabError | None:
+    def _outage_error(self) -> NatslabError | None:
         """Return an error if the lab has stopped or every server the command may use is down or frozen.
 
         Returns None otherwise, and for an external target.
@@ -452,8 +455,8 @@ class Context:
         try:
             servers = self.lab.fleet.servers
         except LabError as e:
-            return None if self.elsewhere else LabError("The lab went down while the command ran.", e.hint)
-        if self.elsewhere:
+            return None if self.is_external else LabError("The lab went down while the command ran.", e.hint)
+        if self.is_external:
             return None
         on = self.common.get("on")
         used = [servers[on]] if on in servers else list(servers.values())
@@ -474,14 +477,14 @@ class Context:
     def addresses(self) -> list[Address]:
         """Return the servers that --server names, or else those of the lab. Raises NatslabError."""
         if urls := self.common.get("server_url"):
-            if any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._own_url(urls):
+            if any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._lab_server_at(urls):
                 urls = without_credentials(urls)  # lab.url contains the default user, whoever connects
             return parse_addresses(str(urls))
-        self.alive()
+        self.require_running()
         on, servers = self.common.get("on"), self.lab.fleet.servers.values()
         return [Address("nats", "127.0.0.1", s.port) for s in servers if not on or s.name == on]
 
-    async def _foreign(self, name: str, **options: Any) -> ExternalClient:
+    async def _connect_external(self, name: str, **options: Any) -> ExternalClient:
         """Return a connection to the first server that accepts one, or raise the most informative error."""
         addresses, credentials = self.addresses(), self.credentials()
         options = {"name": name, **self.tls_options(), **options}
@@ -506,8 +509,8 @@ class Context:
         if isinstance(error, ImportError):
             return ClientError(f"{server} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp")
         if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
-            server = self.where
-        result = client_errors.sentence(error, doing="Connecting", where=server, timeout=timeout)
+            server = self.target_name
+        result = client_errors.translate_error(error, action="Connecting", server=server, timeout=timeout)
         uses_tls = address.secure or "tls" in options
         if isinstance(error, TimeoutError) and uses_tls and "tls_handshake_first" not in options:
             return Timeout(result.what, SILENT_HINT)
@@ -527,7 +530,7 @@ class Context:
         if (
             self.session.lab
             and (lab_certs := self.session.lab.fleet.certificates)
-            and (not url or self._own_url(url))
+            and (not url or self._lab_server_at(url))
         ):
             options = lab_certs.login(self.lab_user or "app")
             ca = ca or (lab_certs.ca if cert else None)
@@ -538,7 +541,7 @@ class Context:
         return options
 
 
-def _inbox_prefix(text: str) -> str:
+def _check_inbox_prefix(text: str) -> str:
     """Return an --inbox-prefix without trailing dots. Raises NatslabError if it is not a literal subject."""
     from natslab.clients.subject import check_subject
 
@@ -550,7 +553,7 @@ def _inbox_prefix(text: str) -> str:
     return text.rstrip(".")
 
 
-def error_after(client: Client, before: BaseException | None) -> BaseException | None:
+def new_error_since(client: Client, before: BaseException | None) -> BaseException | None:
     """Return the client's last error, or None if it has none or it is still `before`."""
     last = client.last_error
     return last if last is not None and last is not before else None

@@ -13,21 +13,21 @@ from typing import Any
 from natslab.errors import CommandError
 
 Scope = Mapping[str, Any]
-Part = Callable[[Scope], Any]
+Evaluator = Callable[[Scope], Any]
 
 _TOKEN = re.compile(
     r"""\s*(?:(?P<number>\d+(?:\.\d+)?)|(?P<text>"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|`[^`]*`)"""
     r"""|(?P<name>[A-Za-z_$]\w*)|(?P<sign>\?\?|\?\.|\|\||&&|==|!=|<=|>=|\*\*|\.\.|[-+*/%^<>!?:.,()\[\]{}\#|]))"""
 )
-_WORDS = {"and": "&&", "or": "||"}
+_OPERATOR_ALIASES = {"and": "&&", "or": "||"}
 #: Operator precedence, as in the CLI's expr language.
-_BINDS = {
+_PRECEDENCE = {
     "||": 10, "&&": 15, "==": 20, "!=": 20, "<": 20, ">": 20, "<=": 20, ">=": 20, "in": 20, "matches": 20,
     "contains": 20, "startsWith": 20, "endsWith": 20, "..": 25, "+": 30, "-": 30, "*": 60, "/": 60, "%": 60,
     "**": 100, "^": 100,
 }  # fmt: skip
-_ORDER = {"<": operator.lt, ">": operator.gt, "<=": operator.le, ">=": operator.ge}
-_COUNT: dict[str, Callable[[Any, Any], Any]] = {
+_COMPARISONS = {"<": operator.lt, ">": operator.gt, "<=": operator.le, ">=": operator.ge}
+_ARITHMETIC: dict[str, Callable[[Any, Any], Any]] = {
     "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "%": operator.mod,
     "**": operator.pow, "^": operator.pow,
 }  # fmt: skip
@@ -35,18 +35,18 @@ _MAX_LENGTH = 10_000  # characters of a condition
 _MAX_DEPTH = 50  # levels of brackets, calls and prefix operators
 _MAX_WORK = 1_000_000  # steps of one evaluation: numbers of ranges, and tokens of a predicate for each item
 _ITEM_COST = 4  # steps that each item costs beside its predicate
-_TEXT: dict[str, Callable[[str, str], bool]] = {
+_STRING_OPERATORS: dict[str, Callable[[str, str], bool]] = {
     "matches": lambda a, b: re.search(b, a) is not None,
     "contains": lambda a, b: b in a,
     "startsWith": str.startswith,
     "endsWith": str.endswith,
 }
-_PLAIN: dict[str, Callable[[Any], Any]] = {
+_FUNCTIONS: dict[str, Callable[[Any], Any]] = {
     "len": lambda v: len(v or ()), "lower": lambda v: str(v or "").lower(),
     "upper": lambda v: str(v or "").upper(), "trim": lambda v: str(v or "").strip(),
     "int": int, "float": float,
 }  # fmt: skip
-_EACH: dict[str, Callable[[list[Any], list[Any]], Any]] = {
+_LIST_FUNCTIONS: dict[str, Callable[[list[Any], list[Any]], Any]] = {
     "any": lambda _, results: any(results),
     "all": lambda _, results: all(results),
     "none": lambda _, results: not any(results),
@@ -55,12 +55,17 @@ _EACH: dict[str, Callable[[list[Any], list[Any]], Any]] = {
     "filter": lambda values, results: [v for v, keep in zip(values, results, strict=True) if keep],
     "map": lambda _, results: results,
 }
-_GO = {"msgs": "messages", "consumers": "consumercount", "numsubs": "subscriptions", "subject": "subject"}
+_GO_FIELD_NAMES = {
+    "msgs": "messages",
+    "consumers": "consumercount",
+    "numsubs": "subscriptions",
+    "subject": "subject",
+}
 _BUDGET = "#budget"  # its key in a scope; no condition can name it
 _CONSTANTS = {"true": True, "false": False, "nil": None}
 
 
-def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
+def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
     """Compile a condition on the variables `names` into a function from their values to a bool.
 
     Raises CommandError for invalid syntax; the function raises it if evaluation fails.
@@ -69,9 +74,9 @@ def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
         if len(text) > _MAX_LENGTH:
             raise ValueError(f"it is longer than {_MAX_LENGTH:,} characters")
         parser = _Parser(text, names)
-        evaluate = parser.read(0)
-        if parser.here:
-            raise ValueError(f"{parser.here} does not belong there")
+        evaluate = parser.parse_expression(0)
+        if parser.next_token:
+            raise ValueError(f"{parser.next_token} does not belong there")
     except ValueError as e:
         raise CommandError(
             f"The condition {text[:60]!r} cannot be read: {e}.",
@@ -132,12 +137,14 @@ class _Parser:
                 raise ValueError(f"{text[offset:].strip()[0]!r} means nothing")
             kind = match.lastgroup or ""
             token = match[kind]
-            self.tokens.append(("sign", _WORDS[token]) if token in _WORDS else (kind, token))
+            self.tokens.append(
+                ("sign", _OPERATOR_ALIASES[token]) if token in _OPERATOR_ALIASES else (kind, token)
+            )
             offset = match.end()
         self.tokens.reverse()
 
     @property
-    def here(self) -> str:
+    def next_token(self) -> str:
         """The next token's text, without consuming it: "a text" for a string literal, "" at the end."""
         return (
             self.tokens[-1][1]
@@ -147,77 +154,83 @@ class _Parser:
             else ""
         )
 
-    def take(self, symbol: str) -> bool:
+    def accept(self, symbol: str) -> bool:
         """Consume the next token and return True if it is `symbol`; otherwise return False."""
         if self.tokens and self.tokens[-1][1] == symbol and self.tokens[-1][0] != "text":
             self.tokens.pop()
             return True
         return False
 
-    def need(self, symbol: str) -> None:
+    def expect(self, symbol: str) -> None:
         """Consume the next token, which must be `symbol`. Raises ValueError if it is not."""
-        if not self.take(symbol):
+        if not self.accept(symbol):
             raise ValueError(
-                f"there is no {symbol} before {self.here}" if self.here else f"{symbol} is missing at its end"
+                f"there is no {symbol} before {self.next_token}"
+                if self.next_token
+                else f"{symbol} is missing at its end"
             )
 
-    def read(self, min_precedence: int) -> Part:
+    def parse_expression(self, min_precedence: int) -> Evaluator:
         """Parse up to an operator below `min_precedence`, and return the evaluator. Limits the nesting."""
         self.depth += 1
         if self.depth > _MAX_DEPTH:
             raise ValueError(f"it is nested more than {_MAX_DEPTH} levels deep")
-        evaluator = self.operations(min_precedence)
+        evaluator = self.parse_operators(min_precedence)
         self.depth -= 1
         return evaluator
 
-    def operations(self, min_precedence: int) -> Part:
+    def parse_operators(self, min_precedence: int) -> Evaluator:
         """Parse operands joined by operators of at least `min_precedence`, and return the evaluator.
 
         At precedence 0 this includes a trailing `? :`.
         """
-        left = self.one()
+        left = self.parse_operand()
         while self.tokens:
-            negated = self.here == "not" and len(self.tokens) > 1 and self.tokens[-2][1] in ("in", *_TEXT)
-            op = self.tokens[-2][1] if negated else self.here
-            if op not in _BINDS or _BINDS[op] < min_precedence:
+            negated = (
+                self.next_token == "not"
+                and len(self.tokens) > 1
+                and self.tokens[-2][1] in ("in", *_STRING_OPERATORS)
+            )
+            op = self.tokens[-2][1] if negated else self.next_token
+            if op not in _PRECEDENCE or _PRECEDENCE[op] < min_precedence:
                 break
             del self.tokens[-2 if negated else -1 :]
-            left = _joined(op, left, self.read(_BINDS[op] + 1))
+            left = _compile_binary(op, left, self.parse_expression(_PRECEDENCE[op] + 1))
             if negated:
-                left = _not(left)
-        if min_precedence == 0 and self.take("?"):
-            if_true = self.read(0)
-            self.need(":")
-            if_false, test = self.read(0), left
+                left = _negate(left)
+        if min_precedence == 0 and self.accept("?"):
+            if_true = self.parse_expression(0)
+            self.expect(":")
+            if_false, test = self.parse_expression(0), left
             return lambda scope: if_true(scope) if test(scope) else if_false(scope)
         return left
 
-    def one(self) -> Part:
+    def parse_operand(self) -> Evaluator:
         """Parse one operand with its prefix operators, fields and indexes, and return its evaluator."""
-        if self.take("!") or self.take("not"):
-            return _not(self.read(50))
-        if self.take("-"):
-            number = self.read(90)
+        if self.accept("!") or self.accept("not"):
+            return _negate(self.parse_expression(50))
+        if self.accept("-"):
+            number = self.parse_expression(90)
             return lambda scope: -number(scope)
-        operand = self.value()
+        operand = self.parse_primary()
         while self.tokens:
-            if self.take(".") or self.take("?."):
-                operand = self.field_of(operand)
-            elif self.take("["):
-                operand = _field(operand, self.read(0))
-                self.need("]")
+            if self.accept(".") or self.accept("?."):
+                operand = self.parse_field(operand)
+            elif self.accept("["):
+                operand = _compile_lookup(operand, self.parse_expression(0))
+                self.expect("]")
             else:
                 break
         return operand
 
-    def field_of(self, owner: Part) -> Part:
+    def parse_field(self, owner: Evaluator) -> Evaluator:
         """Consume the name after a dot, and return an evaluator for that field of `owner`."""
         if not self.tokens or self.tokens[-1][0] != "name":
             raise ValueError("a dot must be followed by the name of a field")
         name = self.tokens.pop()[1]
-        return _field(owner, lambda _: name)
+        return _compile_lookup(owner, lambda _: name)
 
-    def value(self) -> Part:
+    def parse_primary(self) -> Evaluator:
         """Parse a literal, list, parenthesis, call, variable or predicate item, and return its evaluator."""
         if not self.tokens:
             raise ValueError("something is missing at its end")
@@ -226,18 +239,18 @@ class _Parser:
             number = float(token) if "." in token else int(token)
             return lambda _: number
         if kind == "text":
-            text = token[1:-1] if token[0] == "`" else re.sub(r"\\(.)", _escaped, token[1:-1])
+            text = token[1:-1] if token[0] == "`" else re.sub(r"\\(.)", _unescape, token[1:-1])
             return lambda _: text
         if token == "(":
-            inner = self.read(0)
-            self.need(")")
+            inner = self.parse_expression(0)
+            self.expect(")")
             return inner
         if token == "[":
-            items: list[Part] = []
-            while not self.take("]"):
-                items.append(self.read(0))
-                if not self.take(","):
-                    self.need("]")
+            items: list[Evaluator] = []
+            while not self.accept("]"):
+                items.append(self.parse_expression(0))
+                if not self.accept(","):
+                    self.expect("]")
                     break
             return lambda scope: [item(scope) for item in items]
         if token in ("#", "."):  # the current item of a predicate, or a field of it
@@ -245,55 +258,55 @@ class _Parser:
                 symbol = "a leading dot" if token == "." else "#"
                 raise ValueError(f"{symbol} is only for the items inside any(), all() and the like")
             item = operator.itemgetter("#")
-            return self.field_of(item) if token == "." else item
-        if kind == "name" and self.here == "(":
-            return self.call(token)
+            return self.parse_field(item) if token == "." else item
+        if kind == "name" and self.next_token == "(":
+            return self.parse_call(token)
         if token in _CONSTANTS:
             return lambda _: _CONSTANTS[token]
         if token in self.names:
             return lambda scope: scope.get(token)
         raise ValueError(f"there is no {token}")
 
-    def call(self, name: str) -> Part:
+    def parse_call(self, name: str) -> Evaluator:
         """Parse the arguments of the function `name`, and return an evaluator for the call."""
-        self.need("(")
-        argument = self.read(0)
-        if name in _PLAIN:
-            self.need(")")
-            return lambda scope: _PLAIN[name](argument(scope))
-        if name not in _EACH:
+        self.expect("(")
+        argument = self.parse_expression(0)
+        if name in _FUNCTIONS:
+            self.expect(")")
+            return lambda scope: _FUNCTIONS[name](argument(scope))
+        if name not in _LIST_FUNCTIONS:
             raise ValueError(f"there is no function {name}")
-        self.need(",")
-        braces = self.take("{")
+        self.expect(",")
+        braces = self.accept("{")
         self.predicates += 1
         before = len(self.tokens)
-        predicate = self.read(0)
+        predicate = self.parse_expression(0)
         cost = before - len(self.tokens) + _ITEM_COST
         self.predicates -= 1
         if braces:
-            self.need("}")
-        self.need(")")
+            self.expect("}")
+        self.expect(")")
 
         def evaluate(scope: Scope) -> Any:
             """Apply the predicate to each item, charge the budget, and return the function's result."""
             items = list(argument(scope) or [])
             scope[_BUDGET].spend(len(items) * cost)
-            return _EACH[name](items, [predicate({**scope, "#": item}) for item in items])
+            return _LIST_FUNCTIONS[name](items, [predicate({**scope, "#": item}) for item in items])
 
         return evaluate
 
 
-def _not(operand: Part) -> Part:
+def _negate(operand: Evaluator) -> Evaluator:
     """Return an evaluator for the logical negation of `operand`."""
     return lambda scope: not operand(scope)
 
 
-def _escaped(match: re.Match[str]) -> str:
+def _unescape(match: re.Match[str]) -> str:
     """Return the character that a matched backslash escape stands for: newline, tab, or itself."""
     return {"n": "\n", "t": "\t"}.get(match[1], match[1])
 
 
-def _joined(op: str, left: Part, right: Part) -> Part:
+def _compile_binary(op: str, left: Evaluator, right: Evaluator) -> Evaluator:
     """Return an evaluator for `left op right`. `&&` and `||` short-circuit."""
     if op == "&&":
         return lambda scope: bool(left(scope)) and bool(right(scope))
@@ -307,25 +320,25 @@ def _joined(op: str, left: Part, right: Part) -> Part:
         scope[_BUDGET].spend(sum(len(side) for side in (a, b) if isinstance(side, (str, list))) // 100)
         if op == "in":
             return a in (b or ())
-        if op in _TEXT:
-            return _TEXT[op](str(a or ""), str(b))
+        if op in _STRING_OPERATORS:
+            return _STRING_OPERATORS[op](str(a or ""), str(b))
         if a is None and b is not None:
             a = type(b)()
         elif b is None and a is not None and op not in ("==", "!="):
             b = type(a)()
         if op in ("==", "!="):
             return (a == b) is (op == "==")
-        if op in _ORDER:
-            return _ORDER[op](a, b)
+        if op in _COMPARISONS:
+            return _COMPARISONS[op](a, b)
         if op == "..":
             scope[_BUDGET].spend(b - a)
             return range(a, b + 1)
-        return _counted(op, a, b)
+        return _calculate(op, a, b)
 
     return evaluate
 
 
-def _counted(op: str, a: Any, b: Any) -> Any:
+def _calculate(op: str, a: Any, b: Any) -> Any:
     """Return the result of an arithmetic operator; `+` also joins strings.
 
     Raises TypeError for other operands, and ValueError for an integer above 1024 bits.
@@ -336,13 +349,13 @@ def _counted(op: str, a: Any, b: Any) -> Any:
         raise TypeError(f"{op} is for numbers")
     if op in ("**", "^"):  # expr returns a float, which also bounds the size
         a, b = float(a), float(b)
-    result = _COUNT[op](a, b)
+    result = _ARITHMETIC[op](a, b)
     if isinstance(result, int) and result.bit_length() > 1024:
         raise ValueError("a number is too large")
     return result
 
 
-def _field(owner: Part, name: Part) -> Part:
+def _compile_lookup(owner: Evaluator, name: Evaluator) -> Evaluator:
     """Return an evaluator for `owner[name]`, which gives None if the key or index is missing."""
 
     def evaluate(scope: Scope) -> Any:
@@ -355,7 +368,7 @@ def _field(owner: Part, name: Part) -> Part:
         if key in container or not isinstance(key, str) or not key[:1].isupper():
             return container.get(key)
         normalized = key.lower()  # a Go field name: FirstSeq means first_seq
-        normalized = _GO.get(normalized, normalized)
+        normalized = _GO_FIELD_NAMES.get(normalized, normalized)
         return next((v for k, v in container.items() if k.replace("_", "").lower() == normalized), None)
 
     return evaluate

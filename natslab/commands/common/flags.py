@@ -17,27 +17,27 @@ from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_BETWEEN = re.compile(r"(?<=\d)\s+(?=[^\W\d])|(?<=[^\W\d])\s+(?=\d)")  # 1 h 30 m
-_LONGEST = 1e9  # anything longer is a typo
-LARGEST = 2**63 - 1  # the server's largest integer
-LARGEST_MESSAGE = 2**31 - 1  # the largest message size limit it accepts, in bytes
-_SIZES = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
+_UNIT_SPACE = re.compile(r"(?<=\d)\s+(?=[^\W\d])|(?<=[^\W\d])\s+(?=\d)")  # 1 h 30 m
+_MAX_SECONDS = 1e9  # anything longer is a typo
+MAX_INT = 2**63 - 1  # the server's largest integer
+MAX_MESSAGE_SIZE = 2**31 - 1  # the largest message size limit it accepts, in bytes
+_SIZE_UNITS = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 _SIZE = re.compile(r"(\d{1,18})\s*([KMGT]?)(?:I?B)?", re.IGNORECASE | re.ASCII)
 
 
-def seconds(text: str) -> float | None:
+def parse_seconds(text: str) -> float | None:
     """Return a CLI duration ("100ms", "1m30s", "10") in seconds; None if invalid or above 1e9."""
-    value = parse_duration(_BETWEEN.sub("", text.strip()))
-    return value if value is not None and value <= _LONGEST else None
+    value = parse_duration(_UNIT_SPACE.sub("", text.strip()))
+    return value if value is not None and value <= _MAX_SECONDS else None
 
 
-def size(text: str) -> int | None:
+def parse_size(text: str) -> int | None:
     """Return a CLI size ("512", "1MB" = 1024 * 1024) in bytes: -1 for "-1" (no limit), None if invalid."""
     text = text.strip()
     if text == "-1":
         return -1
     match = _SIZE.fullmatch(text)
-    return int(match[1]) * _SIZES[match[2].upper()] if match else None
+    return int(match[1]) * _SIZE_UNITS[match[2].upper()] if match else None
 
 
 class Duration(click.ParamType[float]):
@@ -49,7 +49,7 @@ class Duration(click.ParamType[float]):
         """Return the duration in seconds. Raises click.BadParameter if it is invalid."""
         if isinstance(value, (int, float)):
             return float(value)
-        secs = seconds(value)
+        secs = parse_seconds(value)
         if secs is None:
             self.fail(f"{value!r} is not a duration; write 100ms, 2s or 1m30s.", param, ctx)
         return secs
@@ -60,7 +60,7 @@ class Number(click.ParamType[int]):
 
     name = "number"
 
-    def __init__(self, low: int = 0, high: int = LARGEST) -> None:
+    def __init__(self, low: int = 0, high: int = MAX_INT) -> None:
         self.low = low
         self.high = high
 
@@ -70,7 +70,7 @@ class Number(click.ParamType[int]):
             number = int(str(value)[:32])
         except ValueError:
             self.fail(f"{str(value)!r} is not a whole number.", param, ctx)
-        if number > LARGEST:
+        if number > MAX_INT:
             self.fail(f"{str(value)[:32]} is too large.", param, ctx)
         if number < self.low:
             self.fail(f"{number} is less than {self.low}.", param, ctx)
@@ -84,14 +84,14 @@ class Size(click.ParamType[int]):
 
     name = "size"
 
-    def __init__(self, high: int = LARGEST) -> None:
+    def __init__(self, high: int = MAX_INT) -> None:
         self.high = high
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         """Return the size in bytes. Raises click.BadParameter if it is invalid or above `high`."""
         if isinstance(value, int):
             return value
-        nbytes = size(value)
+        nbytes = parse_size(value)
         if nbytes is None:
             self.fail(f"{value!r} is not a size; write 512, 10KB or 1MB.", param, ctx)
         if nbytes > self.high:
@@ -110,7 +110,7 @@ class Nanos(click.ParamType[int]):
             return value
         if value.strip() in ("", "-1"):
             return 0
-        secs = seconds(value)
+        secs = parse_seconds(value)
         if secs is None:
             self.fail(f"{value!r} is not a duration; write 100ms, 30s or 1h.", param, ctx)
         return round(secs * 1e9)
@@ -146,7 +146,7 @@ class Location(click.ParamType[Path | str]):
 DURATION = Duration()
 NANOS = Nanos()
 SIZE = Size()
-MESSAGE_SIZE = Size(LARGEST_MESSAGE)
+MESSAGE_SIZE = Size(MAX_MESSAGE_SIZE)
 COUNT = Number(1)
 NUMBER = Number(0)
 FILE = File()
@@ -158,7 +158,7 @@ def flag(*names: str, help: str, **options: Any) -> Callable[[F], F]:
     return click.option(*names, help=help, **options)
 
 
-def many(*names: str, help: str, **options: Any) -> Callable[[F], F]:
+def multi_flag(*names: str, help: str, **options: Any) -> Callable[[F], F]:
     """Return a decorator that adds a repeatable flag to a command; its value is a tuple."""
     return click.option(*names, help=help, multiple=True, **options)
 
@@ -184,7 +184,7 @@ STREAM_FLAGS = (
 )  # fmt: skip
 
 
-def need_force(force: bool, message: str, remedy: str) -> None:
+def require_force(force: bool, message: str, remedy: str) -> None:
     """Raise CommandError with `message` and `remedy` unless `force` is set.
 
     This replaces the CLI's confirmation prompt, which a cell cannot show.
@@ -193,12 +193,12 @@ def need_force(force: bool, message: str, remedy: str) -> None:
         raise CommandError(message, f"Nothing was done. To do it: {remedy}")
 
 
-def several(texts: Iterable[str]) -> list[str]:
+def split_commas(texts: Iterable[str]) -> list[str]:
     """Split each text at commas, and return all non-empty parts, stripped, in one list."""
     return [name.strip() for text in texts for name in text.split(",") if name.strip()]
 
 
-def together(*options: Callable[[Any], Any]) -> Callable[[F], F]:
+def combine_flags(*options: Callable[[Any], Any]) -> Callable[[F], F]:
     """Return one decorator that applies these flag and argument decorators; help keeps their order."""
 
     def decorate(run: F) -> F:
@@ -209,7 +209,7 @@ def together(*options: Callable[[Any], Any]) -> Callable[[F], F]:
     return decorate
 
 
-def common() -> list[click.Parameter]:
+def common_flags() -> list[click.Parameter]:
     """Return new instances of the flags that may appear before or after any `%nats` command.
 
     Names, short forms and defaults are the CLI's. Its environment variables are not read, because the session

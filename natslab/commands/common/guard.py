@@ -7,7 +7,7 @@ import re
 from typing import TYPE_CHECKING
 
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import STREAM_FLAGS, need_force
+from natslab.commands.common.flags import STREAM_FLAGS, require_force
 from natslab.commands.common.registry import Verb
 from natslab.errors import ClientError
 from natslab.loop import run
@@ -20,26 +20,26 @@ if TYPE_CHECKING:
 
 #: Every command that is recorded on the tape counts as a change, so new commands are guarded by default.
 #: These change something only with one of the listed flags.
-_ONLY_WITH = {
+_WRITES_ONLY_WITH = {
     "rtt": (),
     "trace": ("deliver",),
     "subscribe": ("queue", "durable", "ack"),  # it would take other subscribers' messages
 }
 #: These are not recorded, but send any request that the user specifies.
-_SEND = ("schema request", "server check request")
+_SEND_REQUESTS = ("schema request", "server check request")
 
 
-def changes(command: Verb, context: Context) -> bool:
+def is_write(command: Verb, context: Context) -> bool:
     """Return whether the command publishes, takes other clients' messages, or changes stored state."""
     path = context.path.partition(" ")[2]
     if context.values.get("dry_run"):
         return False
-    if path in _ONLY_WITH:
-        return any(context.values.get(flag) for flag in _ONLY_WITH[path])
-    return bool(command.records) or path in _SEND
+    if path in _WRITES_ONLY_WITH:
+        return any(context.values.get(flag) for flag in _WRITES_ONLY_WITH[path])
+    return bool(command.records) or path in _SEND_REQUESTS
 
 
-def _overhears(context: Context) -> bool:
+def _adds_traffic(context: Context) -> bool:
     """Return whether the command subscribes to other clients' inboxes or to JetStream advisories.
 
     That has side effects: the inboxes of dead clients keep interest, and servers start to send advisories.
@@ -55,27 +55,29 @@ def _overhears(context: Context) -> bool:
     )
 
 
-def _listens(context: Context) -> bool:
+def _subscribes(context: Context) -> bool:
     """Return whether the command is `subscribe` or `events`, without --direct."""
     return context.path in ("nats subscribe", "nats events") and not context.values.get("direct")
 
 
-async def _takes_messages(context: Context, attached: Attached) -> str:
+async def _interference_reason(context: Context, attached: Attached) -> str:
     """Return why this subscription or temporary consumer could take messages from a stream, or ""."""
     from natslab.sources.survey import interference
 
     values = context.values
     subjects = values.get("subjects") or ()
     if values.get("stream") or (context.path == "nats subscribe" and any(map(values.get, STREAM_FLAGS))):
-        reports, account = await _reports(context, attached, all_domains=False)
+        reports, account = await _fetch_reports(context, attached, all_domains=False)
         return interference.with_retention(reports, account, values.get("stream"), subjects)
     if not subjects:
         return ""
-    reports, account = await _reports(context, attached, all_domains=True)
+    reports, account = await _fetch_reports(context, attached, all_domains=True)
     return interference.with_push_consumers(reports, account, subjects)
 
 
-async def _reports(context: Context, attached: Attached, *, all_domains: bool) -> tuple[Round, str | None]:
+async def _fetch_reports(
+    context: Context, attached: Attached, *, all_domains: bool
+) -> tuple[Round, str | None]:
     """Return fresh reports that cover the command's account, and that account if it is known.
 
     With `all_domains` they have the consumers of every JetStream domain that the account reaches.
@@ -95,13 +97,13 @@ async def _reports(context: Context, attached: Attached, *, all_domains: bool) -
     reports = await survey.fresh_round() if sees_all else Round()
     if sees_all and not (all_domains and reports.leafnodes):
         return reports, None
-    client = await context.open("natslab guard")
+    client = await context.connect("natslab guard")
     try:
         observer = Observer(client)
         await observer.start(system=False)
         if not sees_all:
             reports.domain = context.common.get("js_domain") or observer.info.get("domain", "")
-            await jetstream.from_api(observer, context.api(client).prefix, reports, Round(), whole=True)
+            await jetstream.from_api(observer, context.make_api(client).prefix, reports, Round(), whole=True)
         if all_domains:
             reachable = domains.reachable(survey.round, observer.account)
             reports = await domains.with_all_consumers(observer, reports, reachable)
@@ -112,13 +114,13 @@ async def _reports(context: Context, attached: Attached, *, all_domains: bool) -
         await client.close()
 
 
-def _addresses(urls: str) -> set[str]:
+def _host_ports(urls: str) -> set[str]:
     """Return the set of lower-case "HOST:PORT" in comma-separated URLs; the port defaults to 4222."""
     hosts = (re.sub(r"^.*(@|://)", "", url).strip(" /").lower() for url in urls.split(",") if url)
     return {host if re.search(r":\d+$", host) else f"{host}:4222" for host in hosts}
 
 
-async def _reaches(context: Context, attached: Attached) -> bool:
+async def _reaches_attached(context: Context, attached: Attached) -> bool:
     """Return whether --server or --context leads to a server of the attached NATS, by any address.
 
     If the address is not a known one, this connects to it briefly to identify the server.
@@ -127,12 +129,12 @@ async def _reaches(context: Context, attached: Attached) -> bool:
 
     observers = attached.survey.observers
     advertised = observers[-1].info.get("connect_urls") or []
-    addresses = _addresses(",".join([attached.flags["server_url"], *advertised]))
-    if addresses & _addresses(context.common["server_url"]):
+    addresses = _host_ports(",".join([attached.flags["server_url"], *advertised]))
+    if addresses & _host_ports(context.common["server_url"]):
         return True
-    if not context.elsewhere:  # a URL of the lab
+    if not context.is_external:  # a URL of the lab
         return False
-    client = await context.open("natslab guard")
+    client = await context.connect("natslab guard")
     info = client._server_info
     await client.close()
     # Server ids change on each restart, so request the current ones.
@@ -151,23 +153,23 @@ async def _reaches(context: Context, attached: Attached) -> bool:
     return cluster in clusters - {None} or (not servers and name in names)
 
 
-def guard(command: Verb, context: Context) -> None:
+def guard_attached(command: Verb, context: Context) -> None:
     """Raise CommandError for a command without -f that could change the attached NATS."""
     attached = context.attached or context.session.attached
     if attached is None or context.values.get("force") or context.common.get("force"):
         return
-    if changes(command, context):
+    if is_write(command, context):
         reason = "this line would change something there"
-    elif _overhears(context):
+    elif _adds_traffic(context):
         reason = "listening to all answers or advisories makes its servers send more"
-    elif _listens(context):
+    elif _subscribes(context):
         reason = ""
     else:
         return
     if context.attached is None and not (
-        context.common.get("server_url") and run(_reaches(context, attached))
+        context.common.get("server_url") and run(_reaches_attached(context, attached))
     ):
         return
-    if reason := reason or run(_takes_messages(context, attached)):
+    if reason := reason or run(_interference_reason(context, attached)):
         flag = "-f" if any("-f" in param.opts for param in command.params) else "--force"
-        need_force(False, f"{attached.name} is not ours, and {reason}.", f"add {flag} to the line.")
+        require_force(False, f"{attached.name} is not ours, and {reason}.", f"add {flag} to the line.")

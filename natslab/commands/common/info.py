@@ -6,19 +6,26 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from natslab._util.escaping import escape_line
-from natslab.commands.common.config_schema import Kind, Known, shown
+from natslab.commands.common.config_schema import FieldType, Schema, format_config_value
 from natslab.commands.common.info_pairs import (
     Pairs,
     cluster_pairs,
-    consumer_config,
-    consumer_state,
-    origins,
-    stream_basics,
-    stream_limits,
-    stream_options,
-    stream_state,
+    consumer_config_pairs,
+    consumer_state_pairs,
+    source_pairs,
+    stream_basic_pairs,
+    stream_limit_pairs,
+    stream_option_pairs,
+    stream_state_pairs,
 )
-from natslab.commands.common.json_view import CONSUMER_INFO, STATE, STREAM_INFO, Node, field, wrapped
+from natslab.commands.common.json_view import (
+    CONSUMER_INFO,
+    STATE,
+    STREAM_INFO,
+    JsonObject,
+    get_field,
+    wrap_json,
+)
 from natslab.commands.common.results import Result, Rows, one_line
 
 __all__ = [
@@ -33,9 +40,9 @@ __all__ = [
     "Pairs",
     "StreamInfo",
     "StreamState",
-    "changes",
-    "consumer_state",
-    "difference",
+    "consumer_state_pairs",
+    "diff_configs",
+    "format_diff",
 ]
 
 
@@ -46,7 +53,7 @@ class Info(Result):
     those fields, and implement `sections`.
     """
 
-    known: Known = {}
+    known: Schema = {}
 
     def __init__(self, facts: dict[str, Any]) -> None:
         super().__init__()
@@ -57,10 +64,10 @@ class Info(Result):
         """Return the JSON field `name`, or its empty value if it was omitted. Raises AttributeError."""
         if name.startswith("_") or "facts" not in self.__dict__:
             raise AttributeError(name)
-        return field(self.__dict__["facts"], name, self.known)
+        return get_field(self.__dict__["facts"], name, self.known)
 
     def __getitem__(self, name: str) -> Any:
-        return wrapped(self.facts[name], self.known.get(name))
+        return wrap_json(self.facts[name], self.known.get(name))
 
     def __dir__(self) -> list[str]:
         return sorted({*super().__dir__(), *self.facts, *self.known})
@@ -74,7 +81,7 @@ class Info(Result):
         """Return the (label, value) pairs to show, by section heading. Subclasses implement this."""
         raise NotImplementedError
 
-    def _pairs(self) -> dict[str, Pairs]:
+    def _get_sections(self) -> dict[str, Pairs]:
         """Return the (label, value) pairs to show, by section heading, as `sections()` gives them."""
         return self.sections()
 
@@ -82,7 +89,7 @@ class Info(Result):
         """Return the title, then each non-empty section as a heading and aligned "label: value" lines."""
         sections = {
             escape_line(heading): [(one_line(name), value) for name, value in pairs]
-            for heading, pairs in self._pairs().items()
+            for heading, pairs in self._get_sections().items()
             if pairs
         }
         width = max((len(n) for pairs in sections.values() for n, _ in pairs), default=0)
@@ -100,7 +107,7 @@ class Info(Result):
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return two blank column headings and a [label, value] row for each pair of every section."""
-        return ["", ""], [[n, v] for pairs in self._pairs().values() for n, v in pairs]
+        return ["", ""], [[n, v] for pairs in self._get_sections().values() for n, v in pairs]
 
     def json(self) -> Any:
         """Return the server's JSON, `facts`."""
@@ -114,7 +121,7 @@ class Info(Result):
         label = "" if self.title.endswith(" created") else " created"
         return repr(self).replace(self.title, f"{self.title}{label} {date} UTC", 1)
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the title, as the caption of the HTML table."""
         return self.title
 
@@ -133,12 +140,12 @@ class Facts(Info):
         fields = self.__dict__.get("facts", {})
         return fields[name] if name in fields else super().__getattr__(name)
 
-    def _pairs(self) -> dict[str, Pairs]:
+    def _get_sections(self) -> dict[str, Pairs]:
         """Return the `sections` dict that was passed in."""
         return self.sections
 
 
-_OF_THE_ANSWER = ("total", "offset", "limit")  # these describe the reply, not the stream
+_PAGING_FIELDS = ("total", "offset", "limit")  # these describe the reply, not the stream
 
 
 class StreamInfo(Info):
@@ -147,7 +154,7 @@ class StreamInfo(Info):
     known = STREAM_INFO
 
     def __init__(self, facts: dict[str, Any]) -> None:
-        super().__init__({k: v for k, v in facts.items() if k not in _OF_THE_ANSWER})
+        super().__init__({k: v for k, v in facts.items() if k not in _PAGING_FIELDS})
 
     @property
     def name(self) -> str:
@@ -162,12 +169,12 @@ class StreamInfo(Info):
     def sections(self) -> dict[str, Pairs]:
         """Return the stream's basics, options, limits, sources, cluster and state as pairs, by heading."""
         return {
-            "": stream_basics(self.config),
-            "Options": stream_options(self.config),
-            "Limits": stream_limits(self.config),
-            "Replication": origins(self),
+            "": stream_basic_pairs(self.config),
+            "Options": stream_option_pairs(self.config),
+            "Limits": stream_limit_pairs(self.config),
+            "Replication": source_pairs(self),
             "Cluster Information": cluster_pairs(self.cluster),
-            "State": stream_state(self.state),
+            "State": stream_state_pairs(self.state),
         }
 
 
@@ -192,7 +199,7 @@ class StreamState(Info):
 
     def sections(self) -> dict[str, Pairs]:
         """Return one untitled section with the stream's counts, size and sequences."""
-        return {"": stream_state(Node(self.facts, STATE))}
+        return {"": stream_state_pairs(JsonObject(self.facts, STATE))}
 
 
 class ConsumerInfo(Info):
@@ -210,9 +217,9 @@ class ConsumerInfo(Info):
     def sections(self) -> dict[str, Pairs]:
         """Return the consumer's configuration, cluster and state as pairs, by heading."""
         return {
-            "Configuration": consumer_config(self.config),
+            "Configuration": consumer_config_pairs(self.config),
             "Cluster Information": cluster_pairs(self.cluster),
-            "State": consumer_state(self),
+            "State": consumer_state_pairs(self),
         }
 
 
@@ -233,11 +240,11 @@ class Listing(Rows):
         columns: Sequence[str],
         rows: Sequence[Sequence[str]],
         facts: Sequence[Any],
-        known: Known | None = None,
+        known: Schema | None = None,
         empty: str = "",
     ) -> None:
         super().__init__(title, list(columns), [list(r) for r in rows], list(facts), empty)
-        self._known = known
+        self._schema = known
 
     @property
     def names(self) -> list[str]:
@@ -246,19 +253,19 @@ class Listing(Rows):
 
     def cli_json(self) -> Any:
         """Return only the names if the listing has a schema (streams, consumers), else each object's JSON."""
-        return self.names if self._known else self.facts
+        return self.names if self._schema else self.facts
 
     def __iter__(self) -> Iterator[Any]:
-        return (wrapped(f, self._known) for f in self.facts)
+        return (wrap_json(f, self._schema) for f in self.facts)
 
     def __getitem__(self, i: int) -> Any:
-        return wrapped(self.facts[i], self._known)
+        return wrap_json(self.facts[i], self._schema)
 
     def __len__(self) -> int:
         return len(self.facts)
 
 
-class Reported(Listing):
+class DetailedListing(Listing):
     """A listing with statistics, whose CLI JSON has each object in full instead of only its name."""
 
     def cli_json(self) -> Any:
@@ -293,8 +300,8 @@ class Change(Info):
         what: str,
         facts: dict[str, Any],
         diff: Mapping[str, tuple[Any, Any]],
-        known: Known,
-        info_known: Known | None = None,
+        known: Schema,
+        info_known: Schema | None = None,
     ) -> None:
         super().__init__(facts)
         self.known = info_known or {}
@@ -306,12 +313,12 @@ class Change(Info):
         """Return "… was updated" with a "field: old -> new" line per change, or "…: nothing changed"."""
         if not self.diff:
             return f"{self.what}: nothing changed"
-        return "\n".join([f"{self.what} was updated", "", *difference(self.diff, self.config_known)])
+        return "\n".join([f"{self.what} was updated", "", *format_diff(self.diff, self.config_known)])
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return the column headings and a [field, old, new] row for each changed field."""
         return ["Field", "Before", "Now"], [
-            [name, _shown(name, old, self.config_known), _shown(name, new, self.config_known)]
+            [name, _format_field(name, old, self.config_known), _format_field(name, new, self.config_known)]
             for name, (old, new) in sorted(self.diff.items())
         ]
 
@@ -321,18 +328,20 @@ class Change(Info):
         return f"{self.what} was updated" if self.diff else f"{self.what}: nothing changed"
 
 
-def changes(before: Mapping[str, Any], after: Mapping[str, Any], schema: Known) -> dict[str, tuple[Any, Any]]:
+def diff_configs(
+    before: Mapping[str, Any], after: Mapping[str, Any], schema: Schema
+) -> dict[str, tuple[Any, Any]]:
     """Return {field: (old, new)} for the schema's fields that differ. An omitted field counts as empty."""
     diff: dict[str, tuple[Any, Any]] = {}
     for name, kind in schema.items():
-        zero = kind.zero if isinstance(kind, Kind) else None
-        old, new = (_bare(name, config.get(name) or zero) for config in (before, after))
+        zero = kind.zero if isinstance(kind, FieldType) else None
+        old, new = (_normalize(name, config.get(name) or zero) for config in (before, after))
         if old != new:
             diff[name] = (old, new)
     return diff
 
 
-def _bare(name: str, value: Any) -> Any:
+def _normalize(name: str, value: Any) -> Any:
     """Return a field's value for comparison: -1 for any "no limit", None for an empty list or dict.
 
     The server's own `_nats.` keys are dropped from metadata.
@@ -344,17 +353,20 @@ def _bare(name: str, value: Any) -> Any:
     return None if value in ({}, []) else value
 
 
-def difference(diff: Mapping[str, tuple[Any, Any]], schema: Known) -> list[str]:
+def format_diff(diff: Mapping[str, tuple[Any, Any]], schema: Schema) -> list[str]:
     """Return one aligned line per changed field, sorted, such as `  max_msgs: unlimited -> 100`."""
     width = max((len(name) for name in diff), default=0)
     return [
-        one_line(f"{name.rjust(width + 2)}: {_shown(name, old, schema)} -> {_shown(name, new, schema)}", 400)
+        one_line(
+            f"{name.rjust(width + 2)}: {_format_field(name, old, schema)} -> {_format_field(name, new, schema)}",
+            400,
+        )
         for name, (old, new) in sorted(diff.items())
     ]
 
 
-def _shown(name: str, value: Any, schema: Known) -> str:
+def _format_field(name: str, value: Any, schema: Schema) -> str:
     """Return a field's value as one line of at most 120 characters; "unlimited" for an unset limit."""
     if name.startswith("max_") and isinstance(value, int) and value <= 0:
         return "unlimited"
-    return one_line(shown(value, schema.get(name)), 120)
+    return one_line(format_config_value(value, schema.get(name)), 120)

@@ -8,12 +8,12 @@ from __future__ import annotations
 from typing import Any
 
 from natslab._util.text import format_ns, format_size
-from natslab.commands.common.json_view import Node
+from natslab.commands.common.json_view import JsonObject
 
 Pairs = list[tuple[str, str]]
 
 
-def limit(number: int, *, bytes: bool = False) -> str:
+def format_limit(number: int, *, bytes: bool = False) -> str:
     """Return a limit as a count such as "1,000", or with `bytes` as a size; "unlimited" if it is <= 0."""
     if number <= 0:
         return "unlimited"
@@ -25,12 +25,12 @@ def title_case(word: str) -> str:
     return " ".join(part.capitalize() for part in word.split("_"))
 
 
-def _yes(value: Any) -> str:
+def _format_bool(value: Any) -> str:
     """Return "true" or "false" for the value's truthiness."""
     return "true" if value else "false"
 
 
-def stream_basics(config: Node) -> Pairs:
+def stream_basic_pairs(config: JsonObject) -> Pairs:
     """Return (label, value) pairs for a stream's subjects, replicas, storage, transforms and the like."""
     pairs: Pairs = []
     if config.description:
@@ -57,22 +57,22 @@ def stream_basics(config: Node) -> Pairs:
         transform = config.republish
         prefix = "headers of " if transform.headers_only else ""
         pairs.append(("Republishing", f"{prefix}{transform.src or '>'} to {transform.dest}"))
-    pairs += _metadata(config)
+    pairs += _metadata_pairs(config)
     return pairs
 
 
-def _metadata(config: Node) -> Pairs:
+def _metadata_pairs(config: JsonObject) -> Pairs:
     """Return a sorted ("Metadata KEY", value) pair for each metadata entry that the user set."""
     # Keys that start with _nats. are set by the server, and include its version.
     entries = {k: v for k, v in config.metadata.items() if not k.startswith("_nats.")}
     return [(f"Metadata {k}", v) for k, v in sorted(entries.items())]
 
 
-def stream_options(config: Node) -> Pairs:
+def stream_option_pairs(config: JsonObject) -> Pairs:
     """Return (label, value) pairs for a stream's retention, discard policy and enabled features."""
     pairs: Pairs = [
         ("Retention", "WorkQueue" if config.retention == "workqueue" else title_case(config.retention)),
-        ("Acknowledgments", _yes(not config.no_ack)),
+        ("Acknowledgments", _format_bool(not config.no_ack)),
         (
             "Discard Policy",
             "New Per Subject" if config.discard_new_per_subject else title_case(config.discard),
@@ -81,16 +81,16 @@ def stream_options(config: Node) -> Pairs:
     if config.duplicate_window:
         pairs.append(("Duplicate Window", format_ns(config.duplicate_window)))
     pairs += [
-        ("Direct Get", _yes(config.allow_direct)),
+        ("Direct Get", _format_bool(config.allow_direct)),
         *([("Mirror Direct Get", "true")] if config.mirror_direct else []),
-        ("Allows Atomic Batch Publish", _yes(config.allow_atomic)),
+        ("Allows Atomic Batch Publish", _format_bool(config.allow_atomic)),
         *([("Allows Fast Batch Publish", "true")] if config.allow_batched else []),
-        ("Allows Counters", _yes(config.allow_msg_counter)),
-        ("Allows Msg Delete", _yes(not config.deny_delete)),
-        ("Allows Per-Message TTL", _yes(config.allow_msg_ttl)),
-        ("Allows Purge", _yes(not config.deny_purge)),
-        ("Allows Schedules", _yes(config.allow_msg_schedules)),
-        ("Allows Rollups", _yes(config.allow_rollup_hdrs)),
+        ("Allows Counters", _format_bool(config.allow_msg_counter)),
+        ("Allows Msg Delete", _format_bool(not config.deny_delete)),
+        ("Allows Per-Message TTL", _format_bool(config.allow_msg_ttl)),
+        ("Allows Purge", _format_bool(not config.deny_purge)),
+        ("Allows Schedules", _format_bool(config.allow_msg_schedules)),
+        ("Allows Rollups", _format_bool(config.allow_rollup_hdrs)),
     ]
     if config.subject_delete_marker_ttl:
         pairs.append(("Subject Delete Markers TTL", format_ns(config.subject_delete_marker_ttl)))
@@ -99,15 +99,15 @@ def stream_options(config: Node) -> Pairs:
     return pairs
 
 
-def stream_limits(config: Node) -> Pairs:
+def stream_limit_pairs(config: JsonObject) -> Pairs:
     """Return (label, value) pairs for a stream's limits, including any that it sets for consumers."""
     pairs: Pairs = [
-        ("Maximum Messages", limit(config.max_msgs)),
-        ("Maximum Per Subject", limit(config.max_msgs_per_subject)),
-        ("Maximum Bytes", limit(config.max_bytes, bytes=True)),
+        ("Maximum Messages", format_limit(config.max_msgs)),
+        ("Maximum Per Subject", format_limit(config.max_msgs_per_subject)),
+        ("Maximum Bytes", format_limit(config.max_bytes, bytes=True)),
         ("Maximum Age", format_ns(config.max_age) if config.max_age else "unlimited"),
-        ("Maximum Message Size", limit(config.max_msg_size, bytes=True)),
-        ("Maximum Consumers", limit(config.max_consumers)),
+        ("Maximum Message Size", format_limit(config.max_msg_size, bytes=True)),
+        ("Maximum Consumers", format_limit(config.max_consumers)),
     ]
     consumers = config.consumer_limits
     if consumers.inactive_threshold:
@@ -117,21 +117,21 @@ def stream_limits(config: Node) -> Pairs:
     return pairs
 
 
-def origins(info: Any) -> Pairs:
+def source_pairs(info: Any) -> Pairs:
     """Return (label, value) pairs for the mirror and sources of a StreamInfo, with their lag."""
     pairs: Pairs = []
     if info.config.get("mirror"):
-        pairs.append(("Mirror", _origin(info.config.mirror)))
+        pairs.append(("Mirror", _describe_source(info.config.mirror)))
         if "mirror" in info.facts:
             pairs.append(("Mirror Lag", f"{info.mirror.lag:,}"))
     lags = {s.name: s.lag for s in info.sources}
     for source in sorted(info.config.sources, key=lambda s: (s.name, s.filter_subject)):
         lag = f", lag {lags[source.name]:,}" if source.name in lags else ""
-        pairs.append(("Source", _origin(source) + lag))
+        pairs.append(("Source", _describe_source(source) + lag))
     return pairs
 
 
-def _origin(source: Node) -> str:
+def _describe_source(source: JsonObject) -> str:
     """Return a mirror or source on one line: its name, filter, transforms, start and external API."""
     text = str(source.name)
     if source.filter_subject:
@@ -145,7 +145,7 @@ def _origin(source: Node) -> str:
     return text
 
 
-def cluster_pairs(cluster: Node) -> Pairs:
+def cluster_pairs(cluster: JsonObject) -> Pairs:
     """Return (label, value) pairs for the cluster's name, leader and replicas; [] if not clustered."""
     if not cluster.name:
         return []
@@ -164,7 +164,7 @@ def cluster_pairs(cluster: Node) -> Pairs:
     return pairs
 
 
-def stream_state(state: Node) -> Pairs:
+def stream_state_pairs(state: JsonObject) -> Pairs:
     """Return (label, value) pairs for a stream's messages, bytes, sequences, consumers and subjects."""
     return [
         ("Messages", f"{state.messages:,}"),
@@ -177,7 +177,7 @@ def stream_state(state: Node) -> Pairs:
     ]
 
 
-def consumer_config(config: Node) -> Pairs:
+def consumer_config_pairs(config: JsonObject) -> Pairs:
     """Return (label, value) pairs for a consumer's configuration; unset limits are omitted, as in the CLI."""
     pairs: Pairs = [("Name", config.name or config.durable_name)]
     if config.description:
@@ -225,18 +225,22 @@ def consumer_config(config: Node) -> Pairs:
     ):
         if value:
             pairs.append((name, str(value)))
-    return pairs + _metadata(config)
+    return pairs + _metadata_pairs(config)
 
 
-def consumer_state(info: Any) -> Pairs:
+def consumer_state_pairs(info: Any) -> Pairs:
     """Return (label, value) pairs for the progress in a ConsumerInfo, without time-dependent values."""
     config = info.config
     pending = f"{info.num_ack_pending:,}"
     if config.max_ack_pending > 0:
         pending += f" out of maximum {config.max_ack_pending:,}"
     pairs: Pairs = [
-        ("Last Delivered Message", _sequences(info.delivered)),
-        *([("Acknowledgment Floor", _sequences(info.ack_floor))] if config.ack_policy != "none" else []),
+        ("Last Delivered Message", _format_sequences(info.delivered)),
+        *(
+            [("Acknowledgment Floor", _format_sequences(info.ack_floor))]
+            if config.ack_policy != "none"
+            else []
+        ),
         *([("Outstanding Acks", pending)] if config.ack_policy != "none" else []),
         ("Redelivered Messages", f"{info.num_redelivered:,}"),
         ("Unprocessed Messages", f"{info.num_pending:,}"),
@@ -248,6 +252,6 @@ def consumer_state(info: Any) -> Pairs:
     return pairs
 
 
-def _sequences(position: Node) -> str:
+def _format_sequences(position: JsonObject) -> str:
     """Return a position as "Consumer sequence: N Stream sequence: M"."""
     return f"Consumer sequence: {position.consumer_seq:,} Stream sequence: {position.stream_seq:,}"

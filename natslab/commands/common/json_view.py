@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from natslab.commands.common.config_schema import CONSUMER, INT, STREAM, TEXT, Each, Kind, Known
+from natslab.commands.common.config_schema import CONSUMER, INT, STREAM, TEXT, FieldType, ListOf, Schema
 
-_LOST: Known = {"msgs": Each("", [], "", INT), "bytes": INT}
-STATE: Known = {
+_LOST: Schema = {"msgs": ListOf("", [], "", INT), "bytes": INT}
+STATE: Schema = {
     "messages": INT,
     "bytes": INT,
     "first_seq": INT,
@@ -19,26 +19,28 @@ STATE: Known = {
     "num_subjects": INT,
     "num_deleted": INT,
     "consumer_count": INT,
-    "deleted": Each("", [], "", INT),
-    "subjects": Kind("", {}),
+    "deleted": ListOf("", [], "", INT),
+    "subjects": FieldType("", {}),
 }
-_CLUSTER: Known = {
+_CLUSTER: Schema = {
     "name": TEXT,
     "leader": TEXT,
     "raft_group": TEXT,
-    "replicas": Each("", [], "", {"name": TEXT, "current": Kind("", False), "lag": INT, "active": INT}),
+    "replicas": ListOf(
+        "", [], "", {"name": TEXT, "current": FieldType("", False), "lag": INT, "active": INT}
+    ),
 }
-_SOURCE: Known = {"name": TEXT, "lag": INT, "filter_subject": TEXT}
-STREAM_INFO: Known = {
+_SOURCE: Schema = {"name": TEXT, "lag": INT, "filter_subject": TEXT}
+STREAM_INFO: Schema = {
     "config": STREAM,
     "state": STATE,
     "cluster": _CLUSTER,
     "mirror": _SOURCE,
-    "sources": Each("", [], "", _SOURCE),
-    "alternates": Each("", []),
+    "sources": ListOf("", [], "", _SOURCE),
+    "alternates": ListOf("", []),
 }
-_SEQUENCE: Known = {"consumer_seq": INT, "stream_seq": INT}
-CONSUMER_INFO: Known = {
+_SEQUENCE: Schema = {"consumer_seq": INT, "stream_seq": INT}
+CONSUMER_INFO: Schema = {
     "stream_name": TEXT,
     "name": TEXT,
     "config": CONSUMER,
@@ -49,27 +51,27 @@ CONSUMER_INFO: Known = {
     "num_waiting": INT,
     "num_pending": INT,
     "cluster": _CLUSTER,
-    "push_bound": Kind("", False),
-    "paused": Kind("", False),
+    "push_bound": FieldType("", False),
+    "paused": FieldType("", False),
     "pause_remaining": INT,
-    "priority_groups": Each("", []),
+    "priority_groups": ListOf("", []),
 }
 
 
-class Node(Mapping[str, Any]):
+class JsonObject(Mapping[str, Any]):
     """A read-only JSON object whose fields are also attributes. It compares and iterates like a dict."""
 
-    def __init__(self, fields: Mapping[str, Any], schema: Known | None = None) -> None:
+    def __init__(self, fields: Mapping[str, Any], schema: Schema | None = None) -> None:
         self._facts = fields
-        self._known = schema or {}
+        self._schema = schema or {}
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") or "_facts" not in self.__dict__:
             raise AttributeError(name)
-        return field(self._facts, name, self._known)
+        return get_field(self._facts, name, self._schema)
 
     def __getitem__(self, name: str) -> Any:
-        return wrapped(self._facts[name], self._known.get(name))
+        return wrap_json(self._facts[name], self._schema.get(name))
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._facts)
@@ -78,40 +80,40 @@ class Node(Mapping[str, Any]):
         return len(self._facts)
 
     def __eq__(self, other: object) -> bool:
-        return self._facts == (other._facts if isinstance(other, Node) else other)
+        return self._facts == (other._facts if isinstance(other, JsonObject) else other)
 
     __hash__ = None  # type: ignore[assignment]
 
     def __dir__(self) -> list[str]:
-        return sorted({*super().__dir__(), *self._facts, *self._known})
+        return sorted({*super().__dir__(), *self._facts, *self._schema})
 
     def __repr__(self) -> str:
         return repr(dict(self._facts))
 
 
-def wrapped(value: Any, kind: Any = None) -> Any:
+def wrap_json(value: Any, kind: Any = None) -> Any:
     """Return a JSON value with each dict, also inside lists, wrapped in a JsonObject.
 
     `kind` is the value's Schema or FieldType, if it is known.
     """
     if isinstance(value, dict):
-        return Node(value, kind if isinstance(kind, Mapping) else None)
+        return JsonObject(value, kind if isinstance(kind, Mapping) else None)
     if isinstance(value, list):
-        item_type = kind.of if isinstance(kind, Each) else None
-        return [wrapped(v, item_type) for v in value]
+        item_type = kind.item_type if isinstance(kind, ListOf) else None
+        return [wrap_json(v, item_type) for v in value]
     return value
 
 
-def field(fields: Mapping[str, Any], name: str, schema: Known) -> Any:
+def get_field(fields: Mapping[str, Any], name: str, schema: Schema) -> Any:
     """Return the field `name` wrapped for attribute access, or its empty value if the server omitted it.
 
     Raises AttributeError if neither `fields` nor the schema has it.
     """
     kind = schema.get(name)
     if name in fields:
-        return wrapped(fields[name], kind)
+        return wrap_json(fields[name], kind)
     if isinstance(kind, Mapping):
-        return Node({}, kind)
-    if isinstance(kind, Kind):
+        return JsonObject({}, kind)
+    if isinstance(kind, FieldType):
         return kind.zero.copy() if isinstance(kind.zero, (list, dict)) else kind.zero
     raise AttributeError(f"there is no {name!r} here; there is {', '.join(sorted({*fields, *schema}))}")

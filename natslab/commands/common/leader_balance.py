@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from natslab.commands.common.leadership import LATE, Lead, Look, until
+from natslab.commands.common.leadership import MAX_PROBE_TIMEOUT, Leadership, Probe, poll_leadership
 from natslab.commands.common.results import Text
 from natslab.errors import CommandError, Timeout
 
@@ -20,7 +20,7 @@ class Move:
     target: str
 
 
-def spread(groups: Mapping[str, Lead]) -> list[Move]:
+def plan_moves(groups: Mapping[str, Leadership]) -> list[Move]:
     """Return the fewest moves that balance the leaders; nothing is changed.
 
     After them, no server leads two groups more than a peer that could take one over. Ties are broken by name,
@@ -53,7 +53,7 @@ def spread(groups: Mapping[str, Lead]) -> list[Move]:
 class Balanced(Text):
     """The result of balancing: the `moves` made, and in `leaders` how many groups each server leads."""
 
-    def __init__(self, noun: str, moves: Sequence[Move], groups: Mapping[str, Lead]) -> None:
+    def __init__(self, noun: str, moves: Sequence[Move], groups: Mapping[str, Leadership]) -> None:
         self.moves = list(moves)
         self.leaders = dict.fromkeys(sorted({p for group in groups.values() for p in group.peers}), 0)
         for group in groups.values():
@@ -71,8 +71,8 @@ class Balanced(Text):
         )
 
 
-async def balanced(
-    noun: str, probes: Mapping[str, Look], step_down: Callable[[str, str], Awaitable[Any]], timeout: float
+async def balance_leaders(
+    noun: str, probes: Mapping[str, Probe], step_down: Callable[[str, str], Awaitable[Any]], timeout: float
 ) -> Balanced:
     """Step leaders down until they are balanced across their servers, and return what was moved.
 
@@ -85,7 +85,7 @@ async def balanced(
 
     Raises CommandError if none has a second replica, and Timeout if one is left without a leader.
     """
-    groups = {name: await probe(LATE) for name, probe in probes.items()}
+    groups = {name: await probe(MAX_PROBE_TIMEOUT) for name, probe in probes.items()}
     movable = {name: group for name, group in groups.items() if len(group.peers) > 1}
     if not movable:
         phrase = f"These {noun}s have" if len(groups) > 1 else f"This {noun} has"
@@ -93,11 +93,13 @@ async def balanced(
             f"{phrase} one replica {'each' if len(groups) > 1 else 'only'}, so no other server can lead.",
             "More replicas, in a cluster: %js stream edit NAME --replicas 3",
         )
-    moves = spread(movable)
+    moves = plan_moves(movable)
     for move in moves:
         await step_down(move.name, move.target)
-        moved = await until(probes[move.name], lambda group, to=move.target: group.leader == to, timeout)  # type: ignore[misc]
-        groups[move.name] = moved or await probes[move.name](LATE)
+        moved = await poll_leadership(
+            probes[move.name], lambda group, to=move.target: group.leader == to, timeout
+        )  # type: ignore[misc]
+        groups[move.name] = moved or await probes[move.name](MAX_PROBE_TIMEOUT)
         if not groups[move.name].leader:
             raise Timeout(
                 f"Nobody leads {noun} {move.name} since {move.source} stepped down.",

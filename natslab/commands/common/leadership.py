@@ -15,13 +15,13 @@ from natslab.errors import CommandError, NoResponders, Timeout
 
 #: Seconds to wait for the first and for later info requests. A request that arrives while there is no leader
 #: is never answered, so it must be repeated.
-FIRST, LATE = 0.06, 0.8
+MIN_PROBE_TIMEOUT, MAX_PROBE_TIMEOUT = 0.06, 0.8
 _NO_LEADER = 10008
-PAUSE = 0.02  # seconds
+POLL_INTERVAL = 0.02  # seconds
 
 
 @dataclass(frozen=True)
-class Lead:
+class Leadership:
     """A RAFT group's leader ("" if it has none), the time it was elected, and its peers."""
 
     leader: str = ""
@@ -30,7 +30,7 @@ class Lead:
     cluster: str = ""  # "" on a standalone server
 
     @classmethod
-    def of(cls, cluster: Mapping[str, Any]) -> Lead:
+    def from_cluster(cls, cluster: Mapping[str, Any]) -> Leadership:
         """Create a Leadership from the `cluster` field of a stream's or consumer's info."""
         leader = str(cluster.get("leader") or "")
         replicas = {str(r.get("name", "")) for r in cluster.get("replicas") or []}
@@ -67,15 +67,15 @@ class Led(Result):
         }
 
 
-def clustered(info: Mapping[str, Any]) -> bool:
+def is_clustered(info: Mapping[str, Any]) -> bool:
     """Return whether a stream's or consumer's info names a cluster."""
     return bool((info.get("cluster") or {}).get("name"))
 
 
-Look = Callable[[float], Awaitable[Lead]]
+Probe = Callable[[float], Awaitable[Leadership]]
 
 
-async def cluster_at(api: Api, subject: str, wait: float) -> dict[str, Any]:
+async def fetch_cluster_info(api: Api, subject: str, wait: float) -> dict[str, Any]:
     """Request the info at `subject` (STREAM.INFO.S, CONSUMER.INFO.S.C) and return its `cluster` field.
 
     Returns {} if there is no reply within `wait` seconds, which means that there is no leader.
@@ -91,38 +91,40 @@ async def cluster_at(api: Api, subject: str, wait: float) -> dict[str, Any]:
     return info.get("cluster") or {}
 
 
-def look_at(api: Api, subject: str) -> Look:
+def make_probe(api: Api, subject: str) -> Probe:
     """Return an async function that takes a timeout and fetches the Leadership from the info `subject`."""
 
-    async def probe(wait: float) -> Lead:
-        return Lead.of(await cluster_at(api, subject, wait))
+    async def probe(wait: float) -> Leadership:
+        return Leadership.from_cluster(await fetch_cluster_info(api, subject, wait))
 
     return probe
 
 
-async def until(probe: Look, predicate: Callable[[Lead], bool], timeout: float) -> Lead | None:
+async def poll_leadership(
+    probe: Probe, predicate: Callable[[Leadership], bool], timeout: float
+) -> Leadership | None:
     """Poll and return the first Leadership that satisfies `predicate`; None after `timeout` seconds."""
     deadline = time.monotonic() + timeout
-    wait = FIRST
+    wait = MIN_PROBE_TIMEOUT
     while True:
         leadership = await probe(wait)
         if predicate(leadership):
             return leadership
         if time.monotonic() >= deadline:
             return None
-        wait = min(wait * 1.5, LATE)
-        await asyncio.sleep(PAUSE)
+        wait = min(wait * 1.5, MAX_PROBE_TIMEOUT)
+        await asyncio.sleep(POLL_INTERVAL)
 
 
-def prefer(server: str | None) -> dict[str, Any] | None:
+def step_down_body(server: str | None) -> dict[str, Any] | None:
     """Return the body of a step-down request that prefers `server` as leader, or None without one."""
     return {"placement": {"preferred": server}} if server else None
 
 
-async def let_another_lead(
+async def transfer_leadership(
     api: Api,
     request: str,
-    probe: Look,
+    probe: Probe,
     label: str,
     preferred: str | None,
     replicas_hint: str,
@@ -145,17 +147,17 @@ async def let_another_lead(
     """
     if not clustered:
         await api.call(request)
-    before = await until(probe, lambda group: bool(group.leader), api.timeout)
+    before = await poll_leadership(probe, lambda group: bool(group.leader), api.timeout)
     if before is None:
         raise Timeout(
             f"Nobody leads {label}, so nobody can step down.", "%natslab status shows the servers.", request
         )
-    _refuse(before, label, preferred, replicas_hint)
+    _check_transferable(before, label, preferred, replicas_hint)
     if preferred == before.leader:
         return Led(label, before.leader, before.leader, 0.0)
     started = time.monotonic()
-    await api.call(request, prefer(preferred))
-    after = await until(
+    await api.call(request, step_down_body(preferred))
+    after = await poll_leadership(
         probe,
         lambda group: bool(group.leader) and (group.leader, group.since) != (before.leader, before.since),
         timeout,
@@ -172,7 +174,7 @@ async def let_another_lead(
     return result
 
 
-def _refuse(raft: Lead, name: str, preferred: str | None, replicas_hint: str) -> None:
+def _check_transferable(raft: Leadership, name: str, preferred: str | None, replicas_hint: str) -> None:
     """Raise CommandError if the group has one replica, or has none on the `preferred` server.
 
     The server would accept such a step-down without effect, or refuse it with an unclear message.

@@ -28,7 +28,7 @@ def file_path(location: Path | str, flag: str) -> Path:
     scheme = scheme_of(location)
     if scheme not in ("", "file"):
         raise ClientError(f"--{flag} cannot be read from a {scheme}: URI.", "Name a file.")
-    path = _expanded(str(location)[len("file://") :] if scheme else str(location), flag)
+    path = _expand_path(str(location)[len("file://") :] if scheme else str(location), flag)
     if not os.path.isfile(path):
         raise ClientError(f"There is no file {path[:300]!r} (--{flag}).", "Check the name of the file.")
     return Path(path)
@@ -39,7 +39,7 @@ def stored_path(path: Path) -> str:
     return str(path if _VARIABLE.match(str(path)) and not os.path.isfile(path) else path.absolute())
 
 
-def _expanded(path: str, flag: str) -> str:
+def _expand_path(path: str, flag: str) -> str:
     """Return the path with `~` and environment variables expanded, unless it names a file as it is.
 
     Raises ClientError, which names `flag`, if a variable is unset and the result is not a file.
@@ -98,7 +98,7 @@ def read(location: Path | str, flag: str) -> str:
     return read_file(file_path(location, flag))
 
 
-def secret(value: object, flag: str) -> str:
+def read_secret(value: object, flag: str) -> str:
     """Return a password, token, JWT or seed that is given literally or as a URI. Raises ClientError."""
     text = str(value or "")
     return read(text, flag).rstrip("\r\n") if scheme_of(text) else text

@@ -20,12 +20,12 @@ _BARE_JWT = re.compile(r"(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+")
 _SEED = re.compile(r"\bS[A-Z][A-Z2-7]{56}\b")
 
 
-def jwt(path: Path) -> str:
+def read_jwt(path: Path) -> str:
     """Return the user's JWT in a credentials file, or "" if it has none. Raises ClientError."""
-    return parts(locations.read_file(path))[0]
+    return parse_creds(locations.read_file(path))[0]
 
 
-def parts(text: str) -> tuple[str, str]:
+def parse_creds(text: str) -> tuple[str, str]:
     """Return the JWT and the seed in the text of a credentials file; "" for one that is missing."""
     decorated, bare, seed = _DECORATED_JWT.search(text), _BARE_JWT.search(text), _SEED.search(text)
     return decorated[1] if decorated else bare[0] if bare else "", seed[0] if seed else ""
@@ -49,7 +49,7 @@ def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
     if kind := next((kind for kind in kinds if kind in given), None):
         used |= {"jwt", "seed"} if kind == "jwt" else {kind}
         try:
-            fields |= _keys(kind, flags)
+            fields |= _read_keys(kind, flags)
         except NatslabError as error:
             if not has_user:
                 raise
@@ -69,41 +69,47 @@ def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
     """Return the "user", "password" and "token" that the flags provide, reading any given as a URI."""
     fields = {}
     if flags.get("user") and (flags.get("password") or flags.get(LITERAL_USER)):
-        fields = {"user": str(flags["user"]), "password": locations.secret(flags.get("password"), "password")}
+        fields = {
+            "user": str(flags["user"]),
+            "password": locations.read_secret(flags.get("password"), "password"),
+        }
     # As in the CLI, --user without a password is a token.
     if token := flags.get("token") or (None if fields else flags.get("user")):
-        fields["token"] = locations.secret(token, "token")
+        fields["token"] = locations.read_secret(token, "token")
     return fields
 
 
-def _keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
+def _read_keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
     """Return the "jwt" and "seed" that --creds, --nkey or --jwt (`kind`) provides. Raises ClientError."""
     if kind == "jwt":
-        token = parts(locations.secret(flags["jwt"], "jwt"))[0]
+        token = parse_creds(locations.read_secret(flags["jwt"], "jwt"))[0]
         if not token:
             raise ClientError(
                 "--jwt is not a JWT.", "Give the JWT itself (eyJ…), or its file as file://PATH."
             )
         if not flags.get("seed"):
             return {"jwt": token}  # a bearer token
-        return {"jwt": token, "seed": _user_seed(locations.secret(flags["seed"], "seed"), "--seed")}
+        return {
+            "jwt": token,
+            "seed": _extract_user_seed(locations.read_secret(flags["seed"], "seed"), "--seed"),
+        }
     value = flags[kind]
     literal = isinstance(value, str) and "\n" in value and not locations.scheme_of(value)  # from Python
     text = value if literal else locations.read(value, kind)
     embedded = literal or locations.scheme_of(value) == "data"
     source = f"The text given as --{kind}" if embedded else repr(str(value)[:300])
     if kind == "nkey":
-        return {"seed": _user_seed(text, source)}
-    token, seed = parts(text)
+        return {"seed": _extract_user_seed(text, source)}
+    token, seed = parse_creds(text)
     if not token or not seed:
         raise ClientError(
             f"{source} is not a credentials file.",
             "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
         )
-    return {"jwt": token, "seed": _user_seed(seed, source)}
+    return {"jwt": token, "seed": _extract_user_seed(seed, source)}
 
 
-def _user_seed(text: str, source: str) -> str:
+def _extract_user_seed(text: str, source: str) -> str:
     """Return the user nkey seed in `text`. Raises ClientError, which names `source`, if it has none."""
     from natslab.auth import keys  # slow to import
 

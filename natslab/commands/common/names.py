@@ -10,8 +10,8 @@ from natslab._util.text import available_hint
 from natslab.clients.jsapi import Api
 from natslab.errors import CommandError
 
-_WRONG = re.compile(r"[.*>/\\\s\x00-\x1f\x7f-\x9f\ud800-\udfff]")
-_LONGEST = 255
+_INVALID_CHAR = re.compile(r"[.*>/\\\s\x00-\x1f\x7f-\x9f\ud800-\udfff]")
+_MAX_BYTES = 255
 
 
 def check_name(name: str, noun: str) -> str:
@@ -22,17 +22,17 @@ def check_name(name: str, noun: str) -> str:
     """
     if not name:
         raise CommandError(f"The name of the {noun} is empty.", "Give it one, for example ORDERS")
-    match = _WRONG.search(name)
+    match = _INVALID_CHAR.search(name)
     if match is not None:
-        suggestion = re.sub(r"-{2,}", "-", _WRONG.sub("-", name)).strip("-")[:60]
+        suggestion = re.sub(r"-{2,}", "-", _INVALID_CHAR.sub("-", name)).strip("-")[:60]
         char = {" ": "a blank", ".": "a dot", "\t": "a tab"}.get(match[0], repr(match[0]))
         raise CommandError(
             f"{name[:60]!r} cannot be the name of a {noun}: it holds {char}.",
             f"Use letters, digits, - and _{': ' + suggestion if suggestion else ''}",
         )
-    if (length := len(name.encode())) > _LONGEST:
+    if (length := len(name.encode())) > _MAX_BYTES:
         unit = "letters" if name.isascii() else "bytes"
-        raise CommandError(f"The name of the {noun} has {length} {unit}.", f"Use at most {_LONGEST}.")
+        raise CommandError(f"The name of the {noun} has {length} {unit}.", f"Use at most {_MAX_BYTES}.")
     return name
 
 
@@ -41,12 +41,12 @@ def is_internal(stream: str) -> bool:
     return stream.startswith(("KV_", "OBJ_", "$"))
 
 
-def among_all() -> list[click.Parameter]:
+def all_streams_flag() -> list[click.Parameter]:
     """Return, in a list, the --all flag that a group shares; its commands pass it to `pick_stream`."""
     return [click.Option(["--all/--no-all", "-a"], default=False, help="also the streams of buckets")]
 
 
-def unshown(n: int) -> str:
+def hidden_streams_note(n: int) -> str:
     """Return the note that a listing omits `n` streams that back buckets."""
     return f"{n} {'stream' if n == 1 else 'streams'} of buckets not shown; --all shows all."
 

@@ -12,7 +12,7 @@ from natslab.commands.common.results import one_line
 INBOX = "_INBOX.…"
 
 
-def frame(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload: bytes) -> list[str]:
+def publish_lines(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload: bytes) -> list[str]:
     """Return the PUB or HPUB protocol lines for a message: control line, any headers, then payload."""
     reply = f" {reply}" if reply else ""
     body = one_line(payload)
@@ -29,17 +29,17 @@ def frame(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload:
     ]
 
 
-def requested(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
+def request_lines(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
     """Return the PUB line and the JSON payload ("" without a body) of a request to `subject`."""
     text = json.dumps(body, ensure_ascii=False) if body else ""
     return [f"PUB {subject} {INBOX} {len(text.encode())}", text]
 
 
-def ask(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
+def api_request_lines(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
     """Return the PUB line and the JSON payload of a request to `$JS.API.<subject>`. Nothing is sent."""
-    return requested(f"$JS.API.{subject}", body)
+    return request_lines(f"$JS.API.{subject}", body)
 
 
-def value_of(context: Context, name: str, default: str = "…") -> str:
+def format_argument(context: Context, name: str, default: str = "…") -> str:
     """Return the value of the command's argument or flag `name` on one line, or `default` if unset."""
     return one_line(str(context.values.get(name) or default))

@@ -15,14 +15,14 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
 #: Why a leafnode and its hub cannot reach each other: each has its own system account.
-APART = "a system of its own"
+SEPARATE_SYSTEM = "a system of its own"
 
 
-def away_from(fleet: Fleet, origin: str) -> dict[str, str]:
+def unreachable_from(fleet: Fleet, origin: str) -> dict[str, str]:
     """Return {server: reason} for the lab's servers that `origin` cannot reach, such as {"n2": "down"}."""
     state_of = states(fleet)
     reachable = reached(origin, state_of, wires(fleet))
-    reason = APART if fleet.topology.hubs else f"cut off from {origin}"
+    reason = SEPARATE_SYSTEM if fleet.topology.hubs else f"cut off from {origin}"
     return {
         name: state if state in ASLEEP else reason
         for name, state in state_of.items()
@@ -30,7 +30,7 @@ def away_from(fleet: Fleet, origin: str) -> dict[str, str]:
     }
 
 
-async def voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[str]:
+async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[str]:
     """Return those of `names` that `origin` counts as meta group peers; a removed server has no vote.
 
     Returns all of `names` if the server's report is unavailable or inconclusive.
@@ -45,20 +45,22 @@ async def voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[str]:
     return list(names)
 
 
-def without(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
+def explain_no_leader(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
     """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`."""
     origin = middle(fleet)
-    unreachable = away_from(fleet, origin)
+    unreachable = unreachable_from(fleet, origin)
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
-    explanation = sentence("JetStream", run(voters(fleet, clustered, origin)), unreachable, origin)
-    explanation = explanation or sentence(error.group, error.members, unreachable, origin)
+    explanation = describe_lost_quorum(
+        "JetStream", run(fetch_voters(fleet, clustered, origin)), unreachable, origin
+    )
+    explanation = explanation or describe_lost_quorum(error.group, error.members, unreachable, origin)
     if explanation is None:
         return error
     reason, hint = explanation
     return NobodyLeads(f"{error.what[:-1]}: {reason}", hint, error.group, error.members)
 
 
-def sentence(
+def describe_lost_quorum(
     label: str, members: Sequence[str], unreachable: Mapping[str, str], origin: str
 ) -> tuple[str, str] | None:
     """Return (reason, hint) if too few of a group's `members` are reachable for a quorum; else None.
@@ -71,8 +73,8 @@ def sentence(
     left = len(members) - len(missing)
     if not missing or left >= quorum:
         return None
-    causes = reasons(missing, unreachable)
-    hint = "; ".join(remedies(missing, unreachable))
+    causes = describe_unreachable(missing, unreachable)
+    hint = "; ".join(recovery_commands(missing, unreachable))
     if len(members) == 1:
         return f"{label} is only on {members[0]}: {causes}.", hint
     remain = f"only {left} {'is' if left == 1 else 'are'} there" if left else "none is there"
@@ -84,7 +86,7 @@ def sentence(
     )
 
 
-def other_side(fleet: Fleet, members: Sequence[str], origin: str) -> str:
+def majority_hint(fleet: Fleet, members: Sequence[str], origin: str) -> str:
     """Return a hint suffix that suggests `--on` a server with a majority of `members` in reach, or ""."""
     state_of, links = states(fleet), wires(fleet)
     for name in state_of:
@@ -93,7 +95,7 @@ def other_side(fleet: Fleet, members: Sequence[str], origin: str) -> str:
     return ""
 
 
-def reasons(missing: Iterable[str], unreachable: Mapping[str, str]) -> str:
+def describe_unreachable(missing: Iterable[str], unreachable: Mapping[str, str]) -> str:
     """Return why servers are missing, grouped: "n1 is down, and n2 and n3 are cut off from n4"."""
     by_reason: dict[str, list[str]] = {}
     for name in missing:
@@ -106,7 +108,7 @@ def reasons(missing: Iterable[str], unreachable: Mapping[str, str]) -> str:
     return ", and ".join(parts) if needs_comma else join_names(parts)
 
 
-def remedies(missing: Iterable[str], unreachable: Mapping[str, str]) -> list[str]:
+def recovery_commands(missing: Iterable[str], unreachable: Mapping[str, str]) -> list[str]:
     """Return the `%natslab` commands (restart, thaw, heal) that bring servers back, without duplicates."""
     commands = []
     for name in missing:

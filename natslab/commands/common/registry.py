@@ -15,7 +15,7 @@ import click
 
 from natslab._util.text import closest, did_you_mean
 from natslab.commands.common import shell_words as shell
-from natslab.commands.common.flags import common, seconds, size
+from natslab.commands.common.flags import common_flags, parse_seconds, parse_size
 from natslab.errors import CommandError
 from natslab.session import current_session
 
@@ -56,24 +56,29 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
 }
 
 
-class Help(Exception):
+class HelpRequested(Exception):
     """Raised during parsing for `--help`, or for a group without a command (then `incomplete` is set)."""
 
-    def __init__(self, ctx: click.Context, unfinished: bool = False) -> None:
+    def __init__(self, ctx: click.Context, incomplete: bool = False) -> None:
         self.ctx = ctx
-        self.unfinished = unfinished
+        self.incomplete = incomplete
 
 
-def _help(ctx: click.Context, _param: click.Parameter, given: bool) -> None:
+def _on_help_flag(ctx: click.Context, _param: click.Parameter, given: bool) -> None:
     """Raise HelpRequested if --help was given, unless click is parsing resiliently."""
     if given and not ctx.resilient_parsing:
-        raise Help(ctx)
+        raise HelpRequested(ctx)
 
 
 def _help_flag() -> click.Option:
     """Return a new `--help`/`-h` option that raises HelpRequested instead of printing."""
     return click.Option(
-        ["--help", "-h"], is_flag=True, is_eager=True, expose_value=False, callback=_help, help="this help"
+        ["--help", "-h"],
+        is_flag=True,
+        is_eager=True,
+        expose_value=False,
+        callback=_on_help_flag,
+        help="this help",
     )
 
 
@@ -106,7 +111,7 @@ class Verb(click.Command):
         self.why = why
         self.wire = wire
         self.common = {p.name for p in common or []}
-        self.listed_elsewhere = self.common & _COMMON  # documented in the root group's help
+        self.root_flags = self.common & _COMMON_NAMES  # documented in the root group's help
         super().__init__(
             name,
             params=[*params, *(common or []), _help_flag()],
@@ -124,7 +129,7 @@ class Verb(click.Command):
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the command's own flags, but not the common ones, and its example to `formatter`."""
-        _write_flags(formatter, ctx, [p for p in self.params if p.name not in self.listed_elsewhere])
+        _write_flags(formatter, ctx, [p for p in self.params if p.name not in self.root_flags])
         if self.common:
             formatter.write_paragraph()
             formatter.write_text("Flags of all verbs: %nats --help")
@@ -133,14 +138,16 @@ class Verb(click.Command):
                 formatter.write_text(self.example)
 
 
-def flags_of(ctx: click.Context, params: list[click.Parameter]) -> tuple[list[tuple[str, str]], list[str]]:
+def flag_help_rows(
+    ctx: click.Context, params: list[click.Parameter]
+) -> tuple[list[tuple[str, str]], list[str]]:
     """Return the (names, help) row of each visible flag, and separately the names of unsupported flags."""
     rows, unsupported = [], []
     for param in params:
         record = param.get_help_record(ctx) if isinstance(param, click.Option) else None
         if record is None:
             continue
-        names = _NO.sub("", record[0])
+        names = _NEGATED_FORM.sub("", record[0])
         if record[1].startswith("not possible"):
             unsupported.append(names.split(" ")[0].rstrip(","))
         else:
@@ -150,7 +157,7 @@ def flags_of(ctx: click.Context, params: list[click.Parameter]) -> tuple[list[tu
 
 def _write_flags(formatter: click.HelpFormatter, ctx: click.Context, params: list[click.Parameter]) -> None:
     """Write the "Flags" section of the help to `formatter`, then a list of the unsupported CLI flags."""
-    rows, unsupported = flags_of(ctx, params)
+    rows, unsupported = flag_help_rows(ctx, params)
     with formatter.section("Flags"):
         formatter.write_dl(rows)
     if unsupported:
@@ -158,10 +165,10 @@ def _write_flags(formatter: click.HelpFormatter, ctx: click.Context, params: lis
         formatter.write_text(f"Flags of the CLI that are not possible here yet: {', '.join(unsupported)}")
 
 
-_NO = re.compile(r" / --no-[\w-]+")
+_NEGATED_FORM = re.compile(r" / --no-[\w-]+")
 
 
-def seek(group: Group, name: str) -> None:
+def load_command(group: Group, name: str) -> None:
     """Do nothing: a placeholder that run.py replaces with `catalogue.load_command`.
 
     That one loads the command `name` into `group`, or with an empty name all of its commands.
@@ -187,14 +194,14 @@ class Group(click.Command):
         self.group_flags = group_flags
         self.shared = shared
         self.commands: dict[str, Verb | Group] = {}
-        self.flags = flags
-        self.within = ""  # the parent group's name
+        self.has_common_flags = flags
+        self.parent_name = ""  # the parent group's name
         self.path = name  # the words that select it, e.g. "nats stream cluster"
-        self.file = ""  # the module that declares it
+        self.module = ""  # the module that declares it
         self.example = example
         super().__init__(
             name,
-            params=[*(common() if flags else []), *shared(), *self._owned(), _help_flag()],
+            params=[*(common_flags() if flags else []), *shared(), *self._make_group_flags(), _help_flag()],
             help=help,
             short_help=help.partition("\n")[0].rstrip("."),
             add_help_option=False,
@@ -233,15 +240,15 @@ class Group(click.Command):
         def declare(run: F) -> F:
             """Register `run` as a command, with the group's and the common flags, and return it."""
             params: list[click.Parameter] = list(reversed(getattr(run, "__click_params__", [])))
-            params += self._owned()
-            shared = [*(common() if self.flags else []), *self.shared()]
+            params += self._make_group_flags()
+            shared = [*(common_flags() if self.has_common_flags else []), *self.shared()]
             taken = {o for p in params for o in (*p.opts, *p.secondary_opts)}
             shared = [p for p in shared if not taken & {*p.opts, *p.secondary_opts}]
             names = {p.name for p in params}
             for param in shared:
                 if param.name in names:  # one of the command's arguments has the name of a common flag
                     param.name = f"{param.name}_flag"
-            if self.flags and "--json" not in taken:
+            if self.has_common_flags and "--json" not in taken:
                 params.append(
                     click.Option(["--json/--no-json"], default=False, help="show the facts as JSON")
                 )
@@ -279,14 +286,20 @@ class Group(click.Command):
         why: the `--explain` paragraph for those of its commands that have none.
         """
         subgroup = self.commands[name] = Group(
-            name, aliases, help, self.flags, group_flags=group_flags, why=why, shared=shared or self.shared
+            name,
+            aliases,
+            help,
+            self.has_common_flags,
+            group_flags=group_flags,
+            why=why,
+            shared=shared or self.shared,
         )
-        subgroup.within = self.name or ""
+        subgroup.parent_name = self.name or ""
         subgroup.path = f"{self.path} {name}"
-        subgroup.file = sys._getframe(1).f_globals["__name__"]
+        subgroup.module = sys._getframe(1).f_globals["__name__"]
         return subgroup
 
-    def _owned(self) -> list[click.Parameter]:
+    def _make_group_flags(self) -> list[click.Parameter]:
         """Return new instances of the flags that `group_flags` declares; [] if there is no such decorator."""
         if self.group_flags is None:
             return []
@@ -298,22 +311,22 @@ class Group(click.Command):
 
     def find(self, name: str) -> Verb | Group | None:
         """Return the command or subgroup with this name or alias, importing it if necessary; else None."""
-        if self.loaded(name) is None:
-            seek(self, name)
-        return self.loaded(name)
+        if self.find_loaded(name) is None:
+            load_command(self, name)
+        return self.find_loaded(name)
 
-    def loaded(self, name: str) -> Verb | Group | None:
+    def find_loaded(self, name: str) -> Verb | Group | None:
         """Return the already imported command or subgroup with this name or alias, or None."""
         return self.commands.get(name) or next((c for c in self.commands.values() if name in c.aliases), None)
 
     def names(self) -> list[str]:
         """Load all of the group's commands and subgroups, and return their names and aliases."""
-        seek(self, "")
+        load_command(self, "")
         return [n for c in self.commands.values() for n in (c.name or "", *c.aliases)]
 
     def walk(self, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Verb]]:
         """Load and yield (path of names, command) for every command in the group and its subgroups."""
-        seek(self, "")
+        load_command(self, "")
         for name, command in self.commands.items():
             if isinstance(command, Group):
                 yield from command.walk((*path, name))
@@ -326,7 +339,7 @@ class Group(click.Command):
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the group's commands, a root group's flags, and any example to `formatter`."""
-        seek(self, "")
+        load_command(self, "")
         with formatter.section("Verbs"):
             formatter.write_dl(
                 [(", ".join((n, *c.aliases)), c.short_help or "") for n, c in self.commands.items()]
@@ -352,7 +365,7 @@ JS = Group(
 ROOTS = {"nats": NATS, "natslab": NATSLAB, "js": JS}
 
 #: The groups of `%js`, and how many name arguments `add` takes in each.
-JETSTREAM = {"stream": 1, "consumer": 2, "kv": 1, "object": 1, "counter": 0}
+JETSTREAM_GROUPS = {"stream": 1, "consumer": 2, "kv": 1, "object": 1, "counter": 0}
 
 
 class Parsed:
@@ -369,25 +382,25 @@ class Parsed:
         self.verb = verb
         self.values = values
         self.common = common
-        self.given: frozenset[str] = frozenset()  # the flags and arguments that the user typed
+        self.explicit: frozenset[str] = frozenset()  # the flags and arguments that the user typed
         self.notes: list[str] = []
         self.help = ""
-        self.unfinished = False  # a group without a command; the help lists its commands
-        self.ran = ""  # the command with {=expr} filled in; "" if it has none
+        self.incomplete = False  # a group without a command; the help lists its commands
+        self.expanded = ""  # the command with {=expr} filled in; "" if it has none
 
 
 _PROMPT = re.compile(r"^\s*(?:[$❯]\s+)?")  # a shell prompt that was pasted along
 
 
-def read(
-    line: str, names: Mapping[str, Any] | None = None, python: bool = True, body: bool = False
+def parse_command(
+    line: str, names: Mapping[str, Any] | None = None, python: bool = True, has_body: bool = False
 ) -> Parsed:
     """Parse a command line and return what it means, without running it. Raises CommandError.
 
     With `python`, each `{=expr}` is evaluated with `names`, by default the notebook's variables. `has_body`
     says that a cell body follows, in which case `stream NAME` means `stream add NAME`.
     """
-    line, quiet = shell.unfinished(_PROMPT.sub("", line))
+    line, quiet = shell.strip_semicolon(_PROMPT.sub("", line))
     for prefix in ("%%", "%"):
         line = line.removeprefix(prefix)
     args = shell.split(line)
@@ -396,53 +409,55 @@ def read(
         root, args = ROOTS[args[0]], args[1:]
     if root is NATS and args[:1] == ["js"]:
         root, args = JS, args[1:]
-    if body and root is not NATSLAB:
-        args = _with_add(args)
+    if has_body and root is not NATSLAB:
+        args = _insert_add(args)
     expanded, notes = "", []
     if python:
-        raw_args, args = args, [shell.fill(arg, names) for arg in args]
+        raw_args, args = args, [shell.interpolate(arg, names) for arg in args]
         if args != raw_args:
-            expanded = " ".join([root.name or "", *map(shell.quoted, args)])
-        notes = shell.without_sign(raw_args, current_session().variables() if names is None else names)
+            expanded = " ".join([root.name or "", *map(shell.shell_quote, args)])
+        notes = shell.bare_variable_notes(raw_args, current_session().variables() if names is None else names)
     try:
-        parsed = _read(root, args)
-        parsed.ran, parsed.notes = expanded, notes
+        parsed = _parse_args(root, args)
+        parsed.expanded, parsed.notes = expanded, notes
         parsed.common["quiet"] = quiet or parsed.common["quiet"]
         return parsed
-    except Help as request:
+    except HelpRequested as request:
         help_only = Parsed(root, request.ctx.command_path, None, {}, {})
         help_only.help = request.ctx.get_help()
-        help_only.unfinished = request.unfinished
+        help_only.incomplete = request.incomplete
         return help_only
     except CommandError as e:
-        raise _no_shell(args, e) from None
+        raise _add_shell_hint(args, e) from None
     except (click.ClickException, click.Abort, click.exceptions.Exit) as e:
-        raise _no_shell(args, _sentence(root, e, args)) from None
+        raise _add_shell_hint(args, _translate_click_error(root, e, args)) from None
 
 
-def _with_add(args: list[str]) -> list[str]:
+def _insert_add(args: list[str]) -> list[str]:
     """Return `args` with "add" inserted where a cell body implies it, as in `stream NAME`; else unchanged."""
     group = NATS.find(args[0]) if len(args) > 1 else None
     if not isinstance(group, Group) or args[1].startswith("-") or group.find(args[1]) or args[1] == "help":
         return args
     name_count = next((i for i, arg in enumerate(args[1:]) if arg.startswith("-")), len(args) - 1)
     add = group.find("add")
-    if isinstance(add, Verb) and add.takes_body and name_count == JETSTREAM.get(group.name or ""):
+    if isinstance(add, Verb) and add.takes_body and name_count == JETSTREAM_GROUPS.get(group.name or ""):
         return [args[0], "add", *args[1:]]
     return args
 
 
-def _no_shell(args: list[str], error: CommandError) -> CommandError:
+def _add_shell_hint(args: list[str], error: CommandError) -> CommandError:
     """Return a new error that blames a shell operator, such as `|`, if `args` has one; else `error`."""
-    operator = shell.shell_sign(args)
+    operator = shell.find_shell_operator(args)
     if not operator:
         return error
     return CommandError(
-        f"{error.what} The {operator} is an ordinary word here.", shell.no_shell(operator), operator
+        f"{error.what} The {operator} is an ordinary word here.",
+        shell.shell_operator_hint(operator),
+        operator,
     )
 
 
-def _read(root: Group, args: list[str]) -> Parsed:
+def _parse_args(root: Group, args: list[str]) -> Parsed:
     """Follow `args` from `root` to a command, parse its flags and arguments, and return the Parsed.
 
     Raises HelpRequested, CommandError or one of click's errors.
@@ -462,45 +477,47 @@ def _read(root: Group, args: list[str]) -> Parsed:
         if isinstance(command, Verb):
             break
         if not rest:
-            raise Help(ctx, unfinished=command is not root)
+            raise HelpRequested(ctx, incomplete=command is not root)
         if rest[0] == "help":
-            raise Help(_context_of(command, ctx, rest[1:]))
+            raise HelpRequested(_help_context(command, ctx, rest[1:]))
         child = command.find(rest[0])
         if child is None:
-            raise _unknown(command, rest[0])
+            raise _unknown_command_error(command, rest[0])
         command, rest = child, rest[1:]
     if rest:
-        raise _too_many(command, ctx, rest)
+        raise _extra_args_error(command, ctx, rest)
     values = dict(ctx.params)
     shared: dict[str, Any] = {}
     for level in contexts[:-1]:
-        given_earlier = (n for n in level.params if n in values and _said(level, n) and not _said(ctx, n))
+        given_earlier = (
+            n for n in level.params if n in values and _was_given(level, n) and not _was_given(ctx, n)
+        )
         values |= {n: level.params[n] for n in given_earlier}
     for level in contexts:
         for param in level.command.params:
             name = param.name or ""
-            if name not in _COMMON | command.common or (level is ctx and name not in command.common):
+            if name not in _COMMON_NAMES | command.common or (level is ctx and name not in command.common):
                 continue
-            if name not in shared or _said(level, name):
+            if name not in shared or _was_given(level, name):
                 shared[name] = level.params.get(name)
     for name in command.common:
         values.pop(name or "", None)
     shared["json"] = values.pop("json", False) if "json" in values else False
     shared["quiet"] = values.pop("quiet", False) if "quiet" in values else False
     parsed = Parsed(root, ctx.command_path, command, values, shared)
-    parsed.given = frozenset(n for level in contexts for n in level.params if _said(level, n))
+    parsed.explicit = frozenset(n for level in contexts for n in level.params if _was_given(level, n))
     return parsed
 
 
-def _said(ctx: click.Context, name: str) -> bool:
+def _was_given(ctx: click.Context, name: str) -> bool:
     """Return whether the user typed the parameter `name` at this level, rather than leaving its default."""
     return ctx.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
 
 
-_COMMON = {p.name or "" for p in common()}
+_COMMON_NAMES = {p.name or "" for p in common_flags()}
 
 
-def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> click.Context:
+def _help_context(command: Verb | Group, ctx: click.Context, path: list[str]) -> click.Context:
     """Return the click context of the command at `path` below `command`, for `help NAME…`.
 
     Raises CommandError for an unknown name.
@@ -510,7 +527,7 @@ def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> c
             break
         child = command.find(name)
         if child is None:
-            raise _unknown(command, name)
+            raise _unknown_command_error(command, name)
         command = child
         ctx = click.Context(
             command, parent=ctx, info_name=command.name, terminal_width=100, resilient_parsing=True
@@ -518,7 +535,7 @@ def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> c
     return ctx
 
 
-def _unknown(group: Group, name: str) -> CommandError:
+def _unknown_command_error(group: Group, name: str) -> CommandError:
     """Return the error for a command that `group` does not have, with the best available suggestion."""
     left_out = {alias: hint for names, hint in LEFT_OUT.get(group.name or "", {}).items() for alias in names}
     if name in left_out:
@@ -532,59 +549,59 @@ def _unknown(group: Group, name: str) -> CommandError:
     other_root = NATSLAB if group is NATS else NATS
     if name in other_root.names():
         return CommandError(
-            f"There is no verb {_quoted(name)} in {group.path}.",
+            f"There is no verb {_short_repr(name)} in {group.path}.",
             f"Did you mean %{other_root.name} {name}?",
             name,
         )
     # Short aliases are similar to almost anything, so do not suggest them.
     candidates = [n for n in group.names() if len(n) > 2 or n in group.commands]
     hint = did_you_mean(name, [*candidates, "help"], 0.65) or f"What there is: %{group.path} --help"
-    return CommandError(f"There is no verb {_quoted(name)} in {group.path}.", hint, name)
+    return CommandError(f"There is no verb {_short_repr(name)} in {group.path}.", hint, name)
 
 
-def _quoted(text: str) -> str:
+def _short_repr(text: str) -> str:
     """Return the repr of the text, cut to 60 characters with an ellipsis."""
     return repr(text if len(text) <= 60 else text[:59] + "…")
 
 
-def _too_many(command: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
+def _extra_args_error(command: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
     """Return the error for the surplus arguments `rest`, with a hint at the most likely mistake."""
     extra = " ".join(rest)
-    message = f"{command.name} cannot use the words {_quoted(extra)}."
+    message = f"{command.name} cannot use the words {_short_repr(extra)}."
     payload = next((v for k, v in ctx.params.items() if k in ("body", "payload") and isinstance(v, str)), "")
     texts = (*(v for v in ctx.params.values() if isinstance(v, str)), *rest)
     # word processors turn -- into these
     if dashed := next((text for text in texts if text[:1] in ("–", "—")), ""):
         return CommandError(message, f"A flag begins with two dashes: --{dashed.lstrip('–—-')[:20]}", rest[0])
     has_unit_flag = any(
-        p.type.name in ("duration", "size") and _said(ctx, p.name or "") for p in command.params
+        p.type.name in ("duration", "size") and _was_given(ctx, p.name or "") for p in command.params
     )
-    if has_unit_flag and rest[0].isalpha() and (seconds(f"1{rest[0]}") or size(f"1{rest[0]}")):
+    if has_unit_flag and rest[0].isalpha() and (parse_seconds(f"1{rest[0]}") or parse_size(f"1{rest[0]}")):
         return CommandError(message, f"A number and its unit are one word: 10{rest[0]}", rest[0])
-    if looks_eaten(" ".join([payload, *rest])):
-        return CommandError(message, EATEN, rest[0])
+    if lost_json_quotes(" ".join([payload, *rest])):
+        return CommandError(message, LOST_QUOTES_HINT, rest[0])
     if command.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
         return CommandError(message, f"One at a time: %natslab {command.name} {rest[0]}", rest[0])
     if command.name == "term":
-        return CommandError(message, f"The reason goes after a flag: --reason {_quoted(extra)}", rest[0])
+        return CommandError(message, f"The reason goes after a flag: --reason {_short_repr(extra)}", rest[0])
     if payload:
         return CommandError(message, "Put quotes around a text with blanks: 'like this'", rest[0])
     return CommandError(message, f"Help: %{ctx.command_path} --help", rest[0])
 
 
-EATEN = (
+LOST_QUOTES_HINT = (
     "Single quotes around JSON keep its double quotes: '{\"id\": 1}'; or put it in the cell body: "
     "%%nats pub SUBJECT"
 )
-_EATEN = re.compile(r"^\s*[\[{]+\s*[A-Za-z_][\w-]*\s*:")
+_UNQUOTED_JSON = re.compile(r"^\s*[\[{]+\s*[A-Za-z_][\w-]*\s*:")
 
 
-def looks_eaten(text: str) -> bool:
+def lost_json_quotes(text: str) -> bool:
     """Return whether the text looks like JSON whose double quotes were removed by shell splitting."""
-    return _EATEN.match(text) is not None
+    return _UNQUOTED_JSON.match(text) is not None
 
 
-def _sentence(root: Group, error: Exception, args: list[str]) -> CommandError:
+def _translate_click_error(root: Group, error: Exception, args: list[str]) -> CommandError:
     """Return a CommandError with a message and a hint for one of click's parsing errors."""
     ctx = getattr(error, "ctx", None)
     command = ctx.command if ctx is not None else root
@@ -600,8 +617,8 @@ def _sentence(root: Group, error: Exception, args: list[str]) -> CommandError:
                 f"Make another one: %{path.removesuffix('edit')}add --help",
                 option,
             )
-        suggestions = _near_flag(command, option)
-        if root is NATSLAB and option in _CONNECTING:
+        suggestions = _suggest_flag(command, option)
+        if root is NATSLAB and option in _CONNECTION_FLAGS:
             return CommandError(
                 f"{name} has no {option}: %natslab works on servers of its own.",
                 f"A line for another server says where: %nats {option} … rtt",
@@ -611,7 +628,7 @@ def _sentence(root: Group, error: Exception, args: list[str]) -> CommandError:
             hint = f"Did you mean {suggestions[0]}?"
         elif isinstance(command, Verb) and any(p.name in ("body", "payload") for p in command.params):
             hint = f"A text that begins with a dash goes after --: %{path} … -- {option[:20]}"
-        return CommandError(f"There is no flag {_quoted(option)} for {name}.", hint, option)
+        return CommandError(f"There is no flag {_short_repr(option)} for {name}.", hint, option)
     if isinstance(error, click.MissingParameter):
         param = error.param
         param_name = param.name if param is not None else "an argument"
@@ -628,21 +645,23 @@ def _sentence(root: Group, error: Exception, args: list[str]) -> CommandError:
             flag = max(param.opts, key=len)
         elif param is not None:
             flag = param.name or ""
-        return CommandError(f"{flag}: {_plain(error.message)}", hint, _of_value(error, param, args))
+        return CommandError(
+            f"{flag}: {_as_sentence(error.message)}", hint, _offending_arg(error, param, args)
+        )
     if isinstance(error, click.BadOptionUsage):  # click does not attach the command to it
         requirement = "needs" if "requires" in error.message else "takes no"
-        command_path = " ".join([root.name or "", *_verb(root, args)])
+        command_path = " ".join([root.name or "", *_command_names(root, args)])
         return CommandError(
             f"{error.option_name} {requirement} {'a ' if requirement == 'needs' else ''}value.",
             f"Help: %{command_path} --help",
             error.option_name,
         )
     if isinstance(error, click.ClickException):
-        return CommandError(f"{name}: {_plain(error.message)}", hint)
-    return CommandError(f"{_quoted(' '.join(args))} cannot be understood.", hint)
+        return CommandError(f"{name}: {_as_sentence(error.message)}", hint)
+    return CommandError(f"{_short_repr(' '.join(args))} cannot be understood.", hint)
 
 
-def _verb(root: Group, args: list[str]) -> list[str]:
+def _command_names(root: Group, args: list[str]) -> list[str]:
     """Return the leading `args` that name groups and a command below `root`, as they were typed."""
     node: Verb | Group | None = root
     names = []
@@ -654,7 +673,7 @@ def _verb(root: Group, args: list[str]) -> list[str]:
     return names
 
 
-def _of_value(error: click.BadParameter, param: click.Parameter | None, args: list[str]) -> str:
+def _offending_arg(error: click.BadParameter, param: click.Parameter | None, args: list[str]) -> str:
     """Return the argument that a BadParameter is about: the value it quotes, else its flag, else ""."""
     quoted_args = [arg for arg in args if repr(arg) in error.message]
     if quoted_args:
@@ -663,7 +682,7 @@ def _of_value(error: click.BadParameter, param: click.Parameter | None, args: li
     return next((w for w in reversed(args) if w.partition("=")[0] in flags), "")
 
 
-def _near_flag(command: click.Command, option: str) -> list[str]:
+def _suggest_flag(command: click.Command, option: str) -> list[str]:
     """Return, in a list, the flag most similar to the unknown `option`, or []. Own flags are preferred."""
     own_params = [p for p in command.params if not isinstance(command, Verb) or p.name not in command.common]
     for params, cutoff in ((own_params, 0.7), (command.params, 0.8)):
@@ -676,19 +695,19 @@ def _near_flag(command: click.Command, option: str) -> list[str]:
 
 
 #: The nats CLI's flags that choose the server and the credentials.
-_CONNECTING = ("--server", "-s", "--context", "--creds", "--user", "--password", "--token", "--nkey")
+_CONNECTION_FLAGS = ("--server", "-s", "--context", "--creds", "--user", "--password", "--token", "--nkey")
 
 
-def _plain(text: str) -> str:
+def _as_sentence(text: str) -> str:
     """Return the text on one line, cut to 200 characters, and ending in punctuation."""
     text = " ".join(text.split())
     text = text if len(text) <= 200 else text[:199] + "…"
     return text if text.endswith((".", "?", "!", "…")) else text + "."
 
 
-Doing = Callable[..., Awaitable[Any] | Any]
+CommandFunction = Callable[..., Awaitable[Any] | Any]
 
 
-def impossible(message: str, hint: str) -> NoReturn:
+def refuse(message: str, hint: str) -> NoReturn:
     """Raise CommandError with this message and hint, for a request that is invalid or unsupported."""
     raise CommandError(message, hint)

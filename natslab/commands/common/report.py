@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from natslab.commands.common.flags import switch
-from natslab.commands.common.results import Rows, rows_text
+from natslab.commands.common.results import Rows, format_table
 
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
@@ -27,34 +27,38 @@ class Column:
     sort_key: returns an item's sort key; by default the cell's text is used.
     """
 
-    head: str
+    heading: str
     cell: Callable[[Any], str]
-    steady: bool = True
+    stable: bool = True
     keys: tuple[str, ...] = ()
-    rank: Callable[[Any], Any] | None = None
+    sort_key: Callable[[Any], Any] | None = None
 
 
-def full(run: F) -> F:
+def full_flag(run: F) -> F:
     """Decorate a command function with the flag --full, which also shows the unstable columns."""
     return switch("--full", help="show also the columns that differ from run to run")(run)
 
 
-def shown(columns: Sequence[Column], full: bool, sort: str | None = None) -> list[Column]:
+def visible_columns(columns: Sequence[Column], full: bool, sort: str | None = None) -> list[Column]:
     """Return the stable columns and the one that `sort` selects, or with `full` all columns."""
-    return [c for c in columns if c.steady or full or (sort and sort in c.keys)]
+    return [c for c in columns if c.stable or full or (sort and sort in c.keys)]
 
 
-def ordered(
-    items: Iterable[T], columns: Sequence[Column], sort: str | None, reverse: bool, ties: Callable[[T], Any]
+def sort_items(
+    items: Iterable[T],
+    columns: Sequence[Column],
+    sort: str | None,
+    reverse: bool,
+    tiebreak: Callable[[T], Any],
 ) -> list[T]:
     """Return the items sorted by the column that `sort` selects, ascending as in the CLI unless `reverse`.
 
     `tiebreak` is the key for equal items, and for all items if no column is selected.
     """
     column = next((c for c in columns if sort and sort in c.keys), None)
-    result = sorted(items, key=ties)
+    result = sorted(items, key=tiebreak)
     if column is not None:
-        result.sort(key=column.rank or column.cell, reverse=reverse)
+        result.sort(key=column.sort_key or column.cell, reverse=reverse)
     elif reverse:
         result.reverse()
     return result
@@ -68,7 +72,7 @@ def largest(rows: Sequence[T], limit: int, reverse: bool) -> list[T]:
 
 
 @dataclass(frozen=True)
-class Part:
+class ReportTable:
     """One table of a report: its title, column headings and rows of text."""
 
     title: str
@@ -76,9 +80,9 @@ class Part:
     rows: list[list[str]]
 
     @classmethod
-    def of(cls, title: str, columns: Sequence[Column], items: Iterable[Any]) -> Part:
+    def from_items(cls, title: str, columns: Sequence[Column], items: Iterable[Any]) -> ReportTable:
         """Create a table with one row per item, formatted by `columns`."""
-        return cls(title, [c.head for c in columns], [[c.cell(item) for c in columns] for item in items])
+        return cls(title, [c.heading for c in columns], [[c.cell(item) for c in columns] for item in items])
 
 
 class Report(Rows):
@@ -88,9 +92,9 @@ class Report(Rows):
     `empty` the text to show when all tables are empty.
     """
 
-    def __init__(self, parts: Sequence[Part], facts: Any, empty: str = "") -> None:
+    def __init__(self, parts: Sequence[ReportTable], facts: Any, empty: str = "") -> None:
         self.parts = [p for p in parts if p.rows]
-        first = self.parts[0] if self.parts else Part("", [], [])
+        first = self.parts[0] if self.parts else ReportTable("", [], [])
         super().__init__(first.title, first.columns, first.rows, facts, empty)
 
     def text(self) -> str:
@@ -98,7 +102,8 @@ class Report(Rows):
         if not self.parts:
             return self.empty
         return "\n\n".join(
-            "\n\n".join(filter(None, (part.title, rows_text(part.columns, part.rows)))) for part in self.parts
+            "\n\n".join(filter(None, (part.title, format_table(part.columns, part.rows))))
+            for part in self.parts
         )
 
     def tables(self) -> list[tuple[str, list[str], list[list[str]]]]:
@@ -106,11 +111,11 @@ class Report(Rows):
         return [(p.title, p.columns, p.rows) for p in self.parts]
 
 
-_WIDTH = 30
+_BAR_WIDTH = 30
 
 
-def bar(value: float, total: float) -> str:
+def text_bar(value: float, total: float) -> str:
     """Return a bar of 30 block characters filled to `value / total`; any positive value fills one."""
-    filled = min(_WIDTH, round(_WIDTH * value / total)) if total > 0 else 0
+    filled = min(_BAR_WIDTH, round(_BAR_WIDTH * value / total)) if total > 0 else 0
     filled = max(filled, 1) if value > 0 else 0
-    return "█" * filled + "░" * (_WIDTH - filled)
+    return "█" * filled + "░" * (_BAR_WIDTH - filled)

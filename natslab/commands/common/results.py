@@ -25,44 +25,44 @@ from typing import Any
 from natslab._util.escaping import escape_controls, escape_line, json_text
 from natslab._util.files import load_json
 
-_LONG = 200  # characters of one payload in a list
-_LONGEST = 10_000  # characters of a payload that is shown on its own
+_MAX_INLINE = 200  # characters of one payload in a list
+_MAX_BODY = 10_000  # characters of a payload that is shown on its own
 # Runs in which repr escapes only unprintable characters; far faster than a loop over the characters.
-_IN_LINE = re.compile(r"[^\\']+")
-_IN_TEXT = re.compile(r"[^\\'\n\t]+")
+_LINE_RUN = re.compile(r"[^\\']+")
+_TEXT_RUN = re.compile(r"[^\\'\n\t]+")
 
 
-def _escaped(text: str, runs: re.Pattern[str]) -> str:
+def _escape(text: str, runs: re.Pattern[str]) -> str:
     """Return the text with unprintable characters backslash-escaped, inside the matches of `runs`."""
     return text if text.isprintable() else runs.sub(lambda run: repr(run[0])[1:-1], text)
 
 
-def plain(text: str) -> str:
+def escape_text(text: str) -> str:
     """Return untrusted text with control characters backslash-escaped, except line feeds and tabs."""
-    return _escaped(text, _IN_TEXT)
+    return _escape(text, _TEXT_RUN)
 
 
-def one_line(data: bytes | str, limit: int = _LONG) -> str:
+def one_line(data: bytes | str, limit: int = _MAX_INLINE) -> str:
     """Return a payload or text as one printable line, cut to `limit` characters with an ellipsis.
 
     Control characters and invalid UTF-8 are backslash-escaped.
     """
-    text = decoded(data) if isinstance(data, bytes) else data
-    text = _escaped(text[: limit + 1], _IN_LINE)
+    text = decode_payload(data) if isinstance(data, bytes) else data
+    text = _escape(text[: limit + 1], _LINE_RUN)
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
-def decoded(data: bytes) -> str:
+def decode_payload(data: bytes) -> str:
     """Decode bytes as UTF-8, writing invalid bytes as backslash escapes."""
     return data.decode("utf-8", "backslashreplace")
 
 
-def counted(n: int, noun: str) -> str:
+def pluralize(n: int, noun: str) -> str:
     """Return a count with its noun, as the CLI writes it: "1 message", "1,000 messages"."""
     return f"{n:,} {noun}{'' if n == 1 else 's'}"
 
 
-def rows_text(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+def format_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the headings and rows as plain text in aligned columns, each cell on one line."""
     from natslab.views._contract import Table
 
@@ -71,21 +71,21 @@ def rows_text(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     ).text()
 
 
-_FIGURE = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # a number with an optional unit, or empty
-_LEFT = ' style="text-align:left"'
+_NUMERIC_CELL = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # a number with an optional unit, or empty
+_ALIGN_LEFT = ' style="text-align:left"'
 
 
-def rows_html(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
+def format_html_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the headings and rows as an escaped HTML table.
 
     Text columns are aligned left, because Jupyter's default of right alignment suits only numbers.
     """
-    text_columns = {n for row in rows for n, cell in enumerate(row) if not _FIGURE.fullmatch(cell)}
+    text_columns = {n for row in rows for n, cell in enumerate(row) if not _NUMERIC_CELL.fullmatch(cell)}
 
     def format_cells(tag: str, row: Sequence[str]) -> str:
         """Return the HTML of one row's cells, each escaped and wrapped in `tag`."""
         return "".join(
-            f"<{tag}{_LEFT if n in text_columns else ''}>{html.escape(one_line(cell))}</{tag}>"
+            f"<{tag}{_ALIGN_LEFT if n in text_columns else ''}>{html.escape(one_line(cell))}</{tag}>"
             for n, cell in enumerate(row)
         )
 
@@ -93,7 +93,7 @@ def rows_html(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     return f'<table class="natslab-result"><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>'
 
 
-def _note(text: str) -> str:
+def _format_note(text: str) -> str:
     """Return "Note: " followed by the text, escaped to a single line."""
     return f"Note: {escape_line(text)}"
 
@@ -123,7 +123,7 @@ class Result:
         self.wire: list[str] = []  # API requests and replies, with --trace
         self.quiet = False  # only warnings are shown
         self._show_json = False
-        self._exits = 0
+        self._exit_status = 0
         self._warnings: list[str] = []
         self.for_programs: Any = None  # overrides what cli_json returns
 
@@ -143,7 +143,7 @@ class Result:
     def tables(self) -> list[tuple[str, list[str], list[list[str]]]]:
         """Return (caption, column headings, rows) for each of the result's tables; [] if it has none."""
         table = self.table()
-        return [] if table is None else [(self._lead(), *table)]
+        return [] if table is None else [(self._caption(), *table)]
 
     def json(self) -> Any:
         """Return the result's data as dicts, lists, strings and numbers. Subclasses implement this."""
@@ -154,11 +154,11 @@ class Result:
     @property
     def exit_status(self) -> int:
         """The exit status of the `natslab` program for this result; 0 unless `exits` changed it."""
-        return self._exits
+        return self._exit_status
 
     def exits(self, status: int) -> None:
         """Set the exit status of the `natslab` program for this result. It does not exit."""
-        self._exits = status
+        self._exit_status = status
 
     @property
     def shown_as_json(self) -> bool:
@@ -182,17 +182,17 @@ class Result:
         self._show_json = as_json
         self.quiet = quiet
         if quiet:
-            self._ipython_display_ = self._only_warnings
+            self._ipython_display_ = self._print_warnings
 
-    def _only_warnings(self) -> None:
+    def _print_warnings(self) -> None:
         """Print each warning as a note; this replaces the display of a quiet result."""
         for note in self._warnings:
-            print(_note(note))
+            print(_format_note(note))
 
     def aside(self) -> list[str]:
         """Return the lines that a terminal keeps out of a pipe: trace and notes (only warnings if quiet)."""
         notes = self._warnings if self.quiet else self.notes
-        return [*(plain(w) for w in self.wire), *map(_note, notes)]
+        return [*(escape_text(w) for w in self.wire), *map(_format_note, notes)]
 
     def __repr__(self) -> str:
         """Return the JSON for --json; otherwise the trace, the text and the notes."""
@@ -200,10 +200,10 @@ class Result:
             return json_text(self.json())
         return "\n".join(
             [
-                *(plain(w) for w in self.wire),
+                *(escape_text(w) for w in self.wire),
                 *([""] if self.wire else []),
                 escape_controls(self.text()),
-                *map(_note, self.notes),
+                *map(_format_note, self.notes),
             ]
         ).rstrip("\n")
 
@@ -214,14 +214,14 @@ class Result:
         if tables:
             parts = [
                 (f"<p>{html.escape(escape_controls(caption))}</p>" if caption else "")
-                + rows_html(columns, rows)
+                + format_html_table(columns, rows)
                 for caption, columns, rows in tables
             ]
-            notes = "".join(f"<p>{html.escape(_note(n))}</p>" for n in self.notes)
+            notes = "".join(f"<p>{html.escape(_format_note(n))}</p>" for n in self.notes)
             bundle["text/html"] = f'<div class="natslab-result">{"".join(parts)}{notes}</div>'
         return bundle
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the caption of the result's table; "" by default."""
         return ""
 
@@ -266,7 +266,7 @@ class Message:
     @property
     def text(self) -> str:
         """The payload decoded as UTF-8, with invalid bytes written as backslash escapes."""
-        return decoded(self.data)
+        return decode_payload(self.data)
 
     def json(self) -> Any:
         """Return the payload parsed as JSON. Raises ValueError if it is invalid or nested too deeply."""
@@ -286,7 +286,7 @@ class Message:
         }
 
 
-def with_headers(message: Message, hide: Sequence[str] = ()) -> str:
+def format_message(message: Message, hide: Sequence[str] = ()) -> str:
     """Return a message's payload on one line, followed in parentheses by its headers not in `hide`."""
     text = one_line(message.data)
     if not message.headers:
@@ -374,7 +374,7 @@ class Published(Result):
             span = f"sequences {first} to {self.seq}" if self.count > 1 else f"sequence {self.seq}"
             lines.append(f"Stored in stream {one_line(self.stream)} as one batch, with {span}")
         elif len(self.acks) <= 10:
-            lines += [self._one(ack) for ack in self.acks]
+            lines += [self._format_ack(ack) for ack in self.acks]
         else:
             duplicates = sum(ack.duplicate for ack in self.acks)
             stored = [ack.seq for ack in self.acks if not ack.duplicate]
@@ -389,7 +389,7 @@ class Published(Result):
         return "\n".join(lines)
 
     @staticmethod
-    def _one(ack: Ack) -> str:
+    def _format_ack(ack: Ack) -> str:
         """Return one line with the stream and sequence of a stored or duplicate message."""
         stream = one_line(ack.stream)
         domain = f", domain {ack.domain}" if ack.domain else ""
@@ -442,13 +442,13 @@ class Reply(Result):
 
     def text(self) -> str:
         """Return the headers and payload of each reply, one reply below the other."""
-        return "\n".join(self._one(m) for m in self.replies)
+        return "\n".join(self._format_reply(m) for m in self.replies)
 
-    def _one(self, message: Message) -> str:
+    def _format_reply(self, message: Message) -> str:
         """Return a reply's headers (unless --raw) and its escaped payload, cut to 10,000 characters."""
-        body = plain(message.text)
-        if len(body) > _LONGEST:
-            body = body[:_LONGEST] + "…"
+        body = escape_text(message.text)
+        if len(body) > _MAX_BODY:
+            body = body[:_MAX_BODY] + "…"
         if self.raw or not message.headers:
             return body
         return "\n".join([*(one_line(f"{k}: {v}") for k, v in message.headers.items()), "", body])
@@ -489,7 +489,7 @@ class Hop:
     at: float = 0.0  # seconds since the first server received the message
 
 
-_ARROW = {"client": "--C", "route": "-->", "gateway": "==>", "leafnode": "~~>", "jetstream": "--J"}
+_ARROWS = {"client": "--C", "route": "-->", "gateway": "==>", "leafnode": "~~>", "jetstream": "--J"}
 LEGEND = "Legend: Client: --C Router: --> Gateway: ==> Leafnode: ~~> JetStream: --J Error: --X"
 
 
@@ -525,7 +525,7 @@ class Traced(Result):
         for hop in self.hops:
             stamp = f"[{hop.at * 1e6:.0f}µs] " if self.timestamps else ""
             indent = " " * 4 * hop.depth
-            lines.append(f"{indent}{stamp}{self._step(hop)}")
+            lines.append(f"{indent}{stamp}{self._format_hop(hop)}")
             if hop.error:
                 lines.append(f"{indent}{stamp}  --X Error: {one_line(hop.error)}")
         entry = next((h for h in self.hops if h.step == "in"), None)
@@ -540,7 +540,7 @@ class Traced(Result):
             lines += ["", "Egress count: " + ", ".join(f"{k} {n}" for k, n in sorted(counts.items()))]
         return "\n".join(lines)
 
-    def _step(self, hop: Hop) -> str:
+    def _format_hop(self, hop: Hop) -> str:
         """Return one hop as a line in the format of the CLI's trace."""
         name = f' "{one_line(hop.name)}"' if hop.name else ""
         if hop.step == "in":
@@ -554,7 +554,7 @@ class Traced(Result):
             return f'    Service import to:"{one_line(hop.to)}" account:"{one_line(hop.account)}"'
         if hop.step == "store":
             return f'--J JetStream stream:"{one_line(hop.stream)}" subject:"{one_line(hop.subject)}"'
-        line = f"{_ARROW.get(hop.kind, '---')} {hop.kind.capitalize()}{name}"
+        line = f"{_ARROWS.get(hop.kind, '---')} {hop.kind.capitalize()}{name}"
         if hop.subject:
             line += f' subject:"{one_line(hop.subject)}"'
         if hop.queue:
@@ -633,7 +633,7 @@ class Rows(Result):
         """Return the title and the aligned table, or the `empty` text, if set, when there are no rows."""
         if self.empty and not self.rows:
             return self.empty
-        return "\n\n".join(part for part in (self.title, rows_text(self.columns, self.rows)) if part)
+        return "\n\n".join(part for part in (self.title, format_table(self.columns, self.rows)) if part)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return (column headings, rows)."""
@@ -643,7 +643,7 @@ class Rows(Result):
         """Return the complete data behind the table, `facts`."""
         return self.facts
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the title, as the caption of the HTML table."""
         return self.title
 

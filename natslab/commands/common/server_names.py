@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from natslab._util.text import available_hint, command, join_names
-from natslab.commands.common.quorum import without
+from natslab.commands.common.quorum import explain_no_leader
 from natslab.errors import CommandError, NobodyLeads
 from natslab.session import current_lab
 
@@ -19,17 +19,17 @@ if TYPE_CHECKING:
     from natslab.lab import Lab, LabServer
 
 #: The help text for a server argument.
-SAYS = "a server's name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
+SERVER_HELP = "a server's name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
 
-_WHO = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\)", re.IGNORECASE)
+_ROLE = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\)", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
-class Place:
+class ServerRef:
     """A lab server, and its `label`: its name, or the role or state by which it was chosen."""
 
     server: LabServer
-    said: str
+    label: str
 
     @property
     def name(self) -> str:
@@ -37,44 +37,44 @@ class Place:
         return self.server.name
 
     @property
-    def begins(self) -> str:
+    def phrase(self) -> str:
         """The server as the subject of a sentence: "n2", or "n2, the leader of ORDERS," if chosen by role."""
-        return self.name if self.said == self.name else f"{self.name}, {self.said},"
+        return self.name if self.label == self.name else f"{self.name}, {self.label},"
 
 
 @dataclass(frozen=True)
-class Side:
+class LinkEnd:
     """One end of a set of links: a server or a whole cluster.
 
     `label` is its name or the role by which it was chosen, and `names` lists its servers.
     """
 
     name: str  # of the server or cluster
-    said: str
+    label: str
     names: tuple[str, ...]
 
     @property
-    def begins(self) -> str:
+    def phrase(self) -> str:
         """The server or cluster as the subject of a sentence: "n2", or "n2, the leader of ORDERS,"."""
-        return self.name if self.said == self.name else f"{self.name}, {self.said},"
+        return self.name if self.label == self.name else f"{self.name}, {self.label},"
 
 
-def side(spec: str, lab: Lab) -> Side:
+def resolve_link_end(spec: str, lab: Lab) -> LinkEnd:
     """Return the server or cluster that a name or role refers to; a server wins if both have the name.
 
     Raises CommandError if there is none, and NobodyLeads if the role is vacant.
     """
     clusters = lab.fleet.topology.clusters
     if spec in clusters and spec not in lab.fleet.servers:
-        return Side(spec, spec, clusters[spec])
+        return LinkEnd(spec, spec, clusters[spec])
     if len(clusters) > 1 and spec not in lab.fleet.servers and not is_role(spec):
         names = [*clusters, *lab.fleet.servers]
         raise CommandError(
             f"There is neither a server nor a cluster called {spec!r} in this lab.",
             available_hint(names, len(names)),
         )
-    server = place(spec, lab)
-    return Side(server.name, server.said, (server.name,))
+    server = resolve_server(spec, lab)
+    return LinkEnd(server.name, server.label, (server.name,))
 
 
 def is_role(spec: str) -> bool:
@@ -82,34 +82,34 @@ def is_role(spec: str) -> bool:
     return spec.lower() == "meta" or "(" in spec
 
 
-def place(spec: str, lab: Lab | None = None) -> Place:
+def resolve_server(spec: str, lab: Lab | None = None) -> ServerRef:
     """Return the server that a name or role refers to, by default in the current lab.
 
     Raises CommandError if there is none, and NobodyLeads, with the reason, if the role is vacant.
     """
     lab = lab or current_lab()
     try:
-        return _place(spec, lab)
+        return _resolve_server(spec, lab)
     except NobodyLeads as e:
-        raise without(lab.fleet, e) from None
+        raise explain_no_leader(lab.fleet, e) from None
 
 
-def _place(spec: str, lab: Lab) -> Place:
+def _resolve_server(spec: str, lab: Lab) -> ServerRef:
     """Return the lab server for a name or role; for `follower(…)` a running one is preferred.
 
     Raises CommandError for an invalid role, and NobodyLeads if the role is vacant.
     """
     if spec in lab.fleet.servers or not is_role(spec):
-        return Place(lab.server(spec), spec)
+        return ServerRef(lab.server(spec), spec)
     if spec.lower() == "meta":
-        return Place(lab.server(lab.leader()), "the meta leader")
-    match = _WHO.fullmatch(spec.strip())
+        return ServerRef(lab.server(lab.leader()), "the meta leader")
+    match = _ROLE.fullmatch(spec.strip())
     if match is None:
-        raise CommandError(f"{spec!r} says no server.", f"Write {SAYS}.")
+        raise CommandError(f"{spec!r} says no server.", f"Write {SERVER_HELP}.")
     role, stream, consumer = match[1].lower(), match[2], match[3]
     group = f"{stream} > {consumer}" if consumer else stream
     if role == "leader":
-        return Place(lab.server(lab.leader(stream, consumer)), f"the leader of {group}")
+        return ServerRef(lab.server(lab.leader(stream, consumer)), f"the leader of {group}")
     followers = lab.followers(stream, consumer)
     if not followers:
         raise CommandError(
@@ -117,31 +117,31 @@ def _place(spec: str, lab: Lab) -> Place:
             f"Give it more replicas: {command('%js stream edit', stream, flags='--replicas 3')}",
         )
     running = [name for name in followers if lab.fleet.servers[name].state in ("up", "lame duck")]
-    return Place(lab.server((running or followers)[0]), f"a follower of {group}")
+    return ServerRef(lab.server((running or followers)[0]), f"a follower of {group}")
 
 
-def only(spec: str | None, states: tuple[str, ...] = ()) -> Place:
+def pick_server(spec: str | None, states: tuple[str, ...] = ()) -> ServerRef:
     """Return the server that `spec` refers to; if it is None, the only server, or the only one in `states`.
 
     Raises CommandError if that is ambiguous.
     """
     lab = current_lab()
     if spec is not None:
-        return place(spec, lab)
+        return resolve_server(spec, lab)
     servers = list(lab.fleet.servers.values())
     candidates = [server.name for server in servers if server.state in states] if states else []
     if len(servers) == 1:
-        return Place(lab.server(servers[0].name), servers[0].name)
+        return ServerRef(lab.server(servers[0].name), servers[0].name)
     if len(candidates) == 1:
         state = lab.fleet.servers[candidates[0]].state
-        return Place(lab.server(candidates[0]), f"which was {state}")
+        return ServerRef(lab.server(candidates[0]), f"which was {state}")
     if len(candidates) > 1:
         raise CommandError(
-            f"Which server? {join_names(candidates)} are {servers_state(lab, candidates)}.", "Name one."
+            f"Which server? {join_names(candidates)} are {format_states(lab, candidates)}.", "Name one."
         )
     raise CommandError("Which server?", available_hint(lab.fleet.servers))
 
 
-def servers_state(lab: Lab, names: list[str]) -> str:
+def format_states(lab: Lab, names: list[str]) -> str:
     """Return the distinct states of these servers as a phrase, such as "down and frozen"."""
     return join_names(sorted({lab.fleet.servers[name].state for name in names}))

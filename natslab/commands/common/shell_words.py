@@ -18,16 +18,16 @@ from typing import Any
 from natslab.errors import CommandError
 from natslab.session import current_session
 
-LONGEST = 200  # characters of a value in a recorded command
-_BLANKS = " \t\r\n\N{NO-BREAK SPACE}"
+MAX_WORD_LENGTH = 200  # characters of a value in a recorded command
+_WHITESPACE = " \t\r\n\N{NO-BREAK SPACE}"
 #: For each curly opening quote, the pattern of its closing quote, which must end a word.
-_CURLY = {
+_CLOSING_QUOTES = {
     **dict.fromkeys("“”„‟", re.compile(r"[“”‟\"](?=\s|$)")),
     **dict.fromkeys("‘’‚‛", re.compile(r"[‘’‛'](?=\s|$)")),
 }
-_FLAG = re.compile(r"--?[\w-]+=")
-_SENTENCE = re.compile(r"\s*%{0,2}natslab\s+proves\s+([^\s-].*?)\s*", re.DOTALL)
-_SHELL = re.compile(r"\||\|\||&|&&|;|\d?>>?|<<?|\d?>&\d|\d?>>?[\w./~-]+")
+_FLAG_PREFIX = re.compile(r"--?[\w-]+=")
+_PROVES = re.compile(r"\s*%{0,2}natslab\s+proves\s+([^\s-].*?)\s*", re.DOTALL)
+_SHELL_OPERATOR = re.compile(r"\||\|\||&|&&|;|\d?>>?|<<?|\d?>&\d|\d?>>?[\w./~-]+")
 
 
 def split(line: str) -> list[str]:
@@ -35,27 +35,27 @@ def split(line: str) -> list[str]:
 
     Raises CommandError for an unclosed quote or a trailing backslash.
     """
-    if (claim := sentence(line)) is not None:
+    if (claim := proves_claim(line)) is not None:
         return ["natslab", "proves", claim]
-    return [word for command in _commands(line, newline=False) for word in command[1]]
+    return [word for command in _tokenize(line, newline=False) for word in command[1]]
 
 
-def sentence(line: str) -> str | None:
+def proves_claim(line: str) -> str | None:
     """Return the text after `natslab proves` verbatim, with its apostrophes; None for other commands."""
-    match = _SENTENCE.fullmatch(line)
+    match = _PROVES.fullmatch(line)
     return match[1] if match else None
 
 
-def script(text: str) -> list[tuple[int, str]]:
+def split_script(text: str) -> list[tuple[int, str]]:
     """Split a script into commands, and return (first line number, source text) for each, counting from 1.
 
     As in a shell, quotes may span lines, and a trailing backslash joins two lines. Raises CommandError for an
     unclosed quote.
     """
-    return [(number, source) for number, _, source in _commands(text, newline=True)]
+    return [(number, source) for number, _, source in _tokenize(text, newline=True)]
 
 
-def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str]]:
+def _tokenize(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str]]:
     """Yield (first line number, words, source text) for each non-empty command in `text`.
 
     With `newline`, a line break ends a command; otherwise it is whitespace. Raises CommandError for an
@@ -76,7 +76,7 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
                 yield first_line, words, text[start : i - 1]
             words, word, start = [], None, i
             continue
-        if c in _BLANKS:
+        if c in _WHITESPACE:
             if word is not None:
                 words.append("".join(word))
                 word = None
@@ -106,15 +106,19 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
         elif c == "'":
             end = text.find("'", i)
             if end < 0:
-                raise _unclosed("'", text[i:])
+                raise _unclosed_quote_error("'", text[i:])
             word.append(text[i:end])
             lineno += text.count("\n", i, end)
             i = end + 1
-        elif c == "{" and text[i : i + 1] == "=" and (end := _python(text, i + 1)):
+        elif c == "{" and text[i : i + 1] == "=" and (end := _expression_end(text, i + 1)):
             word.append(text[i - 1 : end])  # its quotes and spaces belong to Python
             lineno += text.count("\n", i, end)
             i = end
-        elif c in _CURLY and _begins(word) and (closing := _CURLY[c].search(text, i)) is not None:
+        elif (
+            c in _CLOSING_QUOTES
+            and _at_value_start(word)
+            and (closing := _CLOSING_QUOTES[c].search(text, i)) is not None
+        ):
             word.append(text[i : closing.start()])
             lineno += text.count("\n", i, closing.start())
             i = closing.end()
@@ -131,7 +135,7 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
                 word.append(text[i])
                 i += 1
             if i >= len(text):
-                raise _unclosed('"', text[opened:])
+                raise _unclosed_quote_error('"', text[opened:])
             i += 1
         else:
             word.append(c)
@@ -141,55 +145,55 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
         yield first_line, words, text[start:]
 
 
-def _python(text: str, start: int) -> int:
+def _expression_end(text: str, start: int) -> int:
     """Return the index after the `}` of the `{=expr}` whose code begins at `start`; 0 if it is invalid."""
     try:
-        return _expression(text, start)[1]
+        return _parse_expression(text, start)[1]
     except CommandError:
         return 0
 
 
-def _begins(word: list[str]) -> bool:
+def _at_value_start(word: list[str]) -> bool:
     """Return whether the characters read so far are none or just `--flag=`, so that a value starts here."""
-    return not word or _FLAG.fullmatch("".join(word)) is not None
+    return not word or _FLAG_PREFIX.fullmatch("".join(word)) is not None
 
 
-def unfinished(line: str) -> tuple[str, bool]:
+def strip_semicolon(line: str) -> tuple[str, bool]:
     """Return the line without a trailing unescaped `;`, and whether it had one, which hides the output."""
     stripped = line.rstrip()
     has_semicolon = re.search(r"(?<!\\)(?:\\\\)*;$", stripped) is not None
     return (stripped[:-1], True) if has_semicolon else (line, False)
 
 
-def _unclosed(quote: str, rest: str) -> CommandError:
+def _unclosed_quote_error(quote: str, rest: str) -> CommandError:
     """Return the error for a quote that is opened before `rest` and never closed."""
     name = "single" if quote == "'" else "double"
     return CommandError(
-        f"A {name} quote is opened before {_short(rest)} and never closed.",
+        f"A {name} quote is opened before {_excerpt(rest)} and never closed.",
         f"Close it with {quote}, put double quotes around an apostrophe, or put the text in the cell body: "
         "%%nats pub SUBJECT",
     )
 
 
-def _short(text: str) -> str:
+def _excerpt(text: str) -> str:
     """Return the repr of the text cut to 30 characters, or "the end of the line" if it is blank."""
     text = " ".join(text.split())
     return repr(text if len(text) <= 30 else text[:29] + "…") if text else "the end of the line"
 
 
-def shell_sign(words: list[str]) -> str:
+def find_shell_operator(words: list[str]) -> str:
     """Return the first word that is a shell operator, such as a pipe or a redirection, or ""."""
-    return next((w for w in words if _SHELL.fullmatch(w)), "")
+    return next((w for w in words if _SHELL_OPERATOR.fullmatch(w)), "")
 
 
-def no_shell(operator: str) -> str:
+def shell_operator_hint(operator: str) -> str:
     """Return a hint that a magic has no shell, and what to do instead of this operator."""
     if ">" in operator:
         return "There is no shell behind the magic. Into a file: x = %nats …, and write str(x) there."
     return "There is no shell behind the magic: no pipes, redirections or &&; one command a line."
 
 
-def fill(word: str, names: Mapping[str, Any] | None = None) -> str:
+def interpolate(word: str, names: Mapping[str, Any] | None = None) -> str:
     """Return the word with each `{=expr}` evaluated with `names`, by default the notebook's variables.
 
     Bytes are preserved, dicts and lists become JSON, and anything else becomes `str(value)`. Raises
@@ -201,27 +205,27 @@ def fill(word: str, names: Mapping[str, Any] | None = None) -> str:
     if names is None:
         if (namespace := current_session().namespace) is None:
             raise CommandError(
-                f"{_short(word[start:])} is Python, and there is no notebook here to evaluate it in.",
+                f"{_excerpt(word[start:])} is Python, and there is no notebook here to evaluate it in.",
                 "Write the value itself; {=expr} works in a cell.",
             )
         names = namespace()
-    literals, expressions = _parted(word)
-    values = [*(_text(_value(code, names)) for code in expressions), ""]
+    literals, expressions = _split_expressions(word)
+    values = [*(_to_text(_evaluate(code, names)) for code in expressions), ""]
     return "".join(text + value for text, value in zip(literals, values, strict=True))
 
 
-def expressions(line: str) -> list[str]:
+def find_expressions(line: str) -> list[str]:
     """Return the Python source of each `{=expr}` in a command line."""
-    return _parted(line)[1]
+    return _split_expressions(line)[1]
 
 
-def owners(line: str, attribute: str) -> Iterator[Any]:
+def attribute_owners(line: str, attribute: str) -> Iterator[Any]:
     """Yield each object whose `attribute` a `{=expr}` in the line reads.
 
     For "state" and `{=routing.state.last}`, that is the value of `routing`. Only plain names and `….view(…)`
     calls are evaluated again, because they have no side effects.
     """
-    for code in expressions(line):
+    for code in find_expressions(line):
         for node in ast.walk(ast.parse(code, mode="eval")):
             if not isinstance(node, ast.Attribute) or node.attr != attribute:
                 continue
@@ -232,14 +236,14 @@ def owners(line: str, attribute: str) -> Iterator[Any]:
                 and owner.func.attr == "view"
             ):
                 with contextlib.suppress(CommandError):  # a variable local to the expression
-                    yield _value(ast.unparse(owner), current_session().variables())
+                    yield _evaluate(ast.unparse(owner), current_session().variables())
 
 
-def _parted(word: str) -> tuple[list[str], list[str]]:
+def _split_expressions(word: str) -> tuple[list[str], list[str]]:
     """Split a word into (literal texts, `{=expr}` sources); there is one more literal than expressions."""
     literals, expressions = [], []
     while (start := word.find("{=")) >= 0:
-        code, end = _expression(word, start + 2)
+        code, end = _parse_expression(word, start + 2)
         literals.append(word[:start])
         expressions.append(code)
         word = word[end:]
@@ -247,14 +251,14 @@ def _parted(word: str) -> tuple[list[str], list[str]]:
 
 
 #: Other interpolation syntaxes: {order}, and IPython's $order. $KV and the like are subjects.
-_BARE = re.compile(r"(?<!\{)\{([A-Za-z]\w*)\}(?!\})|\$([a-z]\w*)")
-_IN_BODY = re.compile(r"\{=\s*([A-Za-z]\w*)")
+_BARE_VARIABLE = re.compile(r"(?<!\{)\{([A-Za-z]\w*)\}(?!\})|\$([a-z]\w*)")
+_EXPRESSION_START = re.compile(r"\{=\s*([A-Za-z]\w*)")
 
 
-def without_sign(words: list[str], names: Mapping[str, Any]) -> list[str]:
+def bare_variable_notes(words: list[str], names: Mapping[str, Any]) -> list[str]:
     """Return a note for each `{name}` or `$name` that was taken literally although `names` defines it."""
-    texts = [text for word in words for text in _parted(word)[0]]
-    references = {m[0]: m[1] or m[2] for text in texts for m in _BARE.finditer(text)}
+    texts = [text for word in words for text in _split_expressions(word)[0]]
+    references = {m[0]: m[1] or m[2] for text in texts for m in _BARE_VARIABLE.finditer(text)}
     return [
         f"{typed} was taken as it is; the value of {name} is {{={name}}}."
         for typed, name in references.items()
@@ -262,14 +266,14 @@ def without_sign(words: list[str], names: Mapping[str, Any]) -> list[str]:
     ]
 
 
-def in_body(body: str, names: Mapping[str, Any]) -> list[str]:
+def body_expression_notes(body: str, names: Mapping[str, Any]) -> list[str]:
     """Return, in a list, a note that a cell body is literal if it has `{=name}` for a variable; else []."""
-    if any(name in names for name in _IN_BODY.findall(body)):
+    if any(name in names for name in _EXPRESSION_START.findall(body)):
         return ["a cell body is taken as it is, {=…} too; in the line it gives the value."]
     return []
 
 
-def _expression(word: str, start: int) -> tuple[str, int]:
+def _parse_expression(word: str, start: int) -> tuple[str, int]:
     """Return the source of the `{=expr}` whose code begins at `start`, and the index after its `}`.
 
     Raises CommandError if it is not a Python expression.
@@ -285,12 +289,12 @@ def _expression(word: str, start: int) -> tuple[str, int]:
         else:
             return code, end + 1
     raise CommandError(
-        f"{_short(word[start - 2 :])} is not a Python expression between {{= and }}.",
+        f"{_excerpt(word[start - 2 :])} is not a Python expression between {{= and }}.",
         "Write for example {=lab.url}",
     )
 
 
-def _value(code: str, names: Mapping[str, Any]) -> Any:
+def _evaluate(code: str, names: Mapping[str, Any]) -> Any:
     """Evaluate a Python expression with the variables `names` and return its value. Raises CommandError."""
     try:
         return eval(compile(code, "<{=expr}>", "eval"), dict(names))
@@ -304,7 +308,7 @@ def _value(code: str, names: Mapping[str, Any]) -> Any:
         ) from None
 
 
-def _text(value: Any) -> str:
+def _to_text(value: Any) -> str:
     """Return a value as command text: bytes losslessly, dicts and lists as JSON, the rest by `str`."""
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value).decode("utf-8", "surrogateescape")
@@ -316,15 +320,15 @@ def _text(value: Any) -> str:
     return str(value)
 
 
-def quoted(word: str) -> str:
+def shell_quote(word: str) -> str:
     """Return the word shell-quoted and cut to 200 characters; a leading `--flag=` stays unquoted."""
     word = word.encode(errors="replace").decode()
-    flag = match[0] if (match := _FLAG.match(word)) is not None else ""
+    flag = match[0] if (match := _FLAG_PREFIX.match(word)) is not None else ""
     word = word.removeprefix(flag)
-    return flag + shlex.quote(word if len(word) <= LONGEST else f"{word[: LONGEST - 1]}…")
+    return flag + shlex.quote(word if len(word) <= MAX_WORD_LENGTH else f"{word[: MAX_WORD_LENGTH - 1]}…")
 
 
-def as_bytes(text: str) -> bytes:
+def encode_payload(text: str) -> bytes:
     """Encode a payload as UTF-8, restoring interpolated bytes. Raises CommandError for a lone surrogate."""
     try:
         return text.encode("utf-8", "surrogateescape")

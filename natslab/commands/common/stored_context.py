@@ -24,7 +24,7 @@ from natslab.commands.common.results import one_line
 from natslab.errors import ClientError, CommandError
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
-OF_LAB = "natslab_folder"  # the field that marks a context as created for a lab
+LAB_FIELD = "natslab_folder"  # the field that marks a context as created for a lab
 EMBEDDED = "data:;base64,"
 
 #: The file's field for each flag; its empty value is "", for a switch False.
@@ -36,18 +36,18 @@ FIELDS = {
     "seed": "user_seed", "colors": "color_scheme", "tlsfirst": "tls_first",
 }  # fmt: skip
 #: The credential flags, grouped by authentication method.
-LOGINS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
+LOGIN_FLAGS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
 #: The flags that would be ignored beside credentials in a URL. A JWT is sent along with those.
 SHADOWED_BY_URL = frozenset({"user", "token", "nkey"})
-FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
+FILE_FLAGS = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
 #: The other fields of the CLI's context files, with their empty values.
-_MORE = {
+_OTHER_FIELDS = {
     "description": "", "nsc": "", "windows_cert_store": "", "windows_cert_match_by": "",
     "windows_cert_match": "", "windows_ca_certs_match": None,
 }  # fmt: skip
 
 
-def _folder() -> Path:
+def _config_folder() -> Path:
     """Return the nats CLI's configuration folder, `$XDG_CONFIG_HOME/nats`."""
     return xdg_home("CONFIG") / "nats"
 
@@ -56,12 +56,14 @@ def path_of(name: str) -> Path:
     """Return the path of a context's JSON file, which need not exist. Raises CommandError for a bad name."""
     if not name or ".." in name or not name.isprintable() or any(c in name for c in "/\\") or len(name) > 100:
         raise CommandError(f"{one_line(name, 60)!r} cannot be the name of a context.", "Use a short word.")
-    return _folder() / "context" / f"{name}.json"
+    return _config_folder() / "context" / f"{name}.json"
 
 
-def names() -> list[str]:
+def list_names() -> list[str]:
     """Return the names of all stored contexts, sorted."""
-    return sorted(p.stem for p in (_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size)
+    return sorted(
+        p.stem for p in (_config_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size
+    )
 
 
 def is_file(name: str) -> bool:
@@ -80,7 +82,7 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     try:
         content = read_json(path, MB)
     except FileNotFoundError:
-        existing = names()
+        existing = list_names()
         hint = (
             available_hint(existing)
             if existing
@@ -111,14 +113,16 @@ def save(name: str, fields: dict[str, Any]) -> Path:
     The field that marks it as a lab's is dropped.
     """
     # A context that the user has edited is theirs, and outlives the lab.
-    _write({path_of(name): text_of({field: value for field, value in fields.items() if field != OF_LAB})})
+    _write_files(
+        {path_of(name): serialize({field: value for field, value in fields.items() if field != LAB_FIELD})}
+    )
     return path_of(name)
 
 
-def text_of(fields: dict[str, Any]) -> str:
+def serialize(fields: dict[str, Any]) -> str:
     """Return the JSON text of a context file, with empty values for the CLI's fields that are missing."""
     empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
-    return json.dumps({**_MORE, **empty, **fields})
+    return json.dumps({**_OTHER_FIELDS, **empty, **fields})
 
 
 def remove(name: str) -> None:
@@ -128,33 +132,33 @@ def remove(name: str) -> None:
 
 def selected() -> str:
     """Return the name of the selected context, which a terminal command uses by default; "" if none."""
-    return _said("context.txt")
+    return _read_selection("context.txt")
 
 
 def previous() -> str:
     """Return the name of the previously selected context; "" if there is none."""
-    return _said("previous-context.txt")
+    return _read_selection("previous-context.txt")
 
 
 def select(name: str) -> None:
     """Store `name` as the selected context, or unselect with ""; the old one becomes the previous."""
-    files = {_folder() / "context.txt": name} if name else {}
+    files = {_config_folder() / "context.txt": name} if name else {}
     if before := selected():
-        files[_folder() / "previous-context.txt"] = before
-    _write(files)
+        files[_config_folder() / "previous-context.txt"] = before
+    _write_files(files)
     if not name:
-        (_folder() / "context.txt").unlink(missing_ok=True)
+        (_config_folder() / "context.txt").unlink(missing_ok=True)
 
 
-def _said(file: str) -> str:
+def _read_selection(file: str) -> str:
     """Return the context name stored in this file of the configuration folder; "" if it is unreadable."""
     try:
-        return decode_text(read_bytes(_folder() / file, MB)).strip()
+        return decode_text(read_bytes(_config_folder() / file, MB)).strip()
     except (OSError, ValueError):
         return ""
 
 
-def _write(files: Mapping[Path, str]) -> None:
+def _write_files(files: Mapping[Path, str]) -> None:
     """Write each text to its path, readable only by the owner. Raises CommandError.
 
     All files are written in full before the first one replaces its old version.
@@ -188,7 +192,7 @@ def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str
     is_token = user and not (flags.get("password") or defaults.get("password"))
     if overridden & {"creds", "nkey", "jwt"} or (user and not is_token):
         overridden |= {
-            flag for kind in LOGINS if kind != ("token",) and kind[0] not in overridden for flag in kind
+            flag for kind in LOGIN_FLAGS if kind != ("token",) and kind[0] not in overridden for flag in kind
         }
     if is_token:
         overridden.add("token")
@@ -207,7 +211,7 @@ def from_variables(variables: Mapping[str, Any], flags: Mapping[str, Any]) -> di
     return inherited({k: v for k, v in variables.items() if not (k == "user" and flags.get("user"))}, flags)
 
 
-def flags_of(name: str, given: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
+def load_flags(name: str, given: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
     """Return the flag values that a context, given by name or file, adds to `given`. Raises NatslabError.
 
     With `environment`, the CLI's variables supply credentials that the context lacks. Paths and URIs stay as
@@ -250,8 +254,8 @@ def _is_default_server(urls: str) -> bool:
 
 def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:
     """Return the credentials and TLS files that a context leaves to the CLI's environment variables."""
-    kinds = [kind for kind in LOGINS if stored.keys() & {*kind}]
-    wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGINS) for flag in kind]
+    kinds = [kind for kind in LOGIN_FLAGS if stored.keys() & {*kind}]
+    wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGIN_FLAGS) for flag in kind]
     if "user" in stored and (os.environ.get("NATS_USER") or stored["user"]) != stored["user"]:
         wanted.remove("password")  # it belongs to another user
     has_tls_setting = stored.keys() & {"tlsca", "tlscert", "tlsfirst"}

@@ -15,12 +15,12 @@ from natslab.errors import NatslabError
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-WITHIN = 1.0  # seconds; a server that still lacks the interest is cut off somehow
-_PAUSE = 0.005  # seconds
-_REPORTS = {"route": ("routez", "routes", "remote_name"), "leafnode": ("leafz", "leafs", "name")}
+PROPAGATION_TIMEOUT = 1.0  # seconds; a server that still lacks the interest is cut off somehow
+_POLL_INTERVAL = 0.005  # seconds
+_LINK_REPORTS = {"route": ("routez", "routes", "remote_name"), "leafnode": ("leafz", "leafs", "name")}
 
 
-async def spread(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
+async def wait_for_interest(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
     """Wait up to a second until the servers that `origin` reaches know of its interest in `subjects`.
 
     Gateways are skipped, because they forward everything until told that there is no interest.
@@ -29,11 +29,11 @@ async def spread(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
         return
     wanted, seen, pending = set(subjects), {origin}, deque([(origin, "")])
     try:
-        async with asyncio.timeout(WITHIN):
+        async with asyncio.timeout(PROPAGATION_TIMEOUT):
             while pending:
                 sender, via = pending.popleft()
                 for link in fleet.links.values():
-                    if sender not in link.names or not link.connected or link.type not in _REPORTS:
+                    if sender not in link.names or not link.connected or link.type not in _LINK_REPORTS:
                         continue
                     receiver = link.b if sender == link.a else link.a
                     if receiver in seen or link.state not in ("open", "delayed"):
@@ -41,7 +41,7 @@ async def spread(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
                     if via == link.type == "route":
                         continue  # interest takes one route at most, as a message does
                     seen.add(receiver)
-                    if fleet.servers[receiver].state == "up" and await _told(
+                    if fleet.servers[receiver].state == "up" and await _wait_on_link(
                         fleet, link.type, sender, receiver, wanted
                     ):
                         pending.append((receiver, link.type))
@@ -49,12 +49,12 @@ async def spread(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
         return
 
 
-async def _told(fleet: Fleet, link_type: str, sender: str, receiver: str, wanted: set[str]) -> bool:
+async def _wait_on_link(fleet: Fleet, link_type: str, sender: str, receiver: str, wanted: set[str]) -> bool:
     """Poll `receiver` until it lists all `wanted` subjects on its link to `sender`, and return True.
 
     Returns False if its monitoring request fails.
     """
-    endpoint, rows_key, name_key = _REPORTS[link_type]
+    endpoint, rows_key, name_key = _LINK_REPORTS[link_type]
     while True:
         try:
             report = await fleet.ask(receiver, endpoint, subscriptions=True)
@@ -68,4 +68,4 @@ async def _told(fleet: Fleet, link_type: str, sender: str, receiver: str, wanted
         }
         if wanted <= subjects:
             return True
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_POLL_INTERVAL)

@@ -22,92 +22,104 @@ from natslab._util.times import (
 from natslab.clients.jsapi import JetStreamError
 from natslab.clients.jserrors import parse_api_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.quorum import away_from, other_side, reasons, remedies, sentence, voters
+from natslab.commands.common.quorum import (
+    describe_lost_quorum,
+    describe_unreachable,
+    fetch_voters,
+    majority_hint,
+    recovery_commands,
+    unreachable_from,
+)
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, ServerError, Timeout
 from natslab.servers.cluster.reachability import ASLEEP, middle, states
 from natslab.tape.event import Snap, Store
 from natslab.tape.subject import matches
 
 #: JetStream's error codes for failures that missing servers cause.
-_LOST = (10007, 10008, 10009, 10118, 10119, 10194, 10195)
+_UNAVAILABLE_CODES = (10007, 10008, 10009, 10118, 10119, 10194, 10195)
 _NO_PEERS = 10005
 #: Requests that change nothing. A leader may still apply any other request once it has a quorum again.
-_ONLY_ASKS = re.compile(
+_READ_ONLY_REQUEST = re.compile(
     r"(STREAM|CONSUMER)\.(LIST|NAMES|INFO|MSG\.(GET|NEXT)|LEADER\.STEPDOWN)\b|INFO$|DIRECT\.|META\."
 )
-FULL = 1 << 20  # a disk with less free space counts as full
+MIN_FREE_BYTES = 1 << 20  # a disk with less free space counts as full
 #: The command groups that use JetStream.
-_GROUPS = ("stream", "consumer", "kv", "object", "counter")
+_JETSTREAM_GROUPS = ("stream", "consumer", "kv", "object", "counter")
 
 
-def states_of(context: Context) -> dict[str, str]:
+def lab_server_states(context: Context) -> dict[str, str]:
     """Return {name: state} for the lab's servers; {} if the command has an external target."""
-    return {} if context.elsewhere else states(context.lab.fleet)
+    return {} if context.is_external else states(context.lab.fleet)
 
 
-def here_of(context: Context) -> str:
+def origin_server(context: Context) -> str:
     """Return the name of the lab server that the command uses, or if that is not running, of one that is."""
-    used = str(context.common.get("on") or context.place)
-    if states_of(context).get(used, ASLEEP[0]) not in ASLEEP:
+    used = str(context.common.get("on") or context.connected_server)
+    if lab_server_states(context).get(used, ASLEEP[0]) not in ASLEEP:
         return used
     return middle(context.lab.fleet)
 
 
-def absent(context: Context) -> dict[str, str]:
+def unreachable_servers(context: Context) -> dict[str, str]:
     """Return {server: reason} for the lab servers that the command's server cannot reach; {} if external."""
-    return away_from(context.lab.fleet, here_of(context)) if states_of(context) else {}
+    return unreachable_from(context.lab.fleet, origin_server(context)) if lab_server_states(context) else {}
 
 
-async def because(context: Context, error: NatslabError) -> NatslabError | None:
+async def explain_failure(context: Context, error: NatslabError) -> NatslabError | None:
     """Return a clearer error if `error` was caused by missing lab servers or a full disk; else None."""
     try:
-        if not context.elsewhere and (full := _full(context, error)) is not None:
+        if not context.is_external and (full := _disk_full_error(context, error)) is not None:
             return full
-        if context.elsewhere or len(states_of(context)) < 2:
+        if context.is_external or len(lab_server_states(context)) < 2:
             return None
         if isinstance(error, JetStreamError):
             if error.code == _NO_PEERS:
-                return await _unplaceable(context, error)
-            if error.code not in _LOST:
+                return await _placement_error(context, error)
+            if error.code not in _UNAVAILABLE_CODES:
                 return None
-        elif not isinstance(error, (Timeout, NoResponders)) or not _of_jetstream(context, error):
+        elif not isinstance(error, (Timeout, NoResponders)) or not _is_jetstream_request(context, error):
             return None
-        return _domain(context, error) or await _missing(context, error)
+        return _domain_error(context, error) or await _unavailable_error(context, error)
     except (LabError, ClientError, nats.errors.Error):
         return None
 
 
-def _full(context: Context, error: NatslabError) -> NatslabError | None:
+def _disk_full_error(context: Context, error: NatslabError) -> NatslabError | None:
     """Return an error naming the server with a full disk, if a JetStream request got no reply; else None.
 
     On a full disk a stream stores nothing and reports nothing (nats-server 2.15.1).
     """
-    if not isinstance(error, (Timeout, NoResponders)) or not _of_jetstream(context, error):
+    if not isinstance(error, (Timeout, NoResponders)) or not _is_jetstream_request(context, error):
         return None
     for server in context.lab.fleet.servers.values():
         store = server.config.store
-        if store.exists() and shutil.disk_usage(store).free < FULL:
+        if store.exists() and shutil.disk_usage(store).free < MIN_FREE_BYTES:
             message = f"The disk of {server.name} is full: nothing more can be stored."
             return type(error)(message, f"Free some space where {store} is, and do it again.")
     return None
 
 
-async def doubt(context: Context) -> str:
+async def staleness_note(context: Context) -> str:
     """Return a note that a JetStream result may be stale because its server has no quorum; else "".
 
     A server notices its isolation only after some seconds, and even then answers direct gets (measured).
     """
     try:
-        if context.path.split(" ")[1:2] not in [[group] for group in _GROUPS] or len(states_of(context)) < 2:
+        if (
+            context.path.split(" ")[1:2] not in [[group] for group in _JETSTREAM_GROUPS]
+            or len(lab_server_states(context)) < 2
+        ):
             return ""
-        origin, unreachable = here_of(context), absent(context)
+        origin, unreachable = origin_server(context), unreachable_servers(context)
         cluster_of = context.lab.fleet.topology.cluster_of
         members = [
-            name for name in states_of(context) if cluster_of(name) and cluster_of(name) == cluster_of(origin)
+            name
+            for name in lab_server_states(context)
+            if cluster_of(name) and cluster_of(name) == cluster_of(origin)
         ]
         cut = [name for name in members if unreachable.get(name, "").startswith("cut off")]
-        if cut and (stream := _named(context)):
-            replicas = (await _group(context, stream, "", origin)).members
+        if cut and (stream := _named_stream(context)):
+            replicas = (await _find_group(context, stream, "", origin)).members
             members = [name for name in members if name in replicas]
         reachable = [name for name in members if name not in unreachable]
         if len(reachable) > len(members) // 2 or not set(members) & set(cut):
@@ -117,28 +129,28 @@ async def doubt(context: Context) -> str:
         return ""  # the command itself succeeded
 
 
-def _of_jetstream(context: Context, error: NatslabError) -> bool:
+def _is_jetstream_request(context: Context, error: NatslabError) -> bool:
     """Return whether the failed request went to JetStream, and not to one of the user's responders."""
     group = context.path.split(" ")[1:2]
-    return bool(getattr(error, "subject", "")) or group[0] in _GROUPS if group else False
+    return bool(getattr(error, "subject", "")) or group[0] in _JETSTREAM_GROUPS if group else False
 
 
-def _domain(context: Context, error: NatslabError) -> NatslabError | None:
+def _domain_error(context: Context, error: NatslabError) -> NatslabError | None:
     """Return an error if the command's JetStream domain is unknown, down or cut off; else None."""
     domain = str(context.common.get("js_domain") or context.common.get("domain") or "")
     topology = context.lab.fleet.topology
-    domains = {topology.domain_of(n): n for n in states_of(context) if topology.domain_of(n)}
+    domains = {topology.domain_of(n): n for n in lab_server_states(context) if topology.domain_of(n)}
     if not domain or isinstance(error, JetStreamError):
         return None
     if domain not in domains:
         hint = available_hint(domains) if domains else "Leave out --js-domain: this lab has none."
         return type(error)(f"There is no JetStream domain {domain!r}.", hint)
     name = domains[domain]
-    state = states_of(context)[name]
+    state = lab_server_states(context)[name]
     if state in ASLEEP:
         return type(error)(
             f"The JetStream domain {domain} is that of {name}, which is {state}.",
-            remedies([name], {name: state})[0],
+            recovery_commands([name], {name: state})[0],
         )
     for link in context.lab.fleet.links.values():
         if name in (link.a, link.b) and link.state in ("cut", "held"):
@@ -149,15 +161,15 @@ def _domain(context: Context, error: NatslabError) -> NatslabError | None:
     return None
 
 
-async def _missing(context: Context, error: NatslabError) -> NatslabError | None:
+async def _unavailable_error(context: Context, error: NatslabError) -> NatslabError | None:
     """Return an error that blames a frozen server, a lost quorum or an election; None if none applies.
 
     Queries the lab's monitoring endpoints to find the cause.
     """
-    lab_states = states_of(context)
-    origin = here_of(context)
-    unreachable = absent(context)
-    used = str(context.common.get("on") or context.place)
+    lab_states = lab_server_states(context)
+    origin = origin_server(context)
+    unreachable = unreachable_servers(context)
+    used = str(context.common.get("on") or context.connected_server)
     if lab_states.get(used) == "frozen":
         reachable = [n for n in lab_states if n not in unreachable]
         suffix = f"; or use another server: --on {reachable[0]}" if reachable else ""
@@ -167,19 +179,21 @@ async def _missing(context: Context, error: NatslabError) -> NatslabError | None
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
     domain_of = context.lab.fleet.topology.domain_of
-    meta_peers = await voters(
+    meta_peers = await fetch_voters(
         context.lab.fleet, [n for n in lab_states if domain_of(n) == domain_of(origin)], origin
     )
-    group = await _group(context, *_about(context, error), origin)
+    group = await _find_group(context, *_request_target(context, error), origin)
     members = [n for n in lab_states if n in group.members]
-    diagnosis = sentence("JetStream", meta_peers, unreachable, origin)
+    diagnosis = describe_lost_quorum("JetStream", meta_peers, unreachable, origin)
     if diagnosis is not None and not (members and set(members) <= set(unreachable)):
-        diagnosis = diagnosis[0], diagnosis[1] + other_side(context.lab.fleet, meta_peers, origin)
-    elif (diagnosis := sentence(f"Stream {group.stream}", members, unreachable, origin)) is not None:
-        diagnosis = diagnosis[0], diagnosis[1] + other_side(context.lab.fleet, members, origin)
+        diagnosis = diagnosis[0], diagnosis[1] + majority_hint(context.lab.fleet, meta_peers, origin)
+    elif (
+        diagnosis := describe_lost_quorum(f"Stream {group.stream}", members, unreachable, origin)
+    ) is not None:
+        diagnosis = diagnosis[0], diagnosis[1] + majority_hint(context.lab.fleet, members, origin)
     elif members:
-        diagnosis = _election(context, group, [n for n in members if n in unreachable], unreachable)
-    if diagnosis is None and await _leaderless(context, origin):
+        diagnosis = _describe_election(context, group, [n for n in members if n in unreachable], unreachable)
+    if diagnosis is None and await _has_no_meta_leader(context, origin):
         diagnosis = (
             "JetStream has no leader at the moment.",
             "Its servers elect one, which takes up to 10 s after a failure; then do it again.",
@@ -190,21 +204,21 @@ async def _missing(context: Context, error: NatslabError) -> NatslabError | None
             "When its servers come back, this takes them some seconds; then do it again.",
         )
     if diagnosis is None and unreachable and isinstance(error, Timeout):
-        recovery = "; ".join(remedies(unreachable, unreachable))
+        recovery = "; ".join(recovery_commands(unreachable, unreachable))
         diagnosis = (
-            f"{error.what[:-1]}: {reasons(unreachable, unreachable)}.",
+            f"{error.what[:-1]}: {describe_unreachable(unreachable, unreachable)}.",
             f"Do it again; or first: {recovery}",
         )
     if diagnosis is None:
         return None
     message, hint = diagnosis
-    if isinstance(error, Timeout) and error.subject and not _ONLY_ASKS.match(error.subject):
+    if isinstance(error, Timeout) and error.subject and not _READ_ONLY_REQUEST.match(error.subject):
         hint = f"{hint.removesuffix('.')}. What was asked may still be done."
-    return type(error)(*_arguments(error, message[:-1] + code + ".", hint))
+    return type(error)(*_error_args(error, message[:-1] + code + ".", hint))
 
 
-def _election(
-    context: Context, group: Group, missing: Sequence[str], unreachable: Mapping[str, str]
+def _describe_election(
+    context: Context, group: StreamGroup, missing: Sequence[str], unreachable: Mapping[str, str]
 ) -> tuple[str, str] | None:
     """Return (message, hint) if the stream has no leader, or had none during the request; else None."""
     cause = f", {missing[0]} being {unreachable[missing[0]]}" if missing else ""
@@ -221,16 +235,16 @@ def _election(
     return None
 
 
-async def _leaderless(context: Context, origin: str) -> bool:
+async def _has_no_meta_leader(context: Context, origin: str) -> bool:
     """Return whether the server `origin` is in a meta group that it reports as having no leader."""
     meta = (await context.lab.fleet.ask(origin, "jsz")).get("meta_cluster") or {}
     return bool(meta) and not meta.get("leader")
 
 
-async def _meta(context: Context) -> set[str]:
+async def _fetch_meta_peers(context: Context) -> set[str]:
     """Return the meta group's servers as its leader reports them; empty if no leader is reachable."""
-    unreachable = absent(context)
-    for name in states_of(context):
+    unreachable = unreachable_servers(context)
+    for name in lab_server_states(context):
         if name in unreachable:
             continue
         meta = (await context.lab.fleet.ask(name, "jsz")).get("meta_cluster") or {}
@@ -239,7 +253,7 @@ async def _meta(context: Context) -> set[str]:
     return set()
 
 
-def _arguments(error: NatslabError, message: str, hint: str) -> tuple[Any, ...]:
+def _error_args(error: NatslabError, message: str, hint: str) -> tuple[Any, ...]:
     """Return the constructor arguments for an error of the same type with a new message and hint."""
     if isinstance(error, JetStreamError):
         return message, hint, error.code, error.status, error.description
@@ -250,7 +264,7 @@ def _arguments(error: NatslabError, message: str, hint: str) -> tuple[Any, ...]:
 
 
 @dataclass(frozen=True)
-class Group:
+class StreamGroup:
     """A stream's RAFT group: the servers with a replica, its leader, and when that was elected."""
 
     stream: str = ""
@@ -259,14 +273,14 @@ class Group:
     since: float = 0.0  # unix time
 
 
-def _about(context: Context, error: NatslabError) -> tuple[str, str]:
+def _request_target(context: Context, error: NatslabError) -> tuple[str, str]:
     """Return (stream, "") for a failed request about a stream, else ("", the subject published to)."""
     subject = str(getattr(error, "subject", ""))
-    stream = parse_api_subject(subject)[0] or _named(context)
+    stream = parse_api_subject(subject)[0] or _named_stream(context)
     return stream, "" if stream else subject
 
 
-def _named(context: Context) -> str:
+def _named_stream(context: Context) -> str:
     """Return the stream that the command names, or the one behind its bucket; "" if it names neither."""
     stream = str(context.values.get("stream") or "")
     if not stream and context.values.get("bucket"):
@@ -274,18 +288,18 @@ def _named(context: Context) -> str:
     return stream
 
 
-async def _group(context: Context, stream: str, subject: str, origin: str) -> Group:
+async def _find_group(context: Context, stream: str, subject: str, origin: str) -> StreamGroup:
     """Return the RAFT group of `stream`, or of the stream that captures `subject`; empty if unknown.
 
     Uses the servers' monitoring, starting with `origin`, and then the tape. API requests would need a leader
     and cause advisories.
     """
     fleet = context.lab.fleet
-    unreachable = absent(context)
-    fallback: Group | None = None
+    unreachable = unreachable_servers(context)
+    fallback: StreamGroup | None = None
     # Ask cut-off servers last: they may hold a stream's only replica.
-    for name in sorted(states_of(context), key=lambda n: (n in unreachable, n != origin)):
-        if states_of(context)[name] in ASLEEP or not (stream or subject):
+    for name in sorted(lab_server_states(context), key=lambda n: (n in unreachable, n != origin)):
+        if lab_server_states(context)[name] in ASLEEP or not (stream or subject):
             continue
         try:
             streams = await fleet.streams(name, config=True)
@@ -297,7 +311,7 @@ async def _group(context: Context, stream: str, subject: str, origin: str) -> Gr
                 cluster = info.get("cluster") or {}
                 replicas = {r["name"] for r in cluster.get("replicas") or []}
                 leader = cluster.get("leader", "")
-                group = Group(
+                group = StreamGroup(
                     info["name"],
                     tuple(sorted(replicas | {name})),
                     leader,
@@ -306,14 +320,14 @@ async def _group(context: Context, stream: str, subject: str, origin: str) -> Gr
                 if leader == name:
                     return group  # only the leader reports when it was elected
                 fallback = fallback or group
-    return fallback or _remembered(context, stream, subject)
+    return fallback or _group_from_tape(context, stream, subject)
 
 
-def _remembered(context: Context, stream: str, subject: str) -> Group:
+def _group_from_tape(context: Context, stream: str, subject: str) -> StreamGroup:
     """Return the group of a stream whose only server is down or frozen, from the tape; else an empty one."""
-    stopped = [name for name, state in states_of(context).items() if state in ASLEEP]
+    stopped = [name for name, state in lab_server_states(context).items() if state in ASLEEP]
     if not stopped or not (stream or subject):
-        return Group()
+        return StreamGroup()
     tape, seen = context.lab.tape, set()
     for event in reversed(tape.between(tape.first, tape.head)):
         if isinstance(event, Snap) and event.what == "stream" and event.data["name"] not in seen:
@@ -322,47 +336,47 @@ def _remembered(context: Context, stream: str, subject: str) -> Group:
             is_stranded = event.place in stopped and config.get("num_replicas", 1) == 1
             captures = subject and any(matches(s, subject) for s in config.get("subjects") or [])
             if is_stranded and (name == stream or captures) and not event.data.get("gone"):
-                return Group(name, (event.place,), event.place)
+                return StreamGroup(name, (event.place,), event.place)
         if not isinstance(event, Store) or event.code or event.stream in seen or len(stopped) > 1:
             continue
         # It stored a message recently, and no running server has such a stream.
         if event.stream == stream or event.subject == subject:
-            return Group(event.stream, (stopped[0],), stopped[0])
-    return Group()
+            return StreamGroup(event.stream, (stopped[0],), stopped[0])
+    return StreamGroup()
 
 
 # --- placement failures ----------------------------------------------------------------------------
 
-_TAGS = re.compile(r"tags not matched (\[.*\])")
+_UNMATCHED_TAGS = re.compile(r"tags not matched (\[.*\])")
 
 
-async def _unplaceable(context: Context, error: JetStreamError) -> JetStreamError | None:
+async def _placement_error(context: Context, error: JetStreamError) -> JetStreamError | None:
     """Return a "no suitable peers" error restated with the lab's servers, clusters and tags; else None."""
     if "no suitable peers" not in error.description:
         return None
-    lab_states = states_of(context)
+    lab_states = lab_server_states(context)
     config = error.body.get("config") or error.body
     placement = config.get("placement") or {}
     count = int(config.get("num_replicas") or 1)
-    unreachable = absent(context)
+    unreachable = unreachable_servers(context)
     stream = parse_api_subject(error.subject)[0]
     name = f"Stream {stream}" if stream else "The stream"
     clusters = {n: context.lab.fleet.topology.cluster_of(n) for n in lab_states}
     wanted_cluster = placement.get("cluster", "")
     # All replicas of a stream are in one cluster.
     cluster = wanted_cluster or max(clusters.values(), key=list(clusters.values()).count)
-    meta_peers = await _meta(context)
+    meta_peers = await _fetch_meta_peers(context)
     names = [n for n in lab_states if clusters[n] == cluster and (n in meta_peers or not meta_peers)]
     if wanted_cluster and not names:
         existing = sorted({c for c in clusters.values() if c})
         message = f"{name} is to be in the cluster {wanted_cluster}, and there is no such cluster"
-        return _again(error, message, available_hint(existing))
+        return _reword(error, message, available_hint(existing))
     if placement.get("tags"):
-        match = _TAGS.search(error.description)
+        match = _UNMATCHED_TAGS.search(error.description)
         tags = match[1].strip("[]").replace("'", "") if match else ", ".join(placement["tags"])
-        return _again(
+        return _reword(
             error,
-            f"{name} is to have {_replicas(count)} on servers with the tag {tags}, and there are not as many",
+            f"{name} is to have {_format_replicas(count)} on servers with the tag {tags}, and there are not as many",
             "Leave out --tag, or give the servers that tag in their configuration (server_tags).",
         )
     if count > len(names):
@@ -371,31 +385,31 @@ async def _unplaceable(context: Context, error: JetStreamError) -> JetStreamErro
         scope = "JetStream" if meta_peers and len(meta_peers) < len(lab_states) else "this lab"
         owner = f"cluster {cluster}" if wanted_cluster else "no cluster" if multi_cluster else scope
         over = "more than " if multi_cluster and not wanted_cluster else ""
-        return _again(
+        return _reword(
             error,
-            f"{name} is to have {_replicas(count)}, each on a server of its own, "
+            f"{name} is to have {_format_replicas(count)}, each on a server of its own, "
             f"and {owner} has {over}{size}",
-            f"Ask for fewer: --replicas {_odd(len(names))}; or add servers: %natslab add",
+            f"Ask for fewer: --replicas {_useful_replicas(len(names))}; or add servers: %natslab add",
         )
     down = [n for n in names if n in unreachable]
     if down:
-        causes = reasons(down, unreachable)
-        return _again(
+        causes = describe_unreachable(down, unreachable)
+        return _reword(
             error,
-            f"{name} is to have {_replicas(count)}, and only {len(names) - len(down)} of the {len(names)} "
+            f"{name} is to have {_format_replicas(count)}, and only {len(names) - len(down)} of the {len(names)} "
             f"servers are there: {causes}",
-            "; ".join(remedies(down, unreachable)),
+            "; ".join(recovery_commands(down, unreachable)),
         )
     if "offline" in error.description:
-        return _again(
+        return _reword(
             error,
-            f"{name} is to have {_replicas(count)}, and the leader has not seen all servers again yet",
+            f"{name} is to have {_format_replicas(count)}, and the leader has not seen all servers again yet",
             "After a fault that takes up to 20 s; then do it again.",
         )
     return None
 
 
-def _again(error: JetStreamError, message: str, hint: str) -> JetStreamError:
+def _reword(error: JetStreamError, message: str, hint: str) -> JetStreamError:
     """Return a copy of a JetStreamError with a new message, which includes its code, and a new hint."""
     reworded = JetStreamError(
         f"{message} (error {error.code}).", hint, error.code, error.status, error.description
@@ -404,11 +418,11 @@ def _again(error: JetStreamError, message: str, hint: str) -> JetStreamError:
     return reworded
 
 
-def _replicas(n: int) -> str:
+def _format_replicas(n: int) -> str:
     """Return "1 replica" or "N replicas"."""
     return f"{n} replica{'s' if n != 1 else ''}"
 
 
-def _odd(n: int) -> int:
+def _useful_replicas(n: int) -> int:
     """Return the largest odd number from 1 to 5 that fits `n` servers; an even count adds no resilience."""
     return max(1, min(5, n if n % 2 else n - 1))

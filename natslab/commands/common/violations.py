@@ -13,7 +13,7 @@ import nats.errors
 from natslab._util.files import load_json
 from natslab.clients.connection import BaseClient
 from natslab.commands.common.context import Context
-from natslab.commands.common.results import plain
+from natslab.commands.common.results import escape_text
 from natslab.errors import ClientError, NatslabError, Timeout
 from natslab.session import current_session
 
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from natslab.tape.permissions import Permissions
 
 _VIOLATION = re.compile(r'violation for (publish|subscription) to ".*"', re.IGNORECASE)
-_LIMIT = "maximum subscriptions exceeded"  # nats-py closes the connection on it
+_SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded"  # nats-py closes the connection on it
 
 
-async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
+async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     """Await `work` and return its result, unless the server denies one of its connections something.
 
     Then `work` is cancelled, and a ClientError explains the permissions violation.
@@ -46,7 +46,7 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
         stack.callback(client.refused.add(on_refused))
 
     with contextlib.ExitStack() as stack:
-        stack.callback(context.connected.add(watch))
+        stack.callback(context.on_connect.add(watch))
         try:
             result = await task
         except (Exception, asyncio.CancelledError) as e:
@@ -55,21 +55,23 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
                 if context.path.startswith("nats bench") and _VIOLATION.search(str(e)):
                     # Bench's connections are in other processes; this one has the same credentials.
                     async with context.client() as stand_in:
-                        raise await _error(context, cast(BaseClient, stand_in), str(e)) from None
-                if isinstance(e, Exception) and any(_LIMIT in str(client.last_error) for client in used):
-                    raise _at_limit(context) from None
+                        raise await _violation_error(context, cast(BaseClient, stand_in), str(e)) from None
+                if isinstance(e, Exception) and any(
+                    _SUBSCRIPTION_LIMIT in str(client.last_error) for client in used
+                ):
+                    raise _subscription_limit_error(context) from None
                 if isinstance(e, Timeout):
                     _blame_responder(e, used)
                 raise
     if refusals:
-        raise await _error(context, *refusals[0])
+        raise await _violation_error(context, *refusals[0])
     return result
 
 
-def _at_limit(context: Context) -> ClientError:
+def _subscription_limit_error(context: Context) -> ClientError:
     """Return the error for a connection that has reached its maximum number of subscriptions."""
     return ClientError(
-        f"{context.where} allows this connection no further subscription ({_LIMIT}).",
+        f"{context.target_name} allows this connection no further subscription ({_SUBSCRIPTION_LIMIT}).",
         "Use a wildcard or a second connection, or raise the limit of its user, account or server.",
     )
 
@@ -81,13 +83,13 @@ def _blame_responder(error: Timeout, used: list[BaseClient]) -> None:
     for violation in lab.permissions.violations if lab is not None and replies else ():
         if any(reply in violation.said for reply in replies):
             error.args = error.what, error.hint = (
-                f"{error.what} {plain(violation.what)}",
-                plain(violation.hint),
+                f"{error.what} {escape_text(violation.what)}",
+                escape_text(violation.hint),
             )
             return
 
 
-async def _error(context: Context, client: BaseClient, text: str) -> ClientError:
+async def _violation_error(context: Context, client: BaseClient, text: str) -> ClientError:
     """Return a ClientError that explains the server's violation `text` from the user's permissions.
 
     Also records the violation in the lab, and closes the client if its inbox subscription was denied.
@@ -98,18 +100,18 @@ async def _error(context: Context, client: BaseClient, text: str) -> ClientError
     lab = context.session.lab
     user = of_client(client, lab.fleet if lab else None)
     if user.permissions is None and context.attached is None:
-        user = User(user.name, await _asked(context))
+        user = User(user.name, await _fetch_permissions(context))
     violation = explain(text, client, user)
     if lab and not context.common.get("server_url"):
         lab.permissions.record(violation)  # as the newest violation, which its hint refers to
     if violation.kind == "inbox":
         await client.close()  # a shared client would wrongly assume that its inbox is subscribed
     return ClientError(
-        plain(violation.what), plain(violation.hint).replace("the inbox prefix", "--inbox-prefix")
+        escape_text(violation.what), escape_text(violation.hint).replace("the inbox prefix", "--inbox-prefix")
     )
 
 
-async def _asked(context: Context) -> Permissions | None:
+async def _fetch_permissions(context: Context) -> Permissions | None:
     """Request the user's own permissions from the server, and return them; None if that fails."""
     from natslab.sources.survey.user_info import USER_INFO, request_user_info
     from natslab.tape.permissions import Permissions

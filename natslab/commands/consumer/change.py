@@ -8,18 +8,18 @@ import click
 
 from natslab._util.text import command
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.commands.common.consumer_lookup import info, missing, pick
+from natslab.commands.common.consumer_lookup import explain_not_found, fetch_consumer_info, pick_consumer
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, NUMBER, flag, need_force, seconds
-from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.flags import FORCE, NUMBER, flag, parse_seconds, require_force
+from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import Result, Text, one_line
-from natslab.commands.consumer.config_flags import until as time_of
-from natslab.commands.consumer.manage import CONSUMER, named
+from natslab.commands.consumer.config_flags import parse_deadline as time_of
+from natslab.commands.consumer.manage import CONSUMER, consumer_path
 from natslab.commands.consumer.show import ConsumerState
 from natslab.errors import CommandError
 
 
-async def _call(
+async def _call_consumer_api(
     api: Api, operation: str, stream: str, consumer: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
     """Send the API request `CONSUMER.<operation>.<stream>.<consumer>` and return the response.
@@ -29,10 +29,10 @@ async def _call(
     try:
         return await api.call(f"CONSUMER.{operation}.{stream}.{consumer}", body)
     except JetStreamError as e:
-        raise await missing(api, stream, consumer, e) from None
+        raise await explain_not_found(api, stream, consumer, e) from None
 
 
-def _holds(state: dict[str, Any]) -> str:
+def _describe_progress(state: dict[str, Any]) -> str:
     """Return a phrase with the consumer's ack floor and pending acks, for a warning about losing them."""
     n, floor = state["num_ack_pending"], state["ack_floor"]["stream_seq"]
     waiting = f"{n:,} message{'s' if n != 1 else ''} waiting for an ack"
@@ -48,7 +48,7 @@ def _holds(state: dict[str, Any]) -> str:
         "The server forgets the consumer with all it knows. The messages stay in the stream, unless only "
         "this consumer's interest kept them."
     ),
-    wire=lambda context: ask(f"CONSUMER.DELETE.{named(context)}"),
+    wire=lambda context: api_request_lines(f"CONSUMER.DELETE.{consumer_path(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -56,20 +56,20 @@ def _holds(state: dict[str, Any]) -> str:
 async def rm(context: Context, stream: str | None, consumer: str | None, force: bool) -> Text:
     """Remove a consumer, with what it knows of handed out and acknowledged messages."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        state = await info(api, stream, consumer)
-        need_force(
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        state = await fetch_consumer_info(api, stream, consumer)
+        require_force(
             force,
-            f"rm would remove consumer {consumer} with {_holds(state)}.",
+            f"rm would remove consumer {consumer} with {_describe_progress(state)}.",
             command("%js consumer rm", stream, consumer, flags="-f"),
         )
-        await _call(api, "DELETE", stream, consumer)
+        await _call_consumer_api(api, "DELETE", stream, consumer)
     return Text(
         f"Consumer {one_line(stream)} > {one_line(consumer)} was removed", stream=stream, name=consumer
     )
 
 
-def _from(sequence: int | None) -> dict[str, Any] | None:
+def _reset_body(sequence: int | None) -> dict[str, Any] | None:
     """Return the body of a reset request to `sequence`, or None (reset to the ack floor) for None or 0."""
     return {"seq": sequence} if sequence else None
 
@@ -81,7 +81,9 @@ def _from(sequence: int | None) -> dict[str, Any] | None:
         "The consumer forgets what it handed out and goes on from its ack floor, or from the sequence that "
         "is named. Acks that are still on their way are ignored."
     ),
-    wire=lambda context: ask(f"CONSUMER.RESET.{named(context)}", _from(context.values["sequence"])),
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.RESET.{consumer_path(context)}", _reset_body(context.values["sequence"])
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -92,15 +94,15 @@ async def reset(
 ) -> Result:
     """Let a consumer forget what it handed out, and go on from its ack floor or from a sequence."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        state = await info(api, stream, consumer)
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        state = await fetch_consumer_info(api, stream, consumer)
         flags = f"--sequence {sequence} -f" if sequence else "-f"
-        need_force(
+        require_force(
             force,
-            f"reset would make {consumer} forget {_holds(state)}.",
+            f"reset would make {consumer} forget {_describe_progress(state)}.",
             command("%js consumer reset", stream, consumer, flags=flags),
         )
-        after = await _call(api, "RESET", stream, consumer, _from(sequence))
+        after = await _call_consumer_api(api, "RESET", stream, consumer, _reset_body(sequence))
         result = ConsumerState(after)
         last = (await api.call(f"STREAM.INFO.{stream}"))["state"]["last_seq"]
     start = int(after.get("reset_seq", 0))
@@ -117,7 +119,9 @@ async def reset(
         "Until that time the consumer hands out nothing. Pull requests wait and acks are taken; time runs on "
         "for what was handed out before."
     ),
-    wire=lambda context: ask(f"CONSUMER.PAUSE.{named(context)}", {"pause_until": "<a time>"}),
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.PAUSE.{consumer_path(context)}", {"pause_until": "<a time>"}
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -134,18 +138,20 @@ async def pause(
         )
     at = time_of(until, "until")
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        response = await _call(api, "PAUSE", stream, consumer, {"pause_until": at})
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        response = await _call_consumer_api(api, "PAUSE", stream, consumer, {"pause_until": at})
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
     if not response.get("paused"):
-        result = Text(f"{name} is not paused: {one_line(until, 60)} is over already", **_facts(response))
+        result = Text(
+            f"{name} is not paused: {one_line(until, 60)} is over already", **_pause_fields(response)
+        )
         result.exits(1)
         return result
-    preposition = "until" if seconds(until) is None else "for"
-    return Text(f"{name} is paused {preposition} {one_line(until, 60)}", **_facts(response))
+    preposition = "until" if parse_seconds(until) is None else "for"
+    return Text(f"{name} is paused {preposition} {one_line(until, 60)}", **_pause_fields(response))
 
 
-def _facts(response: dict[str, Any]) -> dict[str, Any]:
+def _pause_fields(response: dict[str, Any]) -> dict[str, Any]:
     """Return those of `paused`, `pause_until` and `pause_remaining` that a pause response contains."""
     return {k: response[k] for k in ("paused", "pause_until", "pause_remaining") if k in response}
 
@@ -154,7 +160,7 @@ def _facts(response: dict[str, Any]) -> dict[str, Any]:
     "resume",
     example="%js consumer resume ORDERS billing -f",
     why="The same request as to pause, without a time.",
-    wire=lambda context: ask(f"CONSUMER.PAUSE.{named(context)}"),
+    wire=lambda context: api_request_lines(f"CONSUMER.PAUSE.{consumer_path(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -162,19 +168,21 @@ def _facts(response: dict[str, Any]) -> dict[str, Any]:
 async def resume(context: Context, stream: str | None, consumer: str | None, force: bool) -> Text:
     """End a pause."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        before = await info(api, stream, consumer)
-        response = await _call(api, "PAUSE", stream, consumer)
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        before = await fetch_consumer_info(api, stream, consumer)
+        response = await _call_consumer_api(api, "PAUSE", stream, consumer)
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
-    return Text(f"{name} goes on" if before.get("paused") else f"{name} was not paused", **_facts(response))
+    return Text(
+        f"{name} goes on" if before.get("paused") else f"{name} was not paused", **_pause_fields(response)
+    )
 
 
 @CONSUMER.verb(
     "unpin",
     example="%js consumer unpin ORDERS billing jobs -f",
     why="The group's pin is given up; the next client that asks gets it and a new Nats-Pin-Id.",
-    wire=lambda context: ask(
-        f"CONSUMER.UNPIN.{named(context)}", {"group": context.values["group"] or "<group>"}
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.UNPIN.{consumer_path(context)}", {"group": context.values["group"] or "<group>"}
     ),
 )
 @click.argument("stream", required=False)
@@ -186,8 +194,8 @@ async def unpin(
 ) -> Text:
     """Take a priority group away from the client it is pinned to; the next that asks gets it."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        state = await info(api, stream, consumer)
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        state = await fetch_consumer_info(api, stream, consumer)
         groups = list(state["config"].get("priority_groups") or [])
         if state["config"].get("priority_policy") != "pinned_client" or not groups:
             raise CommandError(
@@ -200,7 +208,7 @@ async def unpin(
             problem = f"has no group {one_line(group, 40)}" if group else "has several groups"
             raise CommandError(f"{consumer} {problem}.", f"It has {', '.join(groups)}.")
         pinned = {g["group"] for g in state.get("priority_groups") or [] if g.get("pinned_client_id")}
-        await _call(api, "UNPIN", stream, consumer, {"group": group})
+        await _call_consumer_api(api, "UNPIN", stream, consumer, {"group": group})
     outcome = "was unpinned" if group in pinned else "was pinned to nobody"
     return Text(
         f"The group {one_line(group)} of {one_line(stream)} > {one_line(consumer)} {outcome}", group=group

@@ -7,15 +7,21 @@ from typing import Any
 import click
 
 from natslab._util.text import command
-from natslab.commands.common.consumer_lookup import info, pick
+from natslab.commands.common.consumer_lookup import fetch_consumer_info, pick_consumer
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
-from natslab.commands.common.leader_balance import Balanced, balanced
-from natslab.commands.common.leadership import Led, clustered, let_another_lead, look_at, prefer
-from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.leader_balance import Balanced, balance_leaders
+from natslab.commands.common.leadership import (
+    Led,
+    is_clustered,
+    make_probe,
+    step_down_body,
+    transfer_leadership,
+)
+from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import one_line
-from natslab.commands.consumer.manage import CONSUMER, named, of_stream
-from natslab.commands.consumer.show import filtering, matching
+from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_argument
+from natslab.commands.consumer.show import filter_flags, find_consumers
 from natslab.errors import CommandError
 
 CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
@@ -31,8 +37,8 @@ CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
         "A consumer has replicas as its stream has, and one of them leads: it hands out messages and takes "
         "acks. The request asks it to let another lead; what was handed out and acknowledged is known there."
     ),
-    wire=lambda context: ask(
-        f"CONSUMER.LEADER.STEPDOWN.{named(context)}", prefer(context.values["preferred"])
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.LEADER.STEPDOWN.{consumer_path(context)}", step_down_body(context.values["preferred"])
     ),
 )
 @click.argument("stream", required=False)
@@ -44,18 +50,18 @@ async def step_down(
 ) -> Led:
     """Let another server lead a consumer, and wait until it does."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        state = await info(api, stream, consumer)
-        return await let_another_lead(
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        state = await fetch_consumer_info(api, stream, consumer)
+        return await transfer_leadership(
             api,
             f"CONSUMER.LEADER.STEPDOWN.{stream}.{consumer}",
-            look_at(api, f"CONSUMER.INFO.{stream}.{consumer}"),
+            make_probe(api, f"CONSUMER.INFO.{stream}.{consumer}"),
             f"consumer {one_line(stream)} > {one_line(consumer)}",
             preferred,
             "It has as many as its stream, unless it says fewer: "
             + command("%js consumer info", stream, consumer),
-            clustered(state),
-            context.election,
+            is_clustered(state),
+            context.election_timeout,
         )
 
 
@@ -66,14 +72,14 @@ async def step_down(
         "Who leads which consumer is asked, and leaders of servers that lead more than others are asked to "
         "let a named server lead."
     ),
-    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
+    wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
-@filtering
+@filter_flags
 async def balance(context: Context, stream: str | None, **flags: Any) -> Balanced:
     """Spread the leaders of a stream's consumers over the servers that have their replicas."""
     async with context.jetstream() as api:
-        stream, consumers = await matching(api, stream, flags)
+        stream, consumers = await find_consumers(api, stream, flags)
         if not consumers:
             raise CommandError(
                 f"No consumer of {one_line(stream)} matches.",
@@ -83,7 +89,7 @@ async def balance(context: Context, stream: str | None, **flags: Any) -> Balance
 
         async def move(name: str, target: str) -> None:
             """Ask the leader of consumer `name` to step down in favour of server `target`."""
-            await api.call(f"CONSUMER.LEADER.STEPDOWN.{stream}.{name}", prefer(target))
+            await api.call(f"CONSUMER.LEADER.STEPDOWN.{stream}.{name}", step_down_body(target))
 
-        probes = {n: look_at(api, f"CONSUMER.INFO.{stream}.{n}") for n in names}
-        return await balanced("consumer", probes, move, context.election)
+        probes = {n: make_probe(api, f"CONSUMER.INFO.{stream}.{n}") for n in names}
+        return await balance_leaders("consumer", probes, move, context.election_timeout)

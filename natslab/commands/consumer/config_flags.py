@@ -15,19 +15,19 @@ from natslab._util.times import (
     timestamp_in,
 )
 from natslab.clients.subject import check_subject
-from natslab.commands.common.config_schema import CONSUMER, shown
+from natslab.commands.common.config_schema import CONSUMER, format_config_value
 from natslab.commands.common.flags import (
     DURATION,
     NUMBER,
     Duration,
     Number,
     flag,
-    many,
-    seconds,
-    several,
+    multi_flag,
+    parse_seconds,
+    split_commas,
     switch,
 )
-from natslab.commands.common.info import changes
+from natslab.commands.common.info import diff_configs
 from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
 
@@ -36,7 +36,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 _SECOND = 10**9
 
 
-class _Wait(Duration):
+class _OptionalDuration(Duration):
     """A click duration type in seconds; `-1` and `-1s` give -1.0, which means not given."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
@@ -44,7 +44,7 @@ class _Wait(Duration):
         return -1.0 if value in ("-1s", "-1") else super().convert(value, param, ctx)
 
 
-class _Span(Duration):
+class _DisablingDuration(Duration):
     """A click duration type in seconds; `-1` and `-1s` give 0.0, which turns the setting off."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
@@ -53,11 +53,11 @@ class _Span(Duration):
 
 
 _COUNT = Number(-1)  # -1 means not given, except for _UNLIMITED_FLAGS
-_ENDLESS = ("max_deliver",)  # -1 means no limit, as in the server
+_UNLIMITED_FLAGS = ("max_deliver",)  # -1 means no limit, as in the server
 _ACKS = click.Choice(["none", "all", "explicit", "flow_control"])
 
 
-def _maybe(name: str, help: str) -> Callable[[F], F]:
+def _optional_switch(name: str, help: str) -> Callable[[F], F]:
     """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(f"--{name}/--no-{name}", default=None, help=help)
 
@@ -83,10 +83,12 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
     "deliver_group": flag("--deliver-group", default="_unset_", help="queue group of a push consumer"),
     "description": flag("--description", help="a text for people"),
     "ephemeral": switch("--ephemeral", help="goes away when nobody uses it"),
-    "filter": many("--filter", help="only messages with these subjects"),
-    "flow_control": _maybe("flow-control", "slow down for a slow client (push)"),
-    "heartbeat": flag("--heartbeat", type=_Span(), help="say so every so often when idle (push)"),
-    "headers_only": _maybe("headers-only", "leave out the payloads"),
+    "filter": multi_flag("--filter", help="only messages with these subjects"),
+    "flow_control": _optional_switch("flow-control", "slow down for a slow client (push)"),
+    "heartbeat": flag(
+        "--heartbeat", type=_DisablingDuration(), help="say so every so often when idle (push)"
+    ),
+    "headers_only": _optional_switch("headers-only", "leave out the payloads"),
     "max_deliver": flag("--max-deliver", type=_COUNT, help="hand out each message at most so often"),
     "max_outstanding": flag(
         "--max-outstanding", type=_COUNT, default="-1", hidden=True, help="the same as --max-pending"
@@ -96,7 +98,9 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
     ),
     "max_waiting": flag("--max-waiting", type=NUMBER, help="at most so many pull requests wait"),
     "max_pull_batch": flag("--max-pull-batch", type=NUMBER, help="messages a pull request may ask for"),
-    "max_pull_expire": flag("--max-pull-expire", type=_Span(), help="time a pull request may wait"),
+    "max_pull_expire": flag(
+        "--max-pull-expire", type=_DisablingDuration(), help="time a pull request may wait"
+    ),
     "max_pull_bytes": flag("--max-pull-bytes", type=NUMBER, help="bytes a pull request may ask for"),
     "pull": switch("--pull", help="clients ask for messages (the default without --target)"),
     "replay": flag(
@@ -106,29 +110,39 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
         "--sample", type=Number(-1, 100), default="-1", help="publish metrics for so many of 100 acks"
     ),
     "target": flag("--target", help="push: the server publishes the messages to this subject"),
-    "wait": flag("--wait", type=_Wait(), default="-1s", help="redeliver what is not acknowledged so long"),
-    "inactive_threshold": flag(
-        "--inactive-threshold", type=_Span(), help="goes away when nobody used it so long"
+    "wait": flag(
+        "--wait", type=_OptionalDuration(), default="-1s", help="redeliver what is not acknowledged so long"
     ),
-    "memory": _maybe("memory", "keep its state in memory"),
+    "inactive_threshold": flag(
+        "--inactive-threshold", type=_DisablingDuration(), help="goes away when nobody used it so long"
+    ),
+    "memory": _optional_switch("memory", "keep its state in memory"),
     "replicas": flag("--replicas", type=NUMBER, help="keep its state on so many servers"),
-    "metadata": many("--metadata", help="a fact for people, as KEY:VALUE"),
+    "metadata": multi_flag("--metadata", help="a fact for people, as KEY:VALUE"),
     "pause": flag("--pause", help="begin paused, for a duration or until a time"),
-    "pinned_groups": many("--pinned-groups", help="priority groups in which one client gets everything"),
-    "pinned_ttl": flag("--pinned-ttl", type=_Span(), help="unpin a client that is silent so long"),
-    "overflow_groups": many("--overflow-groups", help="priority groups that help out when much is waiting"),
-    "prioritized_groups": many("--prioritized-groups", help="priority groups in order of their priority"),
+    "pinned_groups": multi_flag(
+        "--pinned-groups", help="priority groups in which one client gets everything"
+    ),
+    "pinned_ttl": flag(
+        "--pinned-ttl", type=_DisablingDuration(), help="unpin a client that is silent so long"
+    ),
+    "overflow_groups": multi_flag(
+        "--overflow-groups", help="priority groups that help out when much is waiting"
+    ),
+    "prioritized_groups": multi_flag(
+        "--prioritized-groups", help="priority groups in order of their priority"
+    ),
 }
 
 #: The flags that `consumer edit` accepts.
-EDITABLE = (
+EDITABLE_FLAGS = (
     "backoff", "backoff_steps", "backoff_min", "backoff_max", "description", "filter", "headers_only",
     "max_deliver", "max_outstanding", "max_pending", "max_pull_batch", "max_pull_expire", "max_pull_bytes",
     "sample", "target", "wait", "inactive_threshold", "replicas", "metadata",
 )  # fmt: skip
 
 
-def settings(names: Iterable[str] = tuple(_FLAGS)) -> Callable[[F], F]:
+def config_options(names: Iterable[str] = tuple(_FLAGS)) -> Callable[[F], F]:
     """Return a decorator that adds the named consumer configuration flags (by default all) to a command."""
 
     def decorate(run: F) -> F:
@@ -139,31 +153,35 @@ def settings(names: Iterable[str] = tuple(_FLAGS)) -> Callable[[F], F]:
     return decorate
 
 
-def apply(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
+def apply_flags(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the consumer configuration `base` with the flags that were given applied.
 
     Raises CommandError for invalid or contradictory flags.
     """
     config = dict(base)
-    given = {k: v for k, v in flags.items() if v not in (None, (), "_unset_") and (v != -1 or k in _ENDLESS)}
-    _start(config, given)
-    for name, field in _PLAIN.items():
+    given = {
+        k: v
+        for k, v in flags.items()
+        if v not in (None, (), "_unset_") and (v != -1 or k in _UNLIMITED_FLAGS)
+    }
+    _apply_deliver(config, given)
+    for name, field in _FLAG_FIELDS.items():
         if name in given:
             config[field] = given[name]
-    for name, field in _SPANS.items():
+    for name, field in _DURATION_FIELDS.items():
         if name in given:
             config[field] = round(given[name] * _SECOND)
     if given.get("bps"):
         config["rate_limit_bps"] = given["bps"]
     if "sample" in given:
         config["sample_freq"] = str(given["sample"] or "")
-    _filters(config, given)
-    _backoff(config, given)
-    _groups(config, given)
+    _apply_filters(config, given)
+    _apply_backoff(config, given)
+    _apply_priority_groups(config, given)
     if "metadata" in given:
-        config["metadata"] = {**config.get("metadata", {}), **dict(map(_pair, given["metadata"]))}
+        config["metadata"] = {**config.get("metadata", {}), **dict(map(_parse_metadata, given["metadata"]))}
     if "pause" in given:
-        config["pause_until"] = until(given["pause"], "--pause")
+        config["pause_until"] = parse_deadline(given["pause"], "--pause")
     if given.get("pull"):
         if config.get("deliver_subject"):
             raise CommandError("--pull and a target subject exclude each other.", "Use one of them.")
@@ -178,39 +196,39 @@ def apply(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
     return config
 
 
-_PLAIN = {
+_FLAG_FIELDS = {
     "ack": "ack_policy", "deliver_group": "deliver_group", "description": "description",
     "flow_control": "flow_control", "headers_only": "headers_only", "max_deliver": "max_deliver",
     "max_outstanding": "max_ack_pending", "max_pending": "max_ack_pending", "max_waiting": "max_waiting",
     "max_pull_batch": "max_batch", "max_pull_bytes": "max_bytes", "replay": "replay_policy",
     "target": "deliver_subject", "memory": "mem_storage", "replicas": "num_replicas",
 }  # fmt: skip
-_SPANS = {
+_DURATION_FIELDS = {
     "heartbeat": "idle_heartbeat", "max_pull_expire": "max_expires", "wait": "ack_wait",
     "inactive_threshold": "inactive_threshold", "pinned_ttl": "priority_timeout",
 }  # fmt: skip
 
-_STARTS = {
+_DELIVER_POLICIES = {
     "all": "all", "new": "new", "last": "last", "subject": "last_per_subject",
     "last-per-subject": "last_per_subject", "last_per_subject": "last_per_subject",
 }  # fmt: skip
 
 
-def _start(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+def _apply_deliver(config: dict[str, Any], given: Mapping[str, Any]) -> None:
     """Set the deliver policy and start position in `config` from --deliver, if given. Raises CommandError."""
     text = given.get("deliver")
     if text is None:
         return
     config.pop("opt_start_seq", None)
     config.pop("opt_start_time", None)
-    if text in _STARTS:
-        config["deliver_policy"] = _STARTS[text]
+    if text in _DELIVER_POLICIES:
+        config["deliver_policy"] = _DELIVER_POLICIES[text]
     elif text.isdecimal():
         config |= {"deliver_policy": "by_start_sequence", "opt_start_seq": int(text[:19])}
     else:
-        ago = seconds(text)
+        ago = parse_seconds(text)
         try:
-            at = timestamp_in(-ago) if ago is not None else until(text, "--deliver")
+            at = timestamp_in(-ago) if ago is not None else parse_deadline(text, "--deliver")
         except CommandError:
             raise CommandError(
                 f"--deliver: {one_line(text, 60)!r} is no place in a stream.",
@@ -219,32 +237,32 @@ def _start(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         config |= {"deliver_policy": "by_start_time", "opt_start_time": at}
 
 
-def _filters(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+def _apply_filters(config: dict[str, Any], given: Mapping[str, Any]) -> None:
     """Set the filter subjects in `config` from --filter, if given, and validate them. Raises CommandError.
 
     A last-per-subject consumer without a filter gets the filter `>`.
     """
     if "filter" in given:
-        filters = several(given["filter"])
+        filters = split_commas(given["filter"])
         config.pop("filter_subject", None)
         config.pop("filter_subjects", None)
         if len(filters) == 1:
             config["filter_subject"] = filters[0]
         elif filters:
             config["filter_subjects"] = filters
-    for subject in filters_of(config):
+    for subject in filter_subjects(config):
         check_subject(subject, wildcards=True)
-    if config.get("deliver_policy") == "last_per_subject" and not filters_of(config):
+    if config.get("deliver_policy") == "last_per_subject" and not filter_subjects(config):
         config["filter_subject"] = ">"  # the server requires a filter here (error 10094)
 
 
-def filters_of(config: Mapping[str, Any]) -> list[str]:
+def filter_subjects(config: Mapping[str, Any]) -> list[str]:
     """Return the filter subjects of a consumer configuration as a list; [] if it has none."""
     subject = config.get("filter_subject")
     return list(config.get("filter_subjects") or ([subject] if subject else []))
 
 
-def _backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+def _apply_backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
     """Set or remove `backoff` in `config` from the --backoff flags. Raises CommandError.
 
     A linear backoff also sets `max_deliver`, if it is unset, to one more than the number of steps.
@@ -262,7 +280,7 @@ def _backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         config.setdefault("max_deliver", steps + 1)
 
 
-def _groups(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+def _apply_priority_groups(config: dict[str, Any], given: Mapping[str, Any]) -> None:
     """Set the priority groups and policy in `config` from the --*-groups flag that was given, if any.
 
     Raises CommandError if several were given.
@@ -283,11 +301,11 @@ def _groups(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         )
     if policies:
         name, policy = policies[0]
-        groups = several(given[name])
+        groups = split_commas(given[name])
         config |= {"priority_groups": groups, "priority_policy": policy}
 
 
-def _pair(text: str) -> tuple[str, str]:
+def _parse_metadata(text: str) -> tuple[str, str]:
     """Split `KEY:VALUE` or `KEY=VALUE` into (key, value). Raises CommandError without a separator."""
     match = re.match(r"([^:=]+)[:=](.*)", text, re.DOTALL)
     if match is None:
@@ -295,12 +313,12 @@ def _pair(text: str) -> tuple[str, str]:
     return match[1].strip(), match[2].strip()
 
 
-def until(text: str, label: str) -> str:
+def parse_deadline(text: str, label: str) -> str:
     """Return an RFC 3339 timestamp for a duration from now ("1h") or a time ("2030-01-01 00:00:00").
 
     A time without a zone is local. Raises CommandError, which names the flag `label`, for other text.
     """
-    ahead = seconds(text)
+    ahead = parse_seconds(text)
     try:
         if ahead is not None:
             return timestamp_in(ahead)
@@ -313,20 +331,20 @@ def until(text: str, label: str) -> str:
 
 
 #: The server's defaults for unset fields (measured with nats-server 2.15.1).
-_FILLED: dict[str, Any] = {
+_SERVER_DEFAULTS: dict[str, Any] = {
     "deliver_policy": "all", "ack_policy": "none", "replay_policy": "instant", "max_deliver": -1,
 }  # fmt: skip
 
 #: Fields that the server refuses to change: "can not be updated" (error 10012).
-FIXED = frozenset({
+IMMUTABLE_FIELDS = frozenset({
     "deliver_policy", "opt_start_seq", "opt_start_time", "ack_policy", "replay_policy", "idle_heartbeat",
     "flow_control", "max_waiting", "mem_storage",
 })  # fmt: skip
 
 
-def filled(config: Mapping[str, Any]) -> dict[str, Any]:
+def with_server_defaults(config: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of a consumer configuration with the defaults that the server would fill in."""
-    result = {**_FILLED, **{k: v for k, v in config.items() if v not in (0, "", None)}}
+    result = {**_SERVER_DEFAULTS, **{k: v for k, v in config.items() if v not in (0, "", None)}}
     if result["ack_policy"] != "none":
         backoff = result.get("backoff")
         result["ack_wait"] = backoff[0] if backoff else result.get("ack_wait", 30 * _SECOND)
@@ -336,17 +354,17 @@ def filled(config: Mapping[str, Any]) -> dict[str, Any]:
     return result
 
 
-def oddities(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
+def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
     """Return a note for each field that the server stored differently than requested.
 
     Adds a note about the inactivity timeout if the consumer is ephemeral.
     """
     notes = []
-    for name, (want, have) in changes(requested, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():
+    for name, (want, have) in diff_configs(requested, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():
         if not requested.get(name) or name in ("name", "durable_name", "pause_until", "opt_start_time"):
             continue
         kind = CONSUMER.get(name)
-        note = f"{name} {shown(want, kind)} was asked for, and the server stored {shown(have, kind)}"
+        note = f"{name} {format_config_value(want, kind)} was asked for, and the server stored {format_config_value(have, kind)}"
         if name == "ack_wait" and stored.get("backoff"):
             note += ": with a backoff, its first step is the ack wait"
         elif name == "ack_wait" and stored.get("ack_policy") == "none":
@@ -359,12 +377,14 @@ def oddities(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[st
     return notes
 
 
-def matches_nothing(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
+def unmatched_filters(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
     """Return the consumer's filters that overlap none of the stream's `subjects`; [] if it has none."""
-    return [f for f in filters_of(config) if subjects and not any(collide(f, s) for s in subjects)]
+    return [
+        f for f in filter_subjects(config) if subjects and not any(patterns_overlap(f, s) for s in subjects)
+    ]
 
 
-def collide(first: str, second: str) -> bool:
+def patterns_overlap(first: str, second: str) -> bool:
     """Return whether some subject matches both patterns."""
     a, b = first.split("."), second.split(".")
     for x, y in zip(a, b, strict=False):

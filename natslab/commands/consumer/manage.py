@@ -14,53 +14,65 @@ from natslab._util.files import write_atomic
 from natslab._util.text import command
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.config_schema import CONSUMER as FIELDS
-from natslab.commands.common.config_schema import agree, read_config, read_file, shown
-from natslab.commands.common.consumer_lookup import info, maybe, missing, pick
+from natslab.commands.common.config_schema import (
+    check_no_conflict,
+    format_config_value,
+    parse_config,
+    read_config_file,
+)
+from natslab.commands.common.consumer_lookup import (
+    explain_not_found,
+    fetch_consumer_info,
+    find_consumer,
+    pick_consumer,
+)
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag, switch
-from natslab.commands.common.info import CONSUMER_INFO, Change, ConsumerInfo, changes
-from natslab.commands.common.names import among_all, check_name, pick_stream
-from natslab.commands.common.protocol_lines import ask, value_of
-from natslab.commands.common.registry import NATS, impossible
-from natslab.commands.common.replication import NEW, calm
+from natslab.commands.common.info import CONSUMER_INFO, Change, ConsumerInfo, diff_configs
+from natslab.commands.common.names import all_streams_flag, check_name, pick_stream
+from natslab.commands.common.protocol_lines import api_request_lines, format_argument
+from natslab.commands.common.registry import NATS, refuse
+from natslab.commands.common.replication import CREATE_WAIT, wait_for_replicas
 from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.consumer.config_flags import (
-    EDITABLE,
-    FIXED,
-    apply,
-    filled,
-    matches_nothing,
-    oddities,
-    settings,
+    EDITABLE_FLAGS,
+    IMMUTABLE_FIELDS,
+    apply_flags,
+    config_options,
+    describe_overrides,
+    unmatched_filters,
+    with_server_defaults,
 )
-from natslab.commands.stream.config_flags import but_metadata
+from natslab.commands.stream.config_flags import drop_replaced_metadata
 from natslab.errors import CommandError, NatslabError
 
 CONSUMER = NATS.group(
     "consumer", "con", "obs", "c", help="Consumers: cursors on a stream that the server keeps.",
-    shared=among_all,
+    shared=all_streams_flag,
 )  # fmt: skip
 
 
-def of_stream(context: Context) -> str:
+def stream_argument(context: Context) -> str:
     """Return the command's stream argument, or `<stream>`, for `--explain`."""
-    return value_of(context, "stream", "<stream>")
+    return format_argument(context, "stream", "<stream>")
 
 
-def named(context: Context) -> str:
+def consumer_path(context: Context) -> str:
     """Return `STREAM.CONSUMER` from the command's arguments, with placeholders, for `--explain`."""
-    return f"{of_stream(context)}.{value_of(context, 'consumer', '<consumer>')}"
+    return f"{stream_argument(context)}.{format_argument(context, 'consumer', '<consumer>')}"
 
 
-def _created(context: Context, action: str) -> list[str]:
+def _explain_create(context: Context, action: str) -> list[str]:
     """Return the protocol lines, for `--explain`, of a consumer request with action create or update."""
-    name = value_of(context, "destination" if "destination" in context.values else "consumer", "<consumer>")
+    name = format_argument(
+        context, "destination" if "destination" in context.values else "consumer", "<consumer>"
+    )
     config = {"name": name, "durable_name": name, "…": "…"}
-    body = {"stream_name": of_stream(context), "config": config, "action": action}
-    return ask(f"CONSUMER.CREATE.{of_stream(context)}.{name}", body)
+    body = {"stream_name": stream_argument(context), "config": config, "action": action}
+    return api_request_lines(f"CONSUMER.CREATE.{stream_argument(context)}.{name}", body)
 
 
-_CANNOT = 10012  # "... can not be updated"
+_CANNOT_UPDATE = 10012  # "... can not be updated"
 
 
 class Made(ConsumerInfo):
@@ -80,7 +92,7 @@ class Made(ConsumerInfo):
         "last, which are not acknowledged yet and up to where all are (the ack floor). Clients come and go; "
         "the consumer stays. The server answers with the configuration as it stored it."
     ),
-    wire=lambda context: _created(context, "create"),
+    wire=lambda context: _explain_create(context, "create"),
 )  # fmt: skip
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -91,7 +103,7 @@ class Made(ConsumerInfo):
 )
 @switch("--validate", help="only check the configuration")
 @flag("--output", type=FILE, help="write the configuration to this file and do nothing else")
-@settings()
+@config_options()
 @switch("--defaults", help="accepted; what is not said has its default")
 async def add(
     context: Context,
@@ -112,23 +124,23 @@ async def add(
     if config is not None and context.body is not None:
         raise CommandError("There is a configuration in the cell body and in --config.", "Use one of them.")
     if context.body is not None:
-        base = read_config(context.body, FIELDS, "consumer")
+        base = parse_config(context.body, FIELDS, "consumer")
     elif config is not None:
-        base = read_file(config, FIELDS, "consumer")
+        base = read_config_file(config, FIELDS, "consumer")
     from_body = dict(base)
-    wanted = apply(flags, base)
+    wanted = apply_flags(flags, base)
     if context.body is not None:
-        agree(from_body, wanted, FIELDS)
-    wanted = _complete(wanted, consumer, flags["ephemeral"])
+        check_no_conflict(from_body, wanted, FIELDS)
+    wanted = _complete_config(wanted, consumer, flags["ephemeral"])
     if output is not None:
-        return _written(wanted, output)
+        return _write_config(wanted, output)
     if validate:
         return Text("The configuration can be used.", config=wanted)
     async with context.jetstream() as api:
-        return await _put(api, await pick_stream(api, stream, context.all), wanted)
+        return await _create_or_update(api, await pick_stream(api, stream, context.all), wanted)
 
 
-def _complete(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
+def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
     """Set the name, durable name and the CLI's default ack policy in `config`, in place, and return it.
 
     Raises CommandError if the name is invalid, conflicts with `config`, or is missing for a durable.
@@ -156,7 +168,7 @@ def _complete(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict
     return config
 
 
-def _written(config: dict[str, Any], path: Path) -> Text:
+def _write_config(config: dict[str, Any], path: Path) -> Text:
     """Write the configuration to `path` as JSON and return a confirmation. Raises CommandError."""
     try:
         write_atomic(path, json.dumps(config, indent=2) + "\n")
@@ -165,21 +177,21 @@ def _written(config: dict[str, Any], path: Path) -> Text:
     return Text(f"The configuration is in {path}; nothing was made.", path=str(path), config=config)
 
 
-async def _put(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
+async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
     """Create the consumer and return its info, or update it if it exists and return the differences."""
     name = str(wanted.get("name", ""))
-    before = await maybe(api, stream, name) if name else None
+    before = await find_consumer(api, stream, name) if name else None
     if before is not None:
-        return await _update(api, stream, wanted, before)
-    created = await _create(api, stream, wanted, "create")
-    created = await calm(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, NEW)
+        return await _update_consumer(api, stream, wanted, before)
+    created = await _request_create(api, stream, wanted, "create")
+    created = await wait_for_replicas(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, CREATE_WAIT)
     result = Made(created)
-    result.notes += oddities(wanted, created["config"])
-    result.warn(*await _deaf(api, stream, created["config"]))
+    result.notes += describe_overrides(wanted, created["config"])
+    result.warn(*await _filter_warnings(api, stream, created["config"]))
     return result
 
 
-async def _create(api: Api, stream: str, config: dict[str, Any], action: str) -> dict[str, Any]:
+async def _request_create(api: Api, stream: str, config: dict[str, Any], action: str) -> dict[str, Any]:
     """Send CONSUMER.CREATE with `action` "create" or "update", and return the consumer info."""
     name = config.get("name", "")
     subject = f"CONSUMER.CREATE.{stream}.{name}" if name else f"CONSUMER.CREATE.{stream}"
@@ -188,10 +200,10 @@ async def _create(api: Api, stream: str, config: dict[str, Any], action: str) ->
         response["config"].setdefault("name", response["name"])
         return response
     except JetStreamError as e:
-        raise await missing(api, stream, str(name), e) from None
+        raise await explain_not_found(api, stream, str(name), e) from None
 
 
-async def _update(api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any]) -> Result:
+async def _update_consumer(api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any]) -> Result:
     """Update the consumer whose info is `before` to the configuration `wanted`; return the differences.
 
     An existing pause and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused.
@@ -203,37 +215,37 @@ async def _update(api: Api, stream: str, wanted: dict[str, Any], before: dict[st
     if reserved:
         wanted["metadata"] = {**reserved, **wanted.get("metadata", {})}
     try:
-        after = await _create(api, stream, wanted, "update")
+        after = await _request_create(api, stream, wanted, "update")
     except JetStreamError as e:
-        raise _refused(stream, name, wanted, old, e) from None
+        raise _update_error(stream, name, wanted, old, e) from None
     result = Change(
         f"Consumer {one_line(stream)} > {one_line(name)}",
         after,
-        changes(old, after["config"], FIELDS),
+        diff_configs(old, after["config"], FIELDS),
         FIELDS,
     )
     result.known = CONSUMER_INFO
-    result.notes += oddities(wanted, after["config"])
+    result.notes += describe_overrides(wanted, after["config"])
     if result.diff.keys() & {"filter_subject", "filter_subjects"}:
-        result.warn(*await _deaf(api, stream, after["config"]))
+        result.warn(*await _filter_warnings(api, stream, after["config"]))
     return result
 
 
-def _refused(
+def _update_error(
     stream: str, name: str, wanted: Mapping[str, Any], old: Mapping[str, Any], error: JetStreamError
 ) -> JetStreamError:
     """Return an error for a refused update that lists the requested changes and marks the immutable ones.
 
     If the refusal is not about an immutable field, return `error` unchanged.
     """
-    diff = changes(filled(old), filled(wanted), FIELDS)
-    immutable = sorted(diff.keys() & FIXED)
+    diff = diff_configs(with_server_defaults(old), with_server_defaults(wanted), FIELDS)
+    immutable = sorted(diff.keys() & IMMUTABLE_FIELDS)
     if bool(old.get("deliver_subject")) != bool(wanted.get("deliver_subject")):
         immutable.append("deliver_subject")
-    if not immutable and error.code != _CANNOT:
+    if not immutable and error.code != _CANNOT_UPDATE:
         return error
     parts = [
-        f"{field} {shown(a, FIELDS.get(field))} -> {shown(b, FIELDS.get(field))}"
+        f"{field} {format_config_value(a, FIELDS.get(field))} -> {format_config_value(b, FIELDS.get(field))}"
         + (" (cannot change)" if field in immutable else "")
         for field, (a, b) in sorted(diff.items())
     ]
@@ -249,7 +261,7 @@ def _refused(
     )
 
 
-async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
+async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
     """Return a list with one warning if a consumer filter can match no subject of the stream, else [].
 
     The server accepts such a consumer silently (measured).
@@ -260,7 +272,7 @@ async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
         stream_config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
         # filters match the transformed subjects
         stored = [] if stream_config.get("subject_transform") else stream_config.get("subjects")
-        for dead in matches_nothing(config, stored or []):
+        for dead in unmatched_filters(config, stored or []):
             subjects = ", ".join(map(one_line, stream_config["subjects"][:5]))
             return [
                 f"no message of {stream} can match the filter {one_line(dead)}: its subjects are {subjects}."
@@ -277,7 +289,7 @@ async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
         "The same request as for a new consumer, with the whole configuration and the action update. Where "
         "the consumer is in the stream does not change; fields that say where it began cannot."
     ),
-    wire=lambda context: _created(context, "update"),
+    wire=lambda context: _explain_create(context, "update"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -285,7 +297,7 @@ async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
 @switch("--force", "-f", help="accepted; nothing is asked here")
 @switch("--interactive", "-i", help="not possible here")
 @switch("--dry-run", help="show the difference and change nothing")
-@settings(EDITABLE)
+@config_options(EDITABLE_FLAGS)
 async def edit(
     context: Context,
     stream: str | None,
@@ -298,42 +310,42 @@ async def edit(
 ) -> Result:
     """Change some fields of a consumer and show the difference; the others stay as they are."""
     if interactive:
-        impossible(
-            "There is no editor behind the magic.", "Use flags, or the cell body: %%js consumer edit …"
-        )
+        refuse("There is no editor behind the magic.", "Use flags, or the cell body: %%js consumer edit …")
     base: dict[str, Any] = {}
     if context.body is not None:
-        base = read_config(context.body, FIELDS, "consumer")
+        base = parse_config(context.body, FIELDS, "consumer")
     elif config is not None:
-        base = read_file(config, FIELDS, "consumer")
+        base = read_config_file(config, FIELDS, "consumer")
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        before = await info(api, stream, consumer)
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        before = await fetch_consumer_info(api, stream, consumer)
         old: dict[str, Any] = before["config"]
         from_body = dict(base)
-        wanted = apply(flags, {**_kept(old, base, flags), **base})
+        wanted = apply_flags(flags, {**_retained_config(old, base, flags), **base})
         if context.body is not None:
-            agree(from_body, wanted, FIELDS)
+            check_no_conflict(from_body, wanted, FIELDS)
         if wanted.get("name", consumer) != consumer:
             raise CommandError(
                 "A consumer keeps its name.", command("%js consumer copy", stream, consumer, "NEW")
             )
         if dry_run:
-            diff = changes(filled(old), filled(wanted), FIELDS)
+            diff = diff_configs(with_server_defaults(old), with_server_defaults(wanted), FIELDS)
             result = Change(f"Consumer {one_line(stream)} > {one_line(consumer)}", before, diff, FIELDS)
             result.known = CONSUMER_INFO
             result.notes.append("nothing was changed (dry run).")
             result.exits(int(bool(diff)))
             return result
-        return await _update(api, stream, wanted, before)
+        return await _update_consumer(api, stream, wanted, before)
 
 
-def _kept(old: Mapping[str, Any], base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+def _retained_config(
+    old: Mapping[str, Any], base: Mapping[str, Any], flags: Mapping[str, Any]
+) -> dict[str, Any]:
     """Return a copy of the old configuration without the metadata and filters that an edit replaces.
 
     `filter_subject` and `filter_subjects` exclude each other, so both are dropped if `base` has either.
     """
-    config = but_metadata(old, flags)
+    config = drop_replaced_metadata(old, flags)
     if base.keys() & {"filter_subject", "filter_subjects"}:
         config.pop("filter_subject", None)
         config.pop("filter_subjects", None)
@@ -341,8 +353,8 @@ def _kept(old: Mapping[str, Any], base: Mapping[str, Any], flags: Mapping[str, A
 
 
 #: Fields that only a push consumer has, or only a pull consumer.
-_PUSHED = ("deliver_subject", "deliver_group", "idle_heartbeat", "flow_control", "rate_limit_bps")
-_PULLED = (
+_PUSH_FIELDS = ("deliver_subject", "deliver_group", "idle_heartbeat", "flow_control", "rate_limit_bps")
+_PULL_FIELDS = (
     "max_waiting", "max_batch", "max_expires", "max_bytes", "priority_groups", "priority_policy",
     "priority_timeout",
 )  # fmt: skip
@@ -353,32 +365,34 @@ _PULLED = (
     "cp",
     example="%js consumer copy ORDERS billing billing2 --max-deliver 3",
     why="The configuration of one consumer makes another, which begins anew.",
-    wire=lambda context: _created(context, "create"),
+    wire=lambda context: _explain_create(context, "create"),
 )
 @click.argument("stream")
 @click.argument("source")
 @click.argument("destination")
-@settings()
+@config_options()
 async def copy(context: Context, stream: str, source: str, destination: str, **flags: Any) -> Result:
     """Make a consumer with the configuration of another; flags change it."""
     check_name(stream, "stream")
     check_name(source, "consumer")
     check_name(destination, "consumer")
     async with context.jetstream() as api:
-        original = await info(api, stream, source)
-        excluded = _PUSHED if flags["pull"] else _PULLED if flags["target"] else ()
+        original = await fetch_consumer_info(api, stream, source)
+        excluded = _PUSH_FIELDS if flags["pull"] else _PULL_FIELDS if flags["target"] else ()
         config = {
             k: v
-            for k, v in but_metadata(original["config"], flags).items()
+            for k, v in drop_replaced_metadata(original["config"], flags).items()
             if k not in ("name", "durable_name", "pause_until", *excluded)
         }
         config["metadata"] = {k: v for k, v in config.get("metadata", {}).items() if k[:6] != "_nats."}
-        wanted = _complete(apply(flags, config), destination, flags["ephemeral"])
-        if await maybe(api, stream, destination) is not None:
+        wanted = _complete_config(apply_flags(flags, config), destination, flags["ephemeral"])
+        if await find_consumer(api, stream, destination) is not None:
             raise CommandError(
                 f"{stream} has a consumer {destination} already.", "Copy to a name that is free."
             )
-        created = await _create(api, stream, wanted, "create")
-        result = Made(await calm(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, NEW))
-        result.notes += oddities(wanted, created["config"])
+        created = await _request_create(api, stream, wanted, "create")
+        result = Made(
+            await wait_for_replicas(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, CREATE_WAIT)
+        )
+        result.notes += describe_overrides(wanted, created["config"])
         return result

@@ -11,21 +11,21 @@ import click
 
 from natslab._util.text import command, quoted
 from natslab.clients.jsapi import Api
-from natslab.commands.common.consumer_lookup import info
+from natslab.commands.common.consumer_lookup import fetch_consumer_info
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
 from natslab.commands.common.names import check_name
-from natslab.commands.common.protocol_lines import ask
-from natslab.commands.common.results import Result, one_line, plain, rows_text, with_headers
-from natslab.commands.consumer.manage import CONSUMER, named
-from natslab.commands.jobs.pull import SHORT, Ending, Pull, StreamMessage, answer
+from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.results import Result, escape_text, format_message, format_table, one_line
+from natslab.commands.consumer.manage import CONSUMER, consumer_path
+from natslab.commands.jobs.pull import SHORT_EXPIRY, Pull, PullOutcome, StreamMessage, send_ack
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.session import current_lab
 
 _PIN = ("Nats-Pin-Id",)  # differs from run to run
 HOLDER = "hold"  # name of the lab client that holds fetched messages
 
-_MOST = 100_000
+_MAX_COUNT = 100_000
 
 
 class Fetched(Result):
@@ -70,14 +70,14 @@ class Fetched(Result):
         """The stream sequence of each message."""
         return [m.seq for m in self.messages]
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the heading: how many messages arrived and how they were acknowledged, or why none did."""
         n = len(self.messages)
         amount = f"{n} message{'s' if n != 1 else ''}" if n else "No message"
         heading = f"{amount} from {one_line(self.consumer)} on {one_line(self.stream)}"
         if not n:
             return f"{heading}: {self.why}" if self.why else heading
-        singular, plural = _SAID.get(self.answer, ("", ""))
+        singular, plural = _ACTION_SUFFIXES.get(self.answer, ("", ""))
         return heading + (singular if n == 1 else plural or singular)
 
     @property
@@ -92,13 +92,13 @@ class Fetched(Result):
     def text(self) -> str:
         """Return the heading and a table of the messages, or with --raw only the payloads."""
         if self.raw and self.messages:
-            return "\n".join(plain(m.text) for m in self.messages)
-        return "\n\n".join([self._lead(), *([rows_text(*self.table())] if self.messages else [])])
+            return "\n".join(escape_text(m.text) for m in self.messages)
+        return "\n\n".join([self._caption(), *([format_table(*self.table())] if self.messages else [])])
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return the column names and a row per message: sequence, attempt, subject, payload, pending."""
         return ["Seq", "Attempt", "Subject", "Message", "Pending"], [
-            [str(m.seq), str(m.attempt), m.subject, with_headers(m, hide=_PIN), str(m.pending)]
+            [str(m.seq), str(m.attempt), m.subject, format_message(m, hide=_PIN), str(m.pending)]
             for m in self.messages
         ]
 
@@ -114,7 +114,7 @@ class Fetched(Result):
         }
 
 
-_SAID = {
+_ACTION_SUFFIXES = {
     "ack": (", acknowledged", ""),
     "nak": (", refused (nak): it comes again", ", refused (nak): they come again"),
     "term": (", terminated: it does not come again", ", terminated: they do not come again"),
@@ -125,16 +125,19 @@ _SAID = {
     "none": (", not answered", ""),
     "no acks": ("; this consumer wants no acks", ""),
 }
-_BODY = {"ack": b"", "nak": b"-NAK", "term": b"+TERM"}
+_ACK_BODIES = {"ack": b"", "nak": b"-NAK", "term": b"+TERM"}
 
 
-def _wire(context: Context) -> list[str]:
+def _explain_next(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, of the pull request and of each message's ack."""
     values = context.values
-    body: dict[str, Any] = {"batch": values["count"], "expires": round((values["wait"] or SHORT) * 1e9)}
+    body: dict[str, Any] = {
+        "batch": values["count"],
+        "expires": round((values["wait"] or SHORT_EXPIRY) * 1e9),
+    }
     if not values["wait"]:
         body["no_wait"] = True
-    lines = ask(f"CONSUMER.MSG.NEXT.{named(context)}", body)
+    lines = api_request_lines(f"CONSUMER.MSG.NEXT.{consumer_path(context)}", body)
     reply = "-NAK" if values["nak"] else "+TERM" if values["term"] else ""
     if values["hold"] or not (values["ack"] or reply):
         return lines
@@ -152,7 +155,7 @@ def _wire(context: Context) -> list[str]:
         "gives it up. Without an answer it comes again when the ack wait is over. When there is less than "
         "was asked for, the request ends with a status: 404, 408 or 409."
     ),
-    wire=_wire,
+    wire=_explain_next,
 )
 @click.argument("stream")
 @click.argument("consumer")
@@ -194,17 +197,17 @@ async def next_(
     check_name(consumer, "consumer")
     if sum((nak, term, hold)) > 1:
         raise CommandError("--nak, --term and --hold exclude each other.", "Use one of them.")
-    if count > _MOST:
-        raise CommandError(f"{count} messages at once are too many.", f"Fetch at most {_MOST:,}.")
+    if count > _MAX_COUNT:
+        raise CommandError(f"{count} messages at once are too many.", f"Fetch at most {_MAX_COUNT:,}.")
     if hold and context.lab_user:
         raise CommandError(
             "--hold keeps messages only for the lab's own login.", "Leave out --user, or use --no-ack."
         )
-    if hold and context.elsewhere:
+    if hold and context.is_external:
         raise CommandError("Only the lab can hold messages.", "Leave out --server, or --hold.")
     action = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"
     async with context.jetstream(HOLDER if hold else "you") as api:
-        state = await info(api, stream, consumer)
+        state = await fetch_consumer_info(api, stream, consumer)
         if state["config"].get("deliver_subject"):
             raise ClientError(
                 f"{consumer} is a push consumer: the server publishes its messages to "
@@ -215,47 +218,49 @@ async def next_(
             action = "no acks"
         result = Fetched(stream, consumer, count, raw)
         result.answer = action
-        max_wait = wait or (context.timeout if "timeout" in context.given else 0.0)
+        max_wait = wait or (context.timeout if "timeout" in context.explicit else 0.0)
         if state.get("pause_remaining", 0) > max_wait * 1e9:
             max_wait = 0.0
-        trace = context.trace.append if context.trace_on else (lambda _: None)
-        context.came = lambda: _open(result)
+        trace = context.trace.append if context.tracing else (lambda _: None)
+        context.describe_received = lambda: _describe_received(result)
         settles = action in ("ack", "term")  # these free slots below max_ack_pending
         deadline = time.monotonic() + max_wait
         remaining = max_wait
         while True:
             wanted = count - len(result)
             pull = Pull(
-                _room(state, wanted) if wait is None or settles else wanted,
-                max(remaining, SHORT),
+                _batch_size(state, wanted) if wait is None or settles else wanted,
+                max(remaining, SHORT_EXPIRY),
                 state["config"],
-                now=not (wait and max_wait),
+                no_wait=not (wait and max_wait),
                 group=group,
                 id=result.pin or pin,
                 min_pending=min_pending,
                 min_ack_pending=min_ack_pending,
                 priority=priority,
             )
-            with _holding(api.client, hold):
-                ending = await pull.run(api, stream, consumer, _keeper(result, action == "hold"), trace)
+            with _mark_holding(api.client, hold):
+                ending = await pull.run(
+                    api, stream, consumer, _make_collector(result, action == "hold"), trace
+                )
             result.pin = ending.pin or result.pin
             remaining = deadline - time.monotonic() if wait else 0.0
             if not settles or ending.status != 200 or len(result) >= count or remaining < 0:
                 break
-            await _say(result, action, context.timeout)
-        await _explain(api, result, ending, group, max(max_wait, SHORT))
+            await _send_acks(result, action, context.timeout)
+        await _record_ending(api, result, ending, group, max(max_wait, SHORT_EXPIRY))
         if result and result.why:
             result.notes.append(f"{result.why}.")
-        await _say(result, action, context.timeout)
+        await _send_acks(result, action, context.timeout)
         return result
 
 
-def _unanswered(result: Fetched) -> list[StreamMessage]:
+def _unacked_messages(result: Fetched) -> list[StreamMessage]:
     """Return the fetched messages whose ack, nak or term the server has not confirmed."""
     return result.messages[result.answered :]
 
 
-def _open(result: Fetched) -> str:
+def _describe_received(result: Fetched) -> str:
     """Return a sentence on the messages received before the server was lost; "" if there are none."""
     n = len(result)
     if not n:
@@ -271,7 +276,7 @@ def _open(result: Fetched) -> str:
     return f"{received} before, and no ack is known to have arrived: {it} {comes} again after the ack wait."
 
 
-def _room(state: dict[str, Any], count: int) -> int:
+def _batch_size(state: dict[str, Any], count: int) -> int:
     """Return `count`, capped at the consumer's free slots below max_ack_pending if it has any.
 
     The server stops delivering at max_ack_pending without sending a status (measured).
@@ -281,7 +286,7 @@ def _room(state: dict[str, Any], count: int) -> int:
     return min(count, free) if max_pending > 0 and free > 0 else count
 
 
-def _keeper(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[bool]]:
+def _make_collector(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[bool]]:
     """Return an async callback that appends each delivered message to `result` and returns False.
 
     With `hold`, the callback also registers the message as held in the current lab.
@@ -300,7 +305,7 @@ def _keeper(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[
 
 
 @contextlib.contextmanager
-def _holding(client: Any, hold: bool) -> Any:
+def _mark_holding(client: Any, hold: bool) -> Any:
     """Set `client.holds` during the block if `hold` is true, so it reports its deliveries as held.
 
     The flag stays set afterwards on the lab's HOLDER client.
@@ -316,20 +321,20 @@ def _holding(client: Any, hold: bool) -> Any:
         client.holds = before or getattr(client, "label", "") == HOLDER
 
 
-async def _say(result: Fetched, say: str, timeout: float) -> None:
+async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
     """Send `say` (ack, nak or term) for each unacknowledged message and record that in `result`.
 
     Other values do nothing. Only the last ack awaits confirmation, as the server handles them in order.
     Raises ClientError if that takes longer than `timeout` seconds.
     """
-    body = _BODY.get(say)
-    if body is None or not (unanswered := _unanswered(result)):
+    body = _ACK_BODIES.get(say)
+    if body is None or not (unanswered := _unacked_messages(result)):
         return
     *rest, last = unanswered
     for message in rest:
         await message.client.publish(message.reply, body)
         message.answer = say
-    if not await answer(last, body, timeout):
+    if not await send_ack(last, body, timeout):
         raise ClientError(
             f"The server did not take the {say} of {result.consumer} within {timeout:g} s.",
             "Was the consumer deleted or reset meanwhile? %js consumer info shows.",
@@ -338,7 +343,9 @@ async def _say(result: Fetched, say: str, timeout: float) -> None:
     result.answered = len(result)
 
 
-async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None, wait: float) -> None:
+async def _record_ending(
+    api: Api, result: Fetched, ending: PullOutcome, group: str | None, wait: float
+) -> None:
     """Set `result.status`, and `result.why` if fewer messages arrived than requested.
 
     Raises an error if the server rejected the pull, or the consumer was deleted before any delivery.
@@ -351,7 +358,7 @@ async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None,
     description = ending.said
     lowered = description.lower()
     if ending.status == 503:
-        await info(api, stream, consumer)  # raises an error that names what is missing
+        await fetch_consumer_info(api, stream, consumer)  # raises an error that names what is missing
         raise ClientError(f"JetStream does not answer for {consumer}.", "%natslab status shows the server.")
     if "deleted" in lowered:
         if not result.messages:
@@ -362,7 +369,7 @@ async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None,
         result.why = "then the consumer was deleted (409)"
         return
     if ending.status == 400:
-        raise await _bad_request(api, stream, consumer, group, description)
+        raise await _bad_request_error(api, stream, consumer, group, description)
     if ending.status == 409 and "exceeded" in lowered:
         raise ClientError(
             f"{consumer} refuses the request: {description} (409).",
@@ -374,14 +381,14 @@ async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None,
     if ending.status == 409:
         result.why = f"the server ended the request: {description} (409)"
         return
-    result.why = await _state(api, stream, consumer, ending, group, result, wait)
+    result.why = await _diagnose_shortfall(api, stream, consumer, ending, group, result, wait)
 
 
-async def _bad_request(
+async def _bad_request_error(
     api: Api, stream: str, consumer: str, group: str | None, description: str
 ) -> NatslabError:
     """Return the error for a pull rejected with status 400, naming a valid priority group if that was why."""
-    state = await info(api, stream, consumer)
+    state = await fetch_consumer_info(api, stream, consumer)
     groups = state["config"].get("priority_groups") or []
     if "group" in description.lower() and groups:
         problem = (
@@ -393,15 +400,15 @@ async def _bad_request(
     return ClientError(f"{consumer} refuses the request: {description} (400).", "Check the flags.")
 
 
-async def _state(
-    api: Api, stream: str, consumer: str, ending: Ending, group: str | None, result: Fetched, wait: float
+async def _diagnose_shortfall(
+    api: Api, stream: str, consumer: str, ending: PullOutcome, group: str | None, result: Fetched, wait: float
 ) -> str:
     """Fetch the consumer's info and return a phrase that explains why no more messages arrived.
 
     If max_ack_pending is reached and the pull ended without a status, sets status 408 on `ending` and
     `result`.
     """
-    state = await info(api, stream, consumer)
+    state = await fetch_consumer_info(api, stream, consumer)
     config = state["config"]
     max_pending = config.get("max_ack_pending", 0)
     code = f" ({ending.status})" if ending.status in (404, 408) else ""
@@ -412,7 +419,7 @@ async def _state(
             ending.status = result.status = 408
         return f"max_ack_pending is {max_pending}, and {state['num_ack_pending']} wait for their ack{code}"
     if state["num_pending"] == 0:
-        unacked = state["num_ack_pending"] - len(_unanswered(result))
+        unacked = state["num_ack_pending"] - len(_unacked_messages(result))
         if unacked > 0 and result.answer != "no acks":
             subject = "messages wait" if unacked != 1 else "message waits"
             return f"nothing new, and {unacked} {subject} for an ack{code}"

@@ -13,28 +13,28 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.clients.jsapi import Api
-from natslab.commands.common.consumer_lookup import consumers, info, pick
-from natslab.commands.common.consumer_lookup import names as names_of
+from natslab.commands.common.consumer_lookup import fetch_consumer_info, fetch_consumers, pick_consumer
+from natslab.commands.common.consumer_lookup import fetch_consumer_names as names_of
 from natslab.commands.common.context import Context
-from natslab.commands.common.expression import condition
-from natslab.commands.common.flags import DURATION, JSON, NUMBER, flag, switch, together
+from natslab.commands.common.expression import compile_condition
+from natslab.commands.common.flags import DURATION, JSON, NUMBER, combine_flags, flag, switch
 from natslab.commands.common.info import (
     CONSUMER_INFO,
     ConsumerInfo,
+    DetailedListing,
     Listing,
     Names,
     Pairs,
-    Reported,
-    consumer_state,
+    consumer_state_pairs,
 )
 from natslab.commands.common.names import pick_stream
-from natslab.commands.common.protocol_lines import ask
-from natslab.commands.common.registry import impossible
+from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.registry import refuse
 from natslab.commands.common.results import Result, one_line
-from natslab.commands.consumer.manage import CONSUMER, named, of_stream
+from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_argument
 from natslab.errors import CommandError
 
-_INFO = (
+_INFO_EXPLANATION = (
     "A consumer lives in the server: where it is in the stream, what it handed out and what was "
     "acknowledged. The server tells it in one answer."
 )
@@ -47,7 +47,7 @@ _SELECT = switch("--no-select", help="accepted; nothing is asked here")
     example="%js consumer ls ORDERS",
     records="",
     why="One request, answered in pages: the consumers of the stream.",
-    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
+    wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -60,10 +60,10 @@ async def ls(context: Context, stream: str | None, names: bool, no_select: bool)
         empty = f"{one_line(stream)} has no consumers."
         if names:
             return Names(await names_of(api, stream), empty)
-        return _listed(stream, await consumers(api, stream), empty)
+        return _make_listing(stream, await fetch_consumers(api, stream), empty)
 
 
-def _listed(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
+def _make_listing(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
     """Return a table of consumer infos with each one's description, mode and pending counts."""
     rows = [
         [
@@ -84,8 +84,8 @@ def _listed(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
     "nfo",
     example="%js consumer info ORDERS billing",
     records="",
-    why=_INFO,
-    wire=lambda context: ask(f"CONSUMER.INFO.{named(context)}"),
+    why=_INFO_EXPLANATION,
+    wire=lambda context: api_request_lines(f"CONSUMER.INFO.{consumer_path(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -94,8 +94,8 @@ def _listed(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
 async def info_(context: Context, stream: str | None, consumer: str | None, no_select: bool) -> ConsumerInfo:
     """Show how a consumer is configured and how far it is."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        return ConsumerInfo(await info(api, stream, consumer))
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        return ConsumerInfo(await fetch_consumer_info(api, stream, consumer))
 
 
 class ConsumerState(ConsumerInfo):
@@ -108,15 +108,15 @@ class ConsumerState(ConsumerInfo):
 
     def sections(self) -> dict[str, Pairs]:
         """Return one untitled section with the consumer's delivery state as (label, value) pairs."""
-        return {"": consumer_state(self)}
+        return {"": consumer_state_pairs(self)}
 
 
 @CONSUMER.verb(
     "state",
     example="%js consumer state ORDERS billing",
     records="",
-    why=_INFO,
-    wire=lambda context: ask(f"CONSUMER.INFO.{named(context)}"),
+    why=_INFO_EXPLANATION,
+    wire=lambda context: api_request_lines(f"CONSUMER.INFO.{consumer_path(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -125,8 +125,8 @@ class ConsumerState(ConsumerInfo):
 async def state(context: Context, stream: str | None, consumer: str | None, no_select: bool) -> ConsumerState:
     """Show how far a consumer is."""
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        return ConsumerState(await info(api, stream, consumer))
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        return ConsumerState(await fetch_consumer_info(api, stream, consumer))
 
 
 @CONSUMER.verb(
@@ -134,7 +134,7 @@ async def state(context: Context, stream: str | None, consumer: str | None, no_s
     example="%js consumer report ORDERS",
     records="",
     why="One request, answered in pages: every consumer of the stream with its counters.",
-    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
+    wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @switch("--raw", "-r", help="show bare numbers")
@@ -143,7 +143,7 @@ async def report(context: Context, stream: str | None, raw: bool, leaders: bool)
     """Show all consumers of a stream side by side."""
     async with context.jetstream() as api:
         stream = await pick_stream(api, stream, context.all)
-        infos = await consumers(api, stream)
+        infos = await fetch_consumers(api, stream)
     title = (
         f"Consumer report for {one_line(stream)} with {len(infos)} consumer{'s' if len(infos) != 1 else ''}"
     )
@@ -152,7 +152,9 @@ async def report(context: Context, stream: str | None, raw: bool, leaders: bool)
         "Ack Floor", "API Level", "Cluster",
     ]  # fmt: skip
     rows = [_report_row(c, raw) for c in infos]
-    return Reported(title, columns, rows, infos, CONSUMER_INFO, f"{one_line(stream)} has no consumers.")
+    return DetailedListing(
+        title, columns, rows, infos, CONSUMER_INFO, f"{one_line(stream)} has no consumers."
+    )
 
 
 def _report_row(details: dict[str, Any], raw: bool) -> list[str]:
@@ -169,11 +171,11 @@ def _report_row(details: dict[str, Any], raw: bool) -> list[str]:
         format_count(details["num_pending"], raw),
         format_count(details["ack_floor"]["stream_seq"], raw),
         config.get("metadata", {}).get("_nats.req.level", "0"),
-        _cluster(details.get("cluster") or {}),
+        _format_peers(details.get("cluster") or {}),
     ]
 
 
-def _cluster(cluster: dict[str, Any]) -> str:
+def _format_peers(cluster: dict[str, Any]) -> str:
     """Return the sorted server names of a RAFT group, the leader starred; without peers, only its name."""
     peers = [str(p["name"]) for p in cluster.get("replicas") or []]
     leader = cluster.get("leader", "")
@@ -183,7 +185,7 @@ def _cluster(cluster: dict[str, Any]) -> str:
 
 
 #: The flags that select consumers.
-filtering = together(
+filter_flags = combine_flags(
     switch("--pull", help="pull consumers"),
     switch("--push", help="push consumers"),
     switch("--bound", help="push consumers with a subscriber"),
@@ -206,19 +208,19 @@ filtering = together(
     example="%js consumer find ORDERS --ack-pending 10",
     records="",
     why="One request, answered in pages; the flags are applied here.",
-    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
+    wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
-@filtering
+@filter_flags
 @flag("--api-level", type=NUMBER, help="needs at least this API level")
 async def find(context: Context, stream: str | None, **flags: Any) -> Result:
     """Find the consumers of a stream that match all of the flags."""
     async with context.jetstream() as api:
-        stream, matches = await matching(api, stream, flags, context.all)
-    return _listed(stream, matches, f"No consumer of {one_line(stream)} matches.")
+        stream, matches = await find_consumers(api, stream, flags, context.all)
+    return _make_listing(stream, matches, f"No consumer of {one_line(stream)} matches.")
 
 
-async def matching(
+async def find_consumers(
     api: Api, stream: str | None, flags: dict[str, Any], all: bool = False
 ) -> tuple[str, list[dict[str, Any]]]:
     """Return the stream's name and the infos of its consumers that match all the filter flags.
@@ -237,11 +239,11 @@ async def matching(
     stream = await pick_stream(api, stream, all)
     now = datetime.datetime.now(datetime.UTC)
     filters = {"api_level": None, **flags}
-    online = [c for c in await consumers(api, stream) if c["num_pending"] is not None]
-    return stream, [c for c in online if _matches(c, filters, leader, now) != flags["invert"]]
+    online = [c for c in await fetch_consumers(api, stream) if c["num_pending"] is not None]
+    return stream, [c for c in online if _matches_flags(c, filters, leader, now) != flags["invert"]]
 
 
-def _matches(
+def _matches_flags(
     details: dict[str, Any], flags: dict[str, Any], leader: re.Pattern[str], now: datetime.datetime
 ) -> bool:
     """Return whether a consumer's info passes every filter flag that is set; --invert is not applied."""
@@ -258,8 +260,8 @@ def _matches(
         not flags["pinned"] or pinned,
         flags["leader"] is None or leader.search(cluster.get("leader", "")) is not None,
         flags["api_level"] is None or level >= flags["api_level"],
-        flags["idle"] is None or _age(last, now) >= flags["idle"],
-        flags["created"] is None or _age(details["created"], now) >= flags["created"],
+        flags["idle"] is None or _seconds_since(last, now) >= flags["idle"],
+        flags["created"] is None or _seconds_since(details["created"], now) >= flags["created"],
     ]
     tests += [
         flags[name] is None or details[field] <= flags[name]
@@ -268,13 +270,13 @@ def _matches(
         )
     ]  # fmt: skip
     if flags["expression"]:
-        predicate = condition(flags["expression"], ("config", "state", "info", "Info"))
+        predicate = compile_condition(flags["expression"], ("config", "state", "info", "Info"))
         tests.append(predicate({"config": config, "state": details, "info": details, "Info": details}))
     tests.append(flags["replicas"] is None or max(1, config.get("num_replicas", 1)) <= flags["replicas"])
     return all(tests)
 
 
-def _age(text: str, now: datetime.datetime) -> float:
+def _seconds_since(text: str, now: datetime.datetime) -> float:
     """Return the seconds from the RFC 3339 timestamp `text` to `now`."""
     return now.timestamp() - unix_time(text)
 
@@ -284,9 +286,9 @@ def _age(text: str, now: datetime.datetime) -> float:
 @click.argument("consumer", required=False)
 async def graph(context: Context, stream: str | None, consumer: str | None) -> Any:
     """Show the live picture of a consumer: what it handed out, and what became of it."""
-    if context.elsewhere:
-        impossible("Only the lab has pictures.", "Leave out --server.")
+    if context.is_external:
+        refuse("Only the lab has pictures.", "Leave out --server.")
     async with context.jetstream() as api:
-        stream, consumer = await pick(api, stream, consumer, context.all)
-        await info(api, stream, consumer)
+        stream, consumer = await pick_consumer(api, stream, consumer, context.all)
+        await fetch_consumer_info(api, stream, consumer)
     return context.lab.view("acks", stream, consumer)

@@ -7,30 +7,35 @@ from typing import Any
 import click
 
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.commands.common.consumer_lookup import info, maybe, missing, pick
+from natslab.commands.common.consumer_lookup import (
+    explain_not_found,
+    fetch_consumer_info,
+    find_consumer,
+    pick_consumer,
+)
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, STREAM_FLAGS, flag, seconds, switch
+from natslab.commands.common.flags import COUNT, DURATION, STREAM_FLAGS, flag, parse_seconds, switch
 from natslab.commands.common.names import check_name
-from natslab.commands.common.protocol_lines import ask
-from natslab.commands.common.registry import impossible
+from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.registry import refuse
 from natslab.commands.common.results import one_line
-from natslab.commands.consumer.manage import CONSUMER, named, of_stream
+from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_argument
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.stream_readers import (
-    Direct,
-    Ordered,
-    Pulled,
-    Pushed,
+    DirectReader,
+    OrderedReader,
+    PullReader,
+    PushReader,
     Reader,
-    Start,
-    since,
-    stream_of,
+    StartPosition,
+    find_stream,
+    start_time_option,
 )
 from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import CommandError
 
 #: The deliver policy for each flag of `sub` that sets a start position.
-_STARTS = {
+_START_POLICIES = {
     "start_sequence": "by_start_sequence",
     "all": "all",
     "new": "new",
@@ -38,7 +43,7 @@ _STARTS = {
     "since": "by_start_time",
     "last_per_subject": "last_per_subject",
 }
-_NOT_WITH = {
+_INCOMPATIBLE_FLAGS = {
     "inbox": "--inbox listens to a new subject, and no stream has it.",
     "match_replies": "--match-replies goes with requests, and a stream holds none.",
 }
@@ -46,28 +51,28 @@ _NOT_WITH = {
 _PULL = {"batch": 200, "expires": 5 * 10**9}
 
 #: The --explain text of `nats sub` with JetStream flags.
-WHY = (
+EXPLANATION = (
     "A stream is read through a consumer. Without --durable it is one of its own that acknowledges "
     "nothing, goes away afterwards, and is made anew after the last message if it breaks (ordered). "
     "--direct reads the stored messages without any consumer."
 )
 
 
-def wire(context: Context) -> list[str]:
+def explain_stream_sub(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, with which `nats sub` reads from a stream."""
     config = {"ack_policy": "none", "deliver_policy": "all"}
     return [
-        *ask(f"CONSUMER.CREATE.{of_stream(context)}", {"config": config}),
-        *ask(f"CONSUMER.MSG.NEXT.{of_stream(context)}.<its name>", _PULL),
+        *api_request_lines(f"CONSUMER.CREATE.{stream_argument(context)}", {"config": config}),
+        *api_request_lines(f"CONSUMER.MSG.NEXT.{stream_argument(context)}.<its name>", _PULL),
     ]
 
 
-def asked(flags: dict[str, Any]) -> bool:
+def has_stream_flags(flags: dict[str, Any]) -> bool:
     """Return whether any flag of `sub` is set that makes it read from a stream."""
     return any(flags[name] for name in STREAM_FLAGS)
 
 
-async def reader_for(
+async def make_reader(
     context: Context, subjects: tuple[str, ...], flags: dict[str, Any], limit: int, api: Api
 ) -> Reader:
     """Return the stream reader that the flags of `sub` select. Raises NatslabError for invalid flags.
@@ -75,17 +80,19 @@ async def reader_for(
     The reader stops requesting after `limit` messages (0: never). May create a durable consumer, and sets
     `flags["ack"]` to False if there is nothing to acknowledge.
     """
-    reader = await _reader(context, subjects, flags, api)
+    reader = await _select_reader(context, subjects, flags, api)
     reader.limit = 0 if flags["ignore_subject"] else limit
     return reader
 
 
-async def _reader(context: Context, subjects: tuple[str, ...], flags: dict[str, Any], api: Api) -> Reader:
+async def _select_reader(
+    context: Context, subjects: tuple[str, ...], flags: dict[str, Any], api: Api
+) -> Reader:
     """Validate the flags of `sub` and return a durable, direct or ordered reader for the stream.
 
     Sets `flags["ack"]` to False if there is nothing to acknowledge. Raises CommandError.
     """
-    for name, problem in _NOT_WITH.items():
+    for name, problem in _INCOMPATIBLE_FLAGS.items():
         if flags[name]:
             raise CommandError(problem, f"Leave out --{name.replace('_', '-')}.")
     stream, durable = flags["stream"], flags["durable"]
@@ -93,7 +100,7 @@ async def _reader(context: Context, subjects: tuple[str, ...], flags: dict[str, 
         raise CommandError(
             "subscribe needs a subject or --stream.", "For example: %nats sub --stream ORDERS --all"
         )
-    start = _start(subjects, flags)
+    start = _parse_start(subjects, flags)
     if stream:
         check_name(stream, "stream")
     if durable:
@@ -106,47 +113,49 @@ async def _reader(context: Context, subjects: tuple[str, ...], flags: dict[str, 
             "Readers of one --durable share its messages; or leave out --queue.",
         )
     if not stream:
-        stream = await stream_of(api, subjects)
+        stream = await find_stream(api, subjects)
     if durable:
-        return await _durable(context, api, stream, durable, start, flags)
-    reader = Direct(context, stream, start) if flags["direct"] else Ordered(context, stream, start)
+        return await _durable_reader(context, api, stream, durable, start, flags)
+    reader = (
+        DirectReader(context, stream, start) if flags["direct"] else OrderedReader(context, stream, start)
+    )
     flags["ack"] = False  # there is nothing to acknowledge
     return reader
 
 
-def _start(subjects: tuple[str, ...], flags: dict[str, Any]) -> Start:
+def _parse_start(subjects: tuple[str, ...], flags: dict[str, Any]) -> StartPosition:
     """Return the start position that the flags of `sub` select, by default all. Raises CommandError."""
-    given = [name for name in _STARTS if flags[name]]
+    given = [name for name in _START_POLICIES if flags[name]]
     if len(given) > 1:
         both = " and ".join(f"--{name.replace('_', '-')}" for name in given[:2])
         raise CommandError(f"{both} exclude each other.", "Use one of them.")
     name = given[0] if given else "all"
-    start = Start(_STARTS[name], subjects, flags["terminate_at_end"])
+    start = StartPosition(_START_POLICIES[name], subjects, flags["terminate_at_end"])
     if name == "start_sequence":
         text = str(flags[name])
         if not (text.isascii() and text.isdecimal() and 0 < int(text[:20]) < 2**63):
             raise CommandError(
                 f"--start-sequence: {one_line(text, 60)!r} is no sequence.", "It is a number from 1."
             )
-        start.more["opt_start_seq"] = int(text)
+        start.options["opt_start_seq"] = int(text)
     elif name == "since":
-        ago = seconds(flags[name])
+        ago = parse_seconds(flags[name])
         if ago is None:
             raise CommandError(
                 f"--since: {one_line(flags[name], 60)!r} is not a duration.", "Write 10m or 1h."
             )
-        start.more = since(ago)
+        start.options = start_time_option(ago)
     return start
 
 
-async def _durable(
-    context: Context, api: Api, stream: str, durable: str, start: Start, flags: dict[str, Any]
+async def _durable_reader(
+    context: Context, api: Api, stream: str, durable: str, start: StartPosition, flags: dict[str, Any]
 ) -> Reader:
     """Return a push or pull reader for the durable consumer, which is created if it does not exist.
 
     Sets `flags["ack"]` to False if the consumer takes no acks.
     """
-    state = await maybe(api, stream, durable)
+    state = await find_consumer(api, stream, durable)
     notes = []
     if state is None:
         config = {**start.config(), "name": durable, "durable_name": durable, "ack_policy": "explicit"}
@@ -156,10 +165,10 @@ async def _durable(
                 {"stream_name": stream, "config": config, "action": "create"},
             )
         except JetStreamError as e:
-            raise await missing(api, stream, durable, e) from None
+            raise await explain_not_found(api, stream, durable, e) from None
         notes.append(f"the durable consumer {durable} was made; it stays when this ends.")
     else:
-        if any(flags[name] for name in _STARTS):
+        if any(flags[name] for name in _START_POLICIES):
             notes.append(f"{durable} was there already and goes on where it was.")
         existing = state["config"]
         filters = existing.get("filter_subjects") or [existing.get("filter_subject")]
@@ -172,9 +181,9 @@ async def _durable(
         notes.append("without --ack nothing is acknowledged, and everything comes again.")
     reader: Reader
     if state["config"].get("deliver_subject"):
-        reader = Pushed(context, stream, durable, flags["queue"], start.at_end)
+        reader = PushReader(context, stream, durable, flags["queue"], start.at_end)
     else:
-        reader = Pulled(context, stream, durable, start.at_end)
+        reader = PullReader(context, stream, durable, start.at_end)
     reader.notes = notes
     return reader
 
@@ -186,7 +195,7 @@ async def _durable(
         "Of a pull consumer: pull requests, one after the other. Of a push consumer: a subscription to the "
         "subject to which the server publishes its messages. Each is acknowledged on its reply subject."
     ),
-    wire=lambda context: ask(f"CONSUMER.MSG.NEXT.{named(context)}", _PULL),
+    wire=lambda context: api_request_lines(f"CONSUMER.MSG.NEXT.{consumer_path(context)}", _PULL),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -221,20 +230,20 @@ async def sub(
 
     async def open_reader(api: Api) -> Reader:
         """Look up the consumer and return a push or pull reader for it; turn acks off if it takes none."""
-        source, name = await pick(api, stream, consumer, context.all)
-        config = (await info(api, source, name))["config"]
+        source, name = await pick_consumer(api, stream, consumer, context.all)
+        config = (await fetch_consumer_info(api, source, name))["config"]
         if config["ack_policy"] == "none":
             flags["ack"] = False
         reader: Reader
         if config.get("deliver_subject"):
-            reader = Pushed(context, source, name, deliver_group)
+            reader = PushReader(context, source, name, deliver_group)
         elif deliver_group is not None:
-            impossible(
+            refuse(
                 f"{name} is a pull consumer and has no queue group: everybody who asks shares it.",
                 "Leave out --deliver-group.",
             )
         else:
-            reader = Pulled(context, source, name)
+            reader = PullReader(context, source, name)
         reader.limit = handle.limit
         return reader
 

@@ -14,7 +14,7 @@ from natslab.clients.address import without_credentials
 from natslab.commands.common import locations
 from natslab.commands.common import stored_context as stored
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, JSON, flag, need_force, switch, together
+from natslab.commands.common.flags import FORCE, JSON, combine_flags, flag, require_force, switch
 from natslab.commands.common.info import Facts, Names
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Rows, Text, one_line
@@ -29,11 +29,11 @@ CONTEXT = NATS.group(
         "The selected one is for terminals: in a notebook a line goes to the lab unless it names a context."
     ),
 )
-_SECRET = ("password", "token", "user_seed", "user_jwt")
+_SECRET_FIELDS = ("password", "token", "user_seed", "user_jwt")
 _NAME = click.argument("name")
-_ANY = click.argument("name", required=False)
+_OPTIONAL_NAME = click.argument("name", required=False)
 _CONNECT = switch("--connect", help="try to connect with it")
-_SAVING = together(
+_SAVE_FLAGS = combine_flags(
     flag("--description", help="what it is, for the list"),
     switch("--select", help="select it"),
     switch("--embed", help="keep the content of credential files in it, not their names"),
@@ -48,32 +48,32 @@ _SAVING = together(
     records="",
 )
 @_NAME
-@_SAVING
+@_SAVE_FLAGS
 def add(context: Context, name: str, description: str | None, select: bool, embed: bool) -> Facts:
     """Keep the flags of the line that say where to connect and as whom, or change a context that is there."""
-    base = name if name in stored.names() else context.common.get("context")
+    base = name if name in stored.list_names() else context.common.get("context")
     settings = stored.load(base, or_file=base != name) if base else {}
-    return _save(context, name, settings, description, select, embed)
+    return _save_context(context, name, settings, description, select, embed)
 
 
 @CONTEXT.verb("copy", "cp", example="%nats context copy lab lab2 --user joe --password s3cret", records="")
 @click.argument("source")
 @_NAME
-@_SAVING
+@_SAVE_FLAGS
 def copy(
     context: Context, source: str, name: str, description: str | None, select: bool, embed: bool
 ) -> Facts:
     """Make a context from another, with the flags of the line changed."""
     settings = stored.load(source, or_file=True)
-    if name in stored.names():
+    if name in stored.list_names():
         raise CommandError(
             f"There is a context {one_line(name, 60)} already.",
             f"Take another name, or remove it: {command('%nats context rm', name, flags='-f')}",
         )
-    return _save(context, name, settings, description, select, embed)
+    return _save_context(context, name, settings, description, select, embed)
 
 
-def _save(
+def _save_context(
     context: Context, name: str, settings: dict[str, Any], description: str | None, select: bool, embed: bool
 ) -> Facts:
     """Merge the command's connection flags into `settings`, save them as context `name` and show it.
@@ -82,22 +82,24 @@ def _save(
     paths. Raises CommandError if two kinds of credentials are given.
     """
     flags = context.common
-    given = [kind for kind in stored.LOGINS if context.given & {*kind}]
+    given = [kind for kind in stored.LOGIN_FLAGS if context.explicit & {*kind}]
     if len(given) > 1:
         raise CommandError(
             f"--{given[0][0]} and --{given[1][0]} are two logins.", "A context has one: leave out the other."
         )
     if given:  # new credentials replace those of any other kind
-        settings |= {stored.FIELDS[key]: "" for kind in stored.LOGINS if kind not in given for key in kind}
+        settings |= {
+            stored.FIELDS[key]: "" for kind in stored.LOGIN_FLAGS if kind not in given for key in kind
+        }
         settings["nsc"] = ""
-        if context.given & stored.SHADOWED_BY_URL:
+        if context.explicit & stored.SHADOWED_BY_URL:
             # credentials in the URL would win
             settings["url"] = without_credentials(settings.get("url") or "")
     for key, field in stored.FIELDS.items():
-        if key in context.given or (key == "tlsfirst" and flags.get("tls_first")):
+        if key in context.explicit or (key == "tlsfirst" and flags.get("tls_first")):
             value = flags.get(key) or flags.get("tls_first")
             settings[field] = locations.stored_path(value) if isinstance(value, Path) else value
-    if "user" in context.given and not settings.get("password"):
+    if "user" in context.explicit and not settings.get("password"):
         # as in the CLI, a user without a password is a token
         settings["token"], settings["user"] = settings["user"], ""
     settings["url"] = settings.get("url") or stored.DEFAULT_URL
@@ -107,23 +109,23 @@ def _save(
         for flag_name in ("creds", "nkey", "jwt", "seed"):
             location = settings.get(field := stored.FIELDS[flag_name]) or ""
             scheme = locations.scheme_of(location)
-            if scheme == "file" or (location and not scheme and flag_name in stored.FILES):
+            if scheme == "file" or (location and not scheme and flag_name in stored.FILE_FLAGS):
                 content = locations.read(location, flag_name).encode()
                 settings[field] = stored.EMBEDDED + base64.b64encode(content).decode()
     stored.save(name, settings)
     if select:
         stored.select(name)
-    return _shown(name)
+    return _make_result(name)
 
 
 @CONTEXT.verb("ls", "list", "l", example="%nats context ls", records="")
 @switch("--completion", help="for the shell's completion", hidden=True)
 @JSON
 @switch("--names", help="only the names")
-def contexts(context: Context, completion: bool, names: bool) -> Names | Rows | Text:
+def list_contexts(context: Context, completion: bool, names: bool) -> Names | Rows | Text:
     """List the contexts; a star marks the selected one."""
     loaded, selected, notes = {}, stored.selected(), []
-    for name in stored.names():
+    for name in stored.list_names():
         try:
             loaded[name] = stored.load(name)
         except NatslabError as e:
@@ -143,7 +145,7 @@ def contexts(context: Context, completion: bool, names: bool) -> Names | Rows | 
         "Known Contexts",
         ["Name", "Description"],
         rows,
-        [{"name": name, **_without_secrets(settings)} for name, settings in loaded.items()],
+        [{"name": name, **_mask_secrets(settings)} for name, settings in loaded.items()],
         "There is no context.",
     )
     result.notes += notes
@@ -157,7 +159,7 @@ def rm(context: Context, name: str, force: bool) -> Text:
     """Remove a context."""
     if not stored.path_of(name).is_file():  # a damaged context can still be removed
         stored.load(name)
-    need_force(
+    require_force(
         force,
         f"This removes the context {one_line(name, 60)}.",
         command("%nats context rm", name, flags="-f"),
@@ -169,14 +171,16 @@ def rm(context: Context, name: str, force: bool) -> Text:
 
 
 @CONTEXT.verb("select", "switch", "set", example="%nats context select lab", records="")
-@_ANY
+@_OPTIONAL_NAME
 def select(context: Context, name: str | None) -> Facts:
     """Select the context that a terminal uses when a line names none."""
     if name is None:
-        raise CommandError("Which context?", f"%nats context select {'|'.join(stored.names()) or 'NAME'}")
+        raise CommandError(
+            "Which context?", f"%nats context select {'|'.join(stored.list_names()) or 'NAME'}"
+        )
     stored.load(name)
     stored.select(name)
-    return _shown(name)
+    return _make_result(name)
 
 
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")
@@ -199,29 +203,29 @@ def previous(context: Context) -> Facts:
 
 
 @CONTEXT.verb("info", "show", "v", "view", example="%nats context info lab", records="")
-@_ANY
+@_OPTIONAL_NAME
 @JSON
 @_CONNECT
 async def info(context: Context, name: str | None, connect: bool) -> Facts:
     """Show a context, without its secrets; the selected one when none is named."""
-    result = _shown(_named(name))
+    result = _make_result(_name_or_selected(name))
     if connect:
-        result.sections[""].append(("Connection", await _tried(_named(name)) or "OK"))
+        result.sections[""].append(("Connection", await _try_connect(_name_or_selected(name)) or "OK"))
     return result
 
 
 @CONTEXT.verb("validate", example="%nats context validate --connect", records="")
-@_ANY
+@_OPTIONAL_NAME
 @_CONNECT
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
     """Check one context or all: that their files are there, and with --connect that they let one in."""
     rows = []
-    for candidate in [name] if name else stored.names():
+    for candidate in [name] if name else stored.list_names():
         try:
-            probe = _line_for(candidate)
+            probe = _probe_context(candidate)
             probe.credentials()
             probe.tls_options()
-            problem = await _tried(candidate) if connect else ""
+            problem = await _try_connect(candidate) if connect else ""
         except NatslabError as e:
             problem = e.what
         rows.append([candidate, problem or "OK"])
@@ -233,7 +237,7 @@ async def validate(context: Context, name: str | None, connect: bool) -> Rows:
     return result
 
 
-def _named(name: str | None) -> str:
+def _name_or_selected(name: str | None) -> str:
     """Return `name`, or else the selected context's name. Raises CommandError if there is neither."""
     if not (resolved := name or stored.selected()):
         raise CommandError(
@@ -242,28 +246,28 @@ def _named(name: str | None) -> str:
     return resolved
 
 
-def _line_for(name: str) -> Context:
+def _probe_context(name: str) -> Context:
     """Return a command Context that connects with stored context `name` alone, with a 2 s timeout.
 
     Environment variables are ignored, so that their secrets are not sent to that server.
     """
-    flags = stored.flags_of(name, {}, environment=False)
+    flags = stored.load_flags(name, {}, environment=False)
     return Context("context", "nats context", {**flags, "timeout": 2.0}, None)
 
 
-async def _tried(name: str) -> str:
+async def _try_connect(name: str) -> str:
     """Connect with stored context `name` and return the error message, or "" on success."""
     try:
-        async with _line_for(name).client("natslab"):
+        async with _probe_context(name).client("natslab"):
             return ""
     except NatslabError as e:
         return e.what
 
 
-def _shown(name: str) -> Facts:
+def _make_result(name: str) -> Facts:
     """Load stored context `name` and return the command result that shows it with secrets masked."""
     settings = stored.load(name)
-    masked = _without_secrets(settings)
+    masked = _mask_secrets(settings)
     labels = {
         "description": "Description", "url": "Server URLs", "user": "Username", "password": "Password",
         "token": "Token", "creds": "Credentials", "user_jwt": "User JWT", "user_seed": "User Seed",
@@ -273,12 +277,12 @@ def _shown(name: str) -> Facts:
         "nsc": "NSC Lookup", "socks_proxy": "SOCKS5 Proxy",
     }  # fmt: skip
     pairs = [(label, str(masked[field])) for field, label in labels.items() if masked.get(field)]
-    result = _Shown({"": pairs}, {"name": name, **masked})
+    result = _ContextInfo({"": pairs}, {"name": name, **masked})
     result.heading = f"NATS Configuration Context {one_line(name, 60)}"
     return result
 
 
-class _Shown(Facts):
+class _ContextInfo(Facts):
     """A result that shows a stored context; only `cli_json` includes its secrets."""
 
     @property
@@ -291,10 +295,10 @@ class _Shown(Facts):
         return {"name": self.facts["name"], **stored.load(self.facts["name"])}
 
 
-def _without_secrets(settings: dict[str, Any]) -> dict[str, Any]:
+def _mask_secrets(settings: dict[str, Any]) -> dict[str, Any]:
     """Return a copy of a context's settings with passwords, tokens, seeds and embedded files masked."""
     return {
-        k: "****" if v and k in _SECRET
+        k: "****" if v and k in _SECRET_FIELDS
         else "embedded" if locations.scheme_of(v) == "data"
         else without_credentials(v, "****@") if v and k in ("url", "socks_proxy")
         else redact(v) if v and k in ("creds", "nkey")  # may be a seed instead of a path

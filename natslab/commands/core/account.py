@@ -10,7 +10,7 @@ from natslab._util.files import load_json
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.info import Facts
-from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import one_line
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
@@ -24,20 +24,20 @@ ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
     example="%nats account info",
     records="",
     why="Two requests: who am I ($SYS.REQ.USER.INFO), and what does my account use of JetStream.",
-    wire=lambda _: [*requested("$SYS.REQ.USER.INFO"), *requested("$JS.API.INFO")],
+    wire=lambda _: [*request_lines("$SYS.REQ.USER.INFO"), *request_lines("$JS.API.INFO")],
 )
 async def info(context: Context) -> Facts:
     """Show the account, its permissions, and what it uses of JetStream."""
     async with context.client() as client:
         server_info = getattr(client, "_server_info", {})
         reply = await request_user_info(
-            lambda: _ask(context, client, USER_INFO), server_info.get("server_id", "")
+            lambda: _request_json(context, client, USER_INFO), server_info.get("server_id", "")
         )
-        user = context.accounts.named(reply).get("data") or {}
+        user = context.account_names.named(reply).get("data") or {}
         prefix = (context.js_api_prefix or "").rstrip(".")
         domain = context.js_domain or context.domain
         api = prefix or (f"$JS.{domain}.API" if domain else "$JS.API")
-        js = await _ask(context, client, f"{api}.INFO")
+        js = await _request_json(context, client, f"{api}.INFO")
     fields: dict[str, Any] = {
         "user": user.get("user", ""),
         "account": user.get("account", ""),
@@ -67,10 +67,19 @@ async def info(context: Context) -> Facts:
     if js and "error" not in js:
         limits = js.get("limits") or {}
         sections["JetStream"] = [
-            ("Memory", f"{format_size(js.get('memory', 0))} of {_limit(limits.get('max_memory', -1))}"),
-            ("Storage", f"{format_size(js.get('storage', 0))} of {_limit(limits.get('max_storage', -1))}"),
-            ("Streams", f"{js.get('streams', 0)} of {_many(limits.get('max_streams', -1))}"),
-            ("Consumers", f"{js.get('consumers', 0)} of {_many(limits.get('max_consumers', -1))}"),
+            (
+                "Memory",
+                f"{format_size(js.get('memory', 0))} of {_format_size_limit(limits.get('max_memory', -1))}",
+            ),
+            (
+                "Storage",
+                f"{format_size(js.get('storage', 0))} of {_format_size_limit(limits.get('max_storage', -1))}",
+            ),
+            ("Streams", f"{js.get('streams', 0)} of {_format_count_limit(limits.get('max_streams', -1))}"),
+            (
+                "Consumers",
+                f"{js.get('consumers', 0)} of {_format_count_limit(limits.get('max_consumers', -1))}",
+            ),
         ]
         fields["jetstream"] = js
     else:
@@ -81,18 +90,18 @@ async def info(context: Context) -> Facts:
     return Facts(sections, fields)
 
 
-async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:
+async def _request_json(context: Context, client: Any, subject: str) -> dict[str, Any]:
     """Send an empty request to `subject` and return the reply's JSON object, recording both for --trace.
 
     Returns {} if there are no responders or the reply is not a JSON object.
     """
-    if context.trace_on:
+    if context.tracing:
         context.trace.append(f">>> {subject}: (nothing)")
     try:
         reply = await client.request(subject, b"", timeout=context.timeout)
     except nats.errors.NoRespondersError:
         return {}
-    if context.trace_on:
+    if context.tracing:
         context.trace.append(f"<<< {reply.data.decode('utf-8', 'replace')[:2000]}")
     try:
         content = load_json(reply.data)
@@ -101,11 +110,11 @@ async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:
     return content if isinstance(content, dict) else {}
 
 
-def _limit(number: int) -> str:
+def _format_size_limit(number: int) -> str:
     """Return a limit in bytes as a size with its unit, or "unlimited" if it is negative."""
     return "unlimited" if number < 0 else format_size(number)
 
 
-def _many(number: int) -> str:
+def _format_count_limit(number: int) -> str:
     """Return a limit as a number such as "1,000", or "unlimited" if it is negative."""
     return "unlimited" if number < 0 else f"{number:,}"

@@ -23,23 +23,23 @@ from natslab.errors import CommandError
 @flag("--save", type=FILE, help="write them to files in this folder, for the program `cheat`")
 def cheat(context: Context, label: str | None, list: bool, save: Path | None) -> Help | Names:
     """Show lines to copy: one for each verb of a group."""
-    catalogue.load()
+    catalogue.load_all()
     topics = {name: group for name, group in NATS.commands.items() if isinstance(group, Group)}
     if list:
         return Names([*topics])
     if save is not None:
         for name, group in topics.items():
-            _write(save / name, _lines(group, name, "nats"))
+            _write_sheet(save / name, _format_sheet(group, name, "nats"))
         return Help(f"{len(topics)} files are in {one_line(str(save), 200)}.")
     if label is None:
-        return Help("\n\n".join(_lines(group, name, "%nats") for name, group in topics.items()))
+        return Help("\n\n".join(_format_sheet(group, name, "%nats") for name, group in topics.items()))
     topic = NATS.find(label)
     if not isinstance(topic, Group):
         raise CommandError(f"There is no cheat for {one_line(label, 60)}.", available_hint(topics, limit=30))
-    return Help(_lines(topic, topic.name or "", "%nats"))
+    return Help(_format_sheet(topic, topic.name or "", "%nats"))
 
 
-def _lines(group: Group, name: str, prefix: str) -> str:
+def _format_sheet(group: Group, name: str, prefix: str) -> str:
     """Return each example of a group under a comment with its summary, using `prefix` for the magic."""
     return "\n\n".join(
         f"# {command.short_help}\n{command.example.replace('%nats', prefix).replace('%js', prefix)}"
@@ -48,7 +48,7 @@ def _lines(group: Group, name: str, prefix: str) -> str:
     )
 
 
-def _write(path: Path, text: str) -> None:
+def _write_sheet(path: Path, text: str) -> None:
     """Write the text to `path`, creating its folder if necessary. Raises CommandError."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -10,9 +10,9 @@ from natslab.clients.subject import check_subject
 from natslab.commands.common import shell_words
 from natslab.commands.common.body_templates import Template
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import many
-from natslab.commands.common.protocol_lines import INBOX, frame
-from natslab.commands.common.registry import EATEN, impossible, looks_eaten
+from natslab.commands.common.flags import multi_flag
+from natslab.commands.common.protocol_lines import INBOX, publish_lines
+from natslab.commands.common.registry import LOST_QUOTES_HINT, lost_json_quotes, refuse
 from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
 
@@ -49,24 +49,24 @@ class Outgoing:
         else:
             texts = [text]
         self.subject = subject
-        self._subject = self._template(subject, templates)
-        self._bodies = [self._template(t, templates) for t in texts]
-        self._headers = [(k, self._template(v, True)) for k, v in map(header_of, header)]
+        self._subject = self._compile(subject, templates)
+        self._bodies = [self._compile(t, templates) for t in texts]
+        self._headers = [(k, self._compile(v, True)) for k, v in map(parse_header, header)]
         if not self.constant_subject:
             # Each rendered subject is checked when it is sent; check the first one now.
             check_subject(self._subject.render(1))
         else:
             check_subject(subject)
-        if _CURLY.search(text) and not _is_json(text) and _is_json(_CURLY.sub('"', text)):
+        if _CURLY_QUOTE.search(text) and not _is_json(text) and _is_json(_CURLY_QUOTE.sub('"', text)):
             self.notes.append('it is no JSON: its quotes are curly, and JSON has straight ones, ".')
-        if body is not None and context.body is None and looks_eaten(body):
-            self.notes.append(f"{one_line(body, 60)} was sent. {EATEN}")
+        if body is not None and context.body is None and lost_json_quotes(body):
+            self.notes.append(f"{one_line(body, 60)} was sent. {LOST_QUOTES_HINT}")
 
-    def _template(self, text: str, enabled: bool) -> Template:
+    def _compile(self, text: str, enabled: bool) -> Template:
         """Return the text as a Template, a literal one unless `enabled`; unknown placeholders add a note."""
         template = Template(text if enabled else "")
         if not enabled:
-            template = _Fixed(text)
+            template = _Literal(text)
         for unknown in template.unknown:
             self.notes.append(f"{unknown} is no template of the CLI and was sent as it is.")
         return template
@@ -74,29 +74,29 @@ class Outgoing:
     @property
     def constant_subject(self) -> bool:
         """Whether the subject has no placeholders, so that all messages go to the same one."""
-        return self._subject.constant
+        return self._subject.is_constant
 
     @property
-    def constant(self) -> bytes | None:
+    def constant_payload(self) -> bytes | None:
         """The payload if it is the same for all messages; otherwise None."""
-        if len(self._bodies) == 1 and self._bodies[0].constant:
-            return shell_words.as_bytes(self._bodies[0].render(1))
+        if len(self._bodies) == 1 and self._bodies[0].is_constant:
+            return shell_words.encode_payload(self._bodies[0].render(1))
         return None
 
     @property
-    def per_count(self) -> int:
+    def body_count(self) -> int:
         """The number of payloads, each sent --count times: 1, or with `--send-on newline` one per line."""
         return len(self._bodies)
 
     def payloads(self, count: int) -> Iterator[bytes]:
         """Yield each payload `count` times, rendered for the message numbers 1 to `count`."""
         for template in self._bodies:
-            form = template.counting()
+            form = template.count_format()
             if form is not None:
                 placeholders = form.replace(b"%%", b"").count(b"%d")
                 yield from (form % ((n,) * placeholders) for n in range(1, count + 1))
             else:
-                yield from (shell_words.as_bytes(template.render(n)) for n in range(1, count + 1))
+                yield from (shell_words.encode_payload(template.render(n)) for n in range(1, count + 1))
 
     def messages(self, count: int) -> Iterator[tuple[str, bytes, Headers]]:
         """Yield (subject, payload, headers) `count` times for each payload, with the templates rendered."""
@@ -107,19 +107,19 @@ class Outgoing:
                     check_subject(subject)
                 yield (
                     subject,
-                    shell_words.as_bytes(template.render(n)),
+                    shell_words.encode_payload(template.render(n)),
                     {k: v.render(n) for k, v in self._headers},
                 )
 
     @property
-    def headers(self) -> Headers | None:
+    def constant_headers(self) -> Headers | None:
         """The headers if they are the same for all messages; None if they have placeholders."""
-        if all(v.constant for _, v in self._headers):
+        if all(v.is_constant for _, v in self._headers):
             return {k: v.render(1) for k, v in self._headers}
         return None
 
 
-_CURLY = re.compile("[“”„‟]")
+_CURLY_QUOTE = re.compile("[“”„‟]")
 
 
 def _is_json(text: str) -> bool:
@@ -131,7 +131,7 @@ def _is_json(text: str) -> bool:
     return True
 
 
-class _Fixed(Template):
+class _Literal(Template):
     """A Template that renders its text unchanged, ignoring placeholders."""
 
     def __init__(self, text: str) -> None:
@@ -139,10 +139,10 @@ class _Fixed(Template):
         self._pieces = [text]
 
 
-_KEY = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")
+_HEADER_NAME = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")
 
 
-def header_of(text: str) -> tuple[str, str]:
+def parse_header(text: str) -> tuple[str, str]:
     """Return the (name, value) of a `-H Name:value` argument. Raises CommandError if it is invalid."""
     key, colon, value = text.partition(":")
     key = key.strip()
@@ -150,7 +150,7 @@ def header_of(text: str) -> tuple[str, str]:
         raise CommandError(
             f"The header {one_line(text, 60)!r} needs a name, a colon and a value.", "Write -H Name:value"
         )
-    if not _KEY.fullmatch(key):
+    if not _HEADER_NAME.fullmatch(key):
         raise CommandError(
             f"{one_line(key, 60)!r} cannot be the name of a header.",
             "Use letters, digits and dashes: -H Order-Id:7",
@@ -160,7 +160,9 @@ def header_of(text: str) -> tuple[str, str]:
     return key, value.strip()
 
 
-def shown_message(context: Context, reply: str = "", headers: Sequence[tuple[str, str]] = ()) -> list[str]:
+def message_wire_lines(
+    context: Context, reply: str = "", headers: Sequence[tuple[str, str]] = ()
+) -> list[str]:
     """Return the protocol lines of the command's message for `--explain`, with `headers` after its own.
 
     If `reply` is INBOX, a SUB line for it comes first.
@@ -171,17 +173,19 @@ def shown_message(context: Context, reply: str = "", headers: Sequence[tuple[str
         text = Template(text).render(1)
     given = [tuple(part.strip() for part in h.split(":", 1)) for h in values["header"] if ":" in h]
     inbox = [f"SUB {INBOX} 1"] if reply == INBOX else []
-    return inbox + frame(values["subject"], reply, [*given, *headers], shell_words.as_bytes(text))
+    return inbox + publish_lines(
+        values["subject"], reply, [*given, *headers], shell_words.encode_payload(text)
+    )
 
 
 #: The --header flag, shared by all commands that send messages.
-HEADER = many("--header", "-H", help="add a header, as Name:value")
+HEADER = multi_flag("--header", "-H", help="add a header, as Name:value")
 
 
-def no_stdin(context: Context, force: bool, body: str | None) -> None:
+def check_force_stdin(context: Context, force: bool, body: str | None) -> None:
     """Raise CommandError for --force-stdin without a payload or cell body: a magic has no stdin."""
     if force and context.body is None and body is None:
-        impossible(
+        refuse(
             "There is no standard input behind the magic.",
             "Put the payload in the cell body: %%nats pub SUBJECT",
         )

@@ -19,14 +19,31 @@ from natslab.clients.client import Client as LabClient
 from natslab.clients.subject import check_subject
 from natslab.commands.common import shell_words
 from natslab.commands.common.body_templates import Template
-from natslab.commands.common.context import Context, error_after
-from natslab.commands.common.flags import COUNT, DURATION, FILE, NUMBER, Number, flag, many, several, switch
-from natslab.commands.common.protocol_lines import INBOX, value_of
-from natslab.commands.common.registry import EATEN, NATS, impossible, looks_eaten
+from natslab.commands.common.context import Context, new_error_since
+from natslab.commands.common.flags import (
+    COUNT,
+    DURATION,
+    FILE,
+    NUMBER,
+    Number,
+    flag,
+    multi_flag,
+    split_commas,
+    switch,
+)
+from natslab.commands.common.protocol_lines import INBOX, format_argument
+from natslab.commands.common.registry import LOST_QUOTES_HINT, NATS, lost_json_quotes, refuse
 from natslab.commands.common.results import Message, Reply, RoundTrips, Traced, one_line
 from natslab.commands.consumer import subscribe as streams
-from natslab.commands.core.message import HEADER, Headers, Outgoing, header_of, no_stdin, shown_message
-from natslab.commands.core.trace import follow
+from natslab.commands.core.message import (
+    HEADER,
+    Headers,
+    Outgoing,
+    check_force_stdin,
+    message_wire_lines,
+    parse_header,
+)
+from natslab.commands.core.trace import trace_message
 from natslab.commands.jobs import external_program
 from natslab.commands.jobs.event_listener import Events
 from natslab.commands.jobs.job import Answer, Handle, Replies, Report, Worker
@@ -36,20 +53,20 @@ from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import ClientError, CommandError, HandlerError, NoResponders, Timeout
 
 
-def _why(context: Context) -> str:
+def _subscribe_why(context: Context) -> str:
     """Return the `--explain` paragraph for `subscribe`, to a subject or to a stream."""
-    if streams.asked(context.values):
-        return streams.WHY
+    if streams.has_stream_flags(context.values):
+        return streams.EXPLANATION
     return (
         "The client tells the server what it wants to hear and gives the subscription a number (sid). From "
         "then on the server sends every message that matches; what was published before is not sent."
     )
 
 
-def _wire(context: Context) -> list[str]:
+def _subscribe_wire(context: Context) -> list[str]:
     """Return the protocol lines that `subscribe` would send, for `--explain`."""
-    if streams.asked(context.values):
-        return streams.wire(context)
+    if streams.has_stream_flags(context.values):
+        return streams.explain_stream_sub(context)
     group, count = context.values["queue"], context.values["count"]
     subjects = context.values["subjects"] or (INBOX,)
     lines = [f"SUB {one_line(s)} {group + ' ' if group else ''}{i}" for i, s in enumerate(subjects, 1)]
@@ -60,8 +77,8 @@ def _wire(context: Context) -> list[str]:
     "subscribe",
     "sub",
     example="%nats sub 'orders.>' --queue workers --count 10",
-    why=_why,
-    wire=_wire,
+    why=_subscribe_why,
+    wire=_subscribe_wire,
 )
 @click.argument("subjects", nargs=-1)
 @flag("--queue", help="join this queue group")
@@ -83,7 +100,7 @@ def _wire(context: Context) -> list[str]:
 @switch("--last-per-subject", help="read the last message of each subject")
 @switch("--terminate-at-end", "-T", help="end at the end of the stream, and wait for it")
 @flag("--stream", help="read this stream")
-@many("--ignore-subject", "-I", help="leave out messages on this subject")
+@multi_flag("--ignore-subject", "-I", help="leave out messages on this subject")
 @flag(
     "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
 )
@@ -99,7 +116,7 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
 
     h = %nats sub orders.new returns a handle at once: h.messages, h.count, h.wait(), h.stop().
     """
-    reads_stream = streams.asked(flags)
+    reads_stream = streams.has_stream_flags(flags)
     if not subjects and not flags["inbox"] and not reads_stream:
         raise CommandError("subscribe needs a subject.", "For example: %nats sub 'orders.>'")
     if subjects and flags["inbox"]:
@@ -107,15 +124,15 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     if flags["timestamp"] and flags["delta_time"]:
         raise CommandError("--timestamp and --delta-time exclude each other.", "Use one of them.")
     extra = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
-    if operator := shell_words.shell_sign(extra):
+    if operator := shell_words.find_shell_operator(extra):
         raise CommandError(
-            f"The {operator} would be one more subject.", shell_words.no_shell(operator), operator
+            f"The {operator} would be one more subject.", shell_words.shell_operator_hint(operator), operator
         )
-    flags["ignore_subject"] = several(flags["ignore_subject"])
+    flags["ignore_subject"] = split_commas(flags["ignore_subject"])
     for subject in (*subjects, *flags["ignore_subject"]):
         check_subject(subject, wildcards=True)
     group = flags["queue"] or ""
-    _check_group(group)
+    _check_queue_group(group)
     source = f"stream {one_line(flags['stream'])}" if flags["stream"] else "an inbox"
     label = f"sub {' '.join(map(one_line, subjects)) or source}" + (f" in group {group}" if group else "")
     limit = flags["count"] or 0
@@ -125,7 +142,7 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     else:
         handle = Subscribed(context, label, limit, flags)
     if reads_stream:
-        await handle.read(functools.partial(streams.reader_for, context, subjects, flags, limit))
+        await handle.read(functools.partial(streams.make_reader, context, subjects, flags, limit))
         result = await Rate(context, handle).go() if flags["graph"] else handle
         await handle.waited(flags["wait"], context.timeout if flags["terminate_at_end"] else None)
         return result
@@ -140,7 +157,7 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     return result
 
 
-def _check_group(group: str) -> None:
+def _check_queue_group(group: str) -> None:
     """Raise CommandError if a queue group's name has spaces or control characters, or is too long."""
     if group and (not group.isprintable() or " " in group or len(group) > 200):
         raise CommandError(f"{one_line(group, 60)!r} cannot be a queue group.", "Use a word without blanks.")
@@ -156,7 +173,7 @@ def _check_group(group: str) -> None:
         "answers publishes to that inbox. When nobody subscribes to the subject, the server itself answers "
         "with status 503."
     ),
-    wire=lambda line: shown_message(line, INBOX),
+    wire=lambda line: message_wire_lines(line, INBOX),
 )
 @click.argument("subject")
 @click.argument("body", required=False)
@@ -197,19 +214,17 @@ async def request(
     Fails at once when nobody subscribes to the subject (no responders), and after --timeout when
     nobody answers.
     """
-    no_stdin(context, force_stdin, body)
+    check_force_stdin(context, force_stdin, body)
     outgoing = Outgoing(context, subject, body, header, templates=templates, send_on=send_on)
     program = external_program.Program(translate) if translate else None
     if not wait:
-        impossible(
-            "A request without waiting is a publish.", f"%nats pub {quoted(subject)} … --reply SUBJECT"
-        )
+        refuse("A request without waiting is a publish.", f"%nats pub {quoted(subject)} … --reply SUBJECT")
     result = Reply(subject, [], [], raw, 0 if wait_for_empty else replies)
     async with context.client() as client:
         for target, payload, headers in outgoing.messages(count):
             before = client.last_error
             try:
-                async for message, took in answers(
+                async for message, took in request_replies(
                     context, client, target, payload, headers, replies, reply_timeout, wait_for_empty
                 ):
                     if program is not None:
@@ -222,19 +237,19 @@ async def request(
                     f"Start somebody who answers: %nats reply {quoted(one_line(target))} 'an answer'",
                 ) from None
             except (nats.errors.TimeoutError, TimeoutError):
-                if (error := error_after(client, before)) is not None:
+                if (error := new_error_since(client, before)) is not None:
                     raise error from None
-                raise _unanswered(context, target) from None
+                raise _timeout_error(context, target) from None
     if not result.replies:
-        raise _unanswered(context, subject)
-    missing = replies * count * outgoing.per_count - len(result.replies)
+        raise _timeout_error(context, subject)
+    missing = replies * count * outgoing.body_count - len(result.replies)
     if replies and missing > 0 and not wait_for_empty:
         result.notes.append(f"{len(result.replies)} of {len(result.replies) + missing} answers came in time.")
     result.notes += outgoing.notes
     return result
 
 
-def _unanswered(context: Context, subject: str) -> Timeout:
+def _timeout_error(context: Context, subject: str) -> Timeout:
     """Return the Timeout for a request to `subject` that has subscribers but got no reply."""
     return Timeout(
         f"Nobody answered the request on {one_line(subject)} within {context.timeout:g} s.",
@@ -242,7 +257,7 @@ def _unanswered(context: Context, subject: str) -> Timeout:
     )
 
 
-async def answers(
+async def request_replies(
     context: Context,
     client: Client,
     subject: str,
@@ -261,7 +276,7 @@ async def answers(
     started = time.monotonic()
     if replies == 1 and not until_empty:
         msg = await client.request(subject, payload, timeout=context.timeout, headers=headers or None)
-        yield _message(msg), time.monotonic() - started
+        yield _to_message(msg), time.monotonic() - started
         return
     if isinstance(client, LabClient) and not until_empty:
         times: list[float] = []
@@ -275,7 +290,7 @@ async def answers(
             heard=lambda: times.append(time.monotonic() - started),
         )
         for msg, took in zip(received, times, strict=True):
-            yield _message(msg), took
+            yield _to_message(msg), took
         return
     inbox = client.new_inbox()
     sub = await client.subscribe(inbox)
@@ -302,13 +317,13 @@ async def answers(
                     )
                 break
             count += 1
-            yield _message(msg), time.monotonic() - started
+            yield _to_message(msg), time.monotonic() - started
     finally:
         if not client.is_closed:
             await sub.unsubscribe()
 
 
-def _message(msg: Msg) -> Message:
+def _to_message(msg: Msg) -> Message:
     """Convert a nats-py Msg to a Message that arrived now."""
     return Message(msg.subject, msg.data, dict(msg.headers or {}), msg.reply, "", time.time())
 
@@ -317,7 +332,7 @@ def _reply_wire(context: Context) -> list[str]:
     """Return the protocol lines that `reply` would send, for `--explain`."""
     group, count = context.values["queue"], context.values["count"]
     return [
-        f"SUB {value_of(context, 'subject')} {group} 1".replace("  ", " "),
+        f"SUB {format_argument(context, 'subject')} {group} 1".replace("  ", " "),
         *([f"UNSUB 1 {count}"] if count else []),
         "(for each request) PUB <its reply subject> <bytes>",
     ]
@@ -363,7 +378,7 @@ async def reply(
     def handle(msg): return 'an answer'.
     """
     check_subject(subject, wildcards=True)
-    _check_group(queue)
+    _check_queue_group(queue)
     sources = [
         n
         for n, v in (
@@ -376,25 +391,25 @@ async def reply(
     ]
     if len(sources) > 1:
         raise CommandError(f"The answer is given twice: {sources[0]} and {sources[1]}.", "Use one of them.")
-    headers = [(k, Template(v, request=True)) for k, v in map(header_of, header)]
+    headers = [(k, Template(v, request=True)) for k, v in map(parse_header, header)]
     label = f"reply {one_line(subject)}" + (f" in group {queue}" if queue else "")
     notes: list[str] = []
     worker: Worker | None = None
     printed: list[str] = []
     if context.body is not None:
-        handler = Handler(context.body, context.names, printed.append)
+        handler = Handler(context.body, context.variables, printed.append)
         worker = Worker(f"natslab {subject[:40]}")
-        responder = _by_handler(handler, worker, headers)
+        responder = _handler_responder(handler, worker, headers)
     elif command is not None:
-        responder = _by_program(external_program.Program(command), headers)
+        responder = _program_responder(external_program.Program(command), headers)
     elif body:
         template = Template(body, request=True)
         notes += [f"{u} is no template of the CLI and is sent as it is." for u in template.unknown]
-        if looks_eaten(body):
-            notes.append(f"{one_line(body, 60)} is the answer. {EATEN}")
-        responder = _by_template(template, headers)
+        if lost_json_quotes(body):
+            notes.append(f"{one_line(body, 60)} is the answer. {LOST_QUOTES_HINT}")
+        responder = _template_responder(template, headers)
     else:
-        responder = _by_echo(headers)
+        responder = _echo_responder(headers)
     handle = Replies(context, label, count or 0, responder, sleep or 0.0)
     handle.worker, handle.output = worker, printed
     handle.notes += notes
@@ -403,11 +418,11 @@ async def reply(
     return handle
 
 
-Answering = Callable[[Message, int], Awaitable[Answer]]
-Templates = list[tuple[str, Template]]
+Responder = Callable[[Message, int], Awaitable[Answer]]
+HeaderTemplates = list[tuple[str, Template]]
 
 
-def _by_handler(handler: Handler, worker: Worker, headers: Templates) -> Answering:
+def _handler_responder(handler: Handler, worker: Worker, headers: HeaderTemplates) -> Responder:
     """Return a responder that replies with the result of the cell's handler, run on the worker thread.
 
     It sends no reply if the handler returns None.
@@ -416,12 +431,12 @@ def _by_handler(handler: Handler, worker: Worker, headers: Templates) -> Answeri
     async def respond(message: Message, n: int) -> Answer:
         """Run the handler for request `n`, and return (payload, headers), or None for no reply."""
         payload = await worker.call(lambda: handler(message))
-        return None if payload is None else (payload, _filled(headers, n, message))
+        return None if payload is None else (payload, _render_headers(headers, n, message))
 
     return respond
 
 
-def _by_program(program: external_program.Program, headers: Templates) -> Answering:
+def _program_responder(program: external_program.Program, headers: HeaderTemplates) -> Responder:
     """Return a responder that runs a program and replies with its output; a failure raises HandlerError."""
 
     async def respond(message: Message, n: int) -> Answer:
@@ -429,36 +444,42 @@ def _by_program(program: external_program.Program, headers: Templates) -> Answer
         code, output = await program.run(message.subject, message.data)
         if code != 0:
             raise HandlerError(
-                f"{program.words[0]} ended with code {code}: {one_line(output, 100)}",
+                f"{program.argv[0]} ended with code {code}: {one_line(output, 100)}",
                 "h.errors has them all.",
             )
-        return output, _filled(headers, n, message)
+        return output, _render_headers(headers, n, message)
 
     return respond
 
 
-def _by_template(template: Template, headers: Templates) -> Answering:
+def _template_responder(template: Template, headers: HeaderTemplates) -> Responder:
     """Return a responder that replies with the template, rendered for each request."""
 
     async def respond(message: Message, n: int) -> Answer:
         """Return (payload, headers) with the templates rendered for request `n`."""
-        return shell_words.as_bytes(template.render(n, message.text)), _filled(headers, n, message)
+        return shell_words.encode_payload(template.render(n, message.text)), _render_headers(
+            headers, n, message
+        )
 
     return respond
 
 
-def _by_echo(headers: Templates) -> Answering:
+def _echo_responder(headers: HeaderTemplates) -> Responder:
     """Return a responder that replies with the request's payload and headers, and a counter header."""
 
     async def respond(message: Message, n: int) -> Answer:
         """Return the request's payload and headers, plus the --header values and NATS-Reply-Counter."""
         # The CLI's echo adds this counter too.
-        return message.data, {**_filled(headers, n, message), **message.headers, "NATS-Reply-Counter": str(n)}
+        return message.data, {
+            **_render_headers(headers, n, message),
+            **message.headers,
+            "NATS-Reply-Counter": str(n),
+        }
 
     return respond
 
 
-def _filled(headers: Templates, n: int, message: Message) -> Headers:
+def _render_headers(headers: HeaderTemplates, n: int, message: Message) -> Headers:
     """Return the header templates as a dict, rendered for the request `message` with number `n`."""
     return {k: v.render(n, message.text) for k, v in headers}
 
@@ -466,7 +487,7 @@ def _filled(headers: Templates, n: int, message: Message) -> Headers:
 def _trace_wire(context: Context) -> list[str]:
     """Return the protocol lines that `trace` would send, for `--explain`."""
     trace_only = [] if context.values["deliver"] else [("Nats-Trace-Only", "true")]
-    return shown_message(context, headers=[("Nats-Trace-Dest", INBOX), *trace_only])
+    return message_wire_lines(context, headers=[("Nats-Trace-Dest", INBOX), *trace_only])
 
 
 @NATS.verb(
@@ -498,7 +519,7 @@ async def trace(
     outgoing = Outgoing(context, subject, payload, header, templates=False, send_on="eof")
     async with context.client() as client:
         target, data, headers = next(outgoing.messages(1))
-        result = await follow(context, client, target, data, headers, deliver=deliver)
+        result = await trace_message(context, client, target, data, headers, deliver=deliver)
     result.timestamps = timestamp
     return result
 
@@ -514,17 +535,17 @@ async def trace(
 async def rtt(context: Context, iterations: int) -> RoundTrips:
     """Measure round trips to the server; the times are in the result."""
     async with context.client() as client:
-        times = [await _round_trip(client, context.timeout) for _ in range(iterations)]
+        times = [await _measure_rtt(client, context.timeout) for _ in range(iterations)]
         info = getattr(client, "_server_info", {})
         url = f"nats://{client.connected_url.netloc.rpartition('@')[2]}" if client.connected_url else ""
-    server = info.get("server_name") if not context.elsewhere else context.where
-    result = RoundTrips(str(server or context.where), times)
+    server = info.get("server_name") if not context.is_external else context.target_name
+    result = RoundTrips(str(server or context.target_name), times)
     samples = [{"address": url, "rtt": round(1e9 * t), "url": url} for t in times]
     result.for_programs = [{"url": url, "results": samples}]
     return result
 
 
-async def _round_trip(client: Client, timeout: float) -> float:
+async def _measure_rtt(client: Client, timeout: float) -> float:
     """Send a PING and return the seconds until its PONG. Raises a nats-py error on timeout or close."""
     pong: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
     started = time.perf_counter()
@@ -572,7 +593,7 @@ def _events_wire(context: Context) -> list[str]:
 @switch("--js-metric", help="JetStream metrics")
 @switch("--js-advisory", help="JetStream advisories")
 @switch("--srv-advisory", default=True, help="what the server tells of connections")
-@many("--subjects", help="what is published on these subjects")
+@multi_flag("--subjects", help="what is published on these subjects")
 @flag("--stream", help="events that this stream has stored, and then new ones")
 @flag("--since", type=DURATION, help="with --stream: from so long ago")
 @flag("--count", type=COUNT, help="end after so many events")

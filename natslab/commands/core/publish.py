@@ -21,20 +21,26 @@ from natslab.clients.js_publish import (
     store_batch,
 )
 from natslab.clients.subject import check_subject
-from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.protocol_lines import INBOX
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Ack, Published, one_line
-from natslab.commands.core.message import HEADER, Outgoing, header_of, no_stdin, shown_message
+from natslab.commands.core.message import (
+    HEADER,
+    Outgoing,
+    check_force_stdin,
+    message_wire_lines,
+    parse_header,
+)
 from natslab.commands.core.schedule import Schedule
-from natslab.commands.core.trace import follow
+from natslab.commands.core.trace import trace_message
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.tape.subject import matches
 
-_BATCH = 100_000  # a batch stays in memory until it is stored; most servers allow 1,000
-BULK = 2000  # above this many, messages are sent at full speed and only counted
+_MAX_BATCH = 100_000  # a batch stays in memory until it is stored; most servers allow 1,000
+BULK_THRESHOLD = 2000  # above this many, messages are sent at full speed and only counted
 
 
 #: The `--explain` paragraph for each way of publishing.
@@ -62,9 +68,9 @@ _WHY = {
 }
 
 
-def _why(context: Context) -> str:
+def _publish_why(context: Context) -> str:
     """Return the `--explain` paragraph for a plain, JetStream, atomic or scheduled publish."""
-    scheduled = Schedule.of(context.values["subject"], context.values) is not None
+    scheduled = Schedule.from_flags(context.values["subject"], context.values) is not None
     if context.values["atomic"]:
         return _WHY["batch"]
     if scheduled:
@@ -72,15 +78,15 @@ def _why(context: Context) -> str:
     return _WHY["stored" if context.values["jetstream"] else "plain"]
 
 
-def _wire(context: Context) -> list[str]:
+def _publish_wire(context: Context) -> list[str]:
     """Return the protocol lines of the first message that `publish` would send, for `--explain`."""
     values = context.values
-    schedule = Schedule.of(values["subject"], values)
-    headers = [header_of(h) for h in schedule.header] if schedule is not None else []
+    schedule = Schedule.from_flags(values["subject"], values)
+    headers = [parse_header(h) for h in schedule.header] if schedule is not None else []
     if values["atomic"]:
         headers += [("Nats-Batch-Id", "…"), ("Nats-Batch-Sequence", "1"), ("Nats-Batch-Commit", "1")]
     to_stream = values["jetstream"] or values["atomic"] or schedule is not None
-    return shown_message(context, INBOX if to_stream else values["reply"] or "", headers)
+    return message_wire_lines(context, INBOX if to_stream else values["reply"] or "", headers)
 
 
 @NATS.verb(
@@ -88,8 +94,8 @@ def _wire(context: Context) -> list[str]:
     "pub",
     example="%nats pub orders.new 'order {{Count}}' --count 3 -H Region:eu",
     takes_body=True,
-    why=_why,
-    wire=_wire,
+    why=_publish_why,
+    wire=_publish_wire,
 )
 @click.argument("subject")
 @click.argument("body", required=False)
@@ -140,12 +146,12 @@ async def publish(
     again is a duplicate), Nats-Expected-Last-Sequence, Nats-Expected-Last-Subject-Sequence,
     Nats-Expected-Last-Msg-Id and Nats-Expected-Stream.
     """
-    planned = Schedule.of(subject, schedule)
+    planned = Schedule.from_flags(subject, schedule)
     if atomic and planned is not None:
         raise CommandError("A batch cannot be scheduled.", "Use --atomic or a --schedule flag, not both.")
     if atomic and sleep:
         raise CommandError("A batch waits for nothing between its messages.", "Leave out --sleep.")
-    no_stdin(context, force_stdin, body)
+    check_force_stdin(context, force_stdin, body)
     extra = () if planned is None else planned.header
     outgoing = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
     if reply:
@@ -155,37 +161,37 @@ async def publish(
                 "The stream answers to the reply subject, so it cannot be given with -J.",
                 "Leave out --reply.",
             )
-    total = count * outgoing.per_count
-    if atomic and total > _BATCH:
+    total = count * outgoing.body_count
+    if atomic and total > _MAX_BATCH:
         raise CommandError(
             f"{total:,} messages are too many for one batch.",
-            f"Send {_BATCH:,} at most, or leave out --atomic.",
+            f"Send {_MAX_BATCH:,} at most, or leave out --atomic.",
         )
     async with context.client() as client:
         before = client.last_error
         if dry_run:
             target, payload, headers = next(outgoing.messages(1))
-            preview = await follow(context, client, target, payload, headers, deliver=False)
+            preview = await trace_message(context, client, target, payload, headers, deliver=False)
             result = Published(target, 0, 0, preview=preview)
         elif atomic:
-            result = await _batch(context, client, outgoing, subject, count)
-            result.notes += await _unwanted(context, client, result)
+            result = await _publish_batch(context, client, outgoing, subject, count)
+            result.notes += await _no_interest_notes(context, client, result)
         elif jetstream or planned is not None:
-            result = await _stored(context, client, outgoing, subject, count, sleep)
+            result = await _publish_jetstream(context, client, outgoing, subject, count, sleep)
             result.plan = planned.words if planned is not None else ""
-            result.notes += await _unwanted(context, client, result)
+            result.notes += await _no_interest_notes(context, client, result)
         else:
-            sent = await _sent(client, outgoing, count, total, reply or "", sleep)
+            sent = await _publish_core(client, outgoing, count, total, reply or "", sleep)
             async with asyncio.timeout(context.timeout):
                 await sync(client)
-            if (error := error_after(client, before)) is not None:
+            if (error := new_error_since(client, before)) is not None:
                 raise error
             result = Published(subject, total, sent)
     result.notes += outgoing.notes
     return result
 
 
-async def _sent(
+async def _publish_core(
     client: Client, outgoing: Outgoing, count: int, total: int, reply: str, sleep: float | None
 ) -> int:
     """Publish the `total` messages without acks, and return the sum of their payload sizes in bytes.
@@ -193,15 +199,15 @@ async def _sent(
     `sleep` is the pause between messages, in seconds. The client is not flushed.
     """
     size = 0
-    headers = outgoing.headers
+    headers = outgoing.constant_headers
     if (
-        total > BULK
+        total > BULK_THRESHOLD
         and not sleep
         and isinstance(client, LabClient)
         and outgoing.constant_subject
         and headers is not None
     ):
-        constant = outgoing.constant
+        constant = outgoing.constant_payload
         if constant is not None:
             await client.publish_many(outgoing.subject, constant, count, reply, headers or None)
             return len(constant) * count
@@ -225,7 +231,7 @@ async def _sent(
     return size
 
 
-async def _stored(
+async def _publish_jetstream(
     context: Context, client: Client, outgoing: Outgoing, subject: str, count: int, sleep: float | None
 ) -> Published:
     """Publish the messages to JetStream, and return a Published with their acks.
@@ -242,36 +248,42 @@ async def _stored(
         target, payload, headers = next(messages)
         if number and sleep:
             await asyncio.sleep(sleep)
-        ack = await store(client, target, payload, headers or None, context.timeout, _heard(context))
+        ack = await store(
+            client, target, payload, headers or None, context.timeout, _make_trace_callback(context)
+        )
         size += len(payload)
         return ack
 
-    async for outcomes in send_in_groups(send, count * outgoing.per_count, sequential=bool(sleep)):
-        acks += [_ack(outcome) for outcome in outcomes if isinstance(outcome, PubAck)]
+    async for outcomes in send_in_groups(send, count * outgoing.body_count, sequential=bool(sleep)):
+        acks += [_to_ack(outcome) for outcome in outcomes if isinstance(outcome, PubAck)]
         for error in outcomes:
             if isinstance(error, ClientError):
-                raise _so_far(error, len(acks))
+                raise _add_stored_count(error, len(acks))
             if isinstance(error, BaseException):
                 raise error
     return Published(subject, len(acks), size, acks)
 
 
-async def _batch(context: Context, client: Client, outgoing: Outgoing, subject: str, count: int) -> Published:
+async def _publish_batch(
+    context: Context, client: Client, outgoing: Outgoing, subject: str, count: int
+) -> Published:
     """Publish all messages as one atomic batch, and return a Published with the commit's ack."""
     messages = list(outgoing.messages(count))
-    ack = await store_batch(client, messages, NUID().next().decode(), context.timeout, _heard(context))
+    ack = await store_batch(
+        client, messages, NUID().next().decode(), context.timeout, _make_trace_callback(context)
+    )
     size = sum(len(payload) for _, payload, _ in messages)
-    return Published(subject, len(messages), size, [_ack(ack)], batch=ack.batch)
+    return Published(subject, len(messages), size, [_to_ack(ack)], batch=ack.batch)
 
 
-async def _unwanted(context: Context, client: Client, sent: Published) -> list[str]:
+async def _no_interest_notes(context: Context, client: Client, sent: Published) -> list[str]:
     """Return, in a list, a note if an interest stream acked the message but has no consumer for it; else [].
 
     Requests the stream's info and consumers, in a lab only.
     """
-    if context.elsewhere:  # an external user may not be allowed to request stream info
+    if context.is_external:  # an external user may not be allowed to request stream info
         return []
-    api = context.api(client)
+    api = context.make_api(client)
     api.on_exchange = None
     with contextlib.suppress(NatslabError):
         config = (await api.call(f"STREAM.INFO.{sent.stream}"))["config"]
@@ -288,16 +300,16 @@ async def _unwanted(context: Context, client: Client, sent: Published) -> list[s
     return []
 
 
-def _heard(context: Context) -> ExchangeCallback | None:
+def _make_trace_callback(context: Context) -> ExchangeCallback | None:
     """Return a callback that appends each publish's subject and reply to the trace; None without --trace."""
 
     def record(subject: str, _payload: bytes, reply: bytes) -> None:
         context.trace.extend([f">>> {subject}", f"<<< {one_line(reply)}"])
 
-    return record if context.trace_on else None
+    return record if context.tracing else None
 
 
-def _so_far(error: ClientError, stored: int) -> ClientError:
+def _add_stored_count(error: ClientError, stored: int) -> ClientError:
     """Append to the error's hint how many messages were stored, if any were, and return the error."""
     if stored:
         count = f"{stored} message{'s' if stored != 1 else ''}"
@@ -307,6 +319,6 @@ def _so_far(error: ClientError, stored: int) -> ClientError:
     return error
 
 
-def _ack(ack: PubAck) -> Ack:
+def _to_ack(ack: PubAck) -> Ack:
     """Convert a PubAck to the Ack that a result exposes."""
     return Ack(ack.stream, ack.seq, ack.duplicate, ack.domain, ack.val)

@@ -9,11 +9,11 @@ from natslab._util.times import (
     parse_timestamp,
 )
 from natslab.clients.subject import check_subject
-from natslab.commands.common.flags import seconds
+from natslab.commands.common.flags import parse_seconds
 from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
 
-_WHEN = ("schedule_at", "schedule_after", "schedule_every", "schedule_cron")
+_TIMING_FLAGS = ("schedule_at", "schedule_after", "schedule_every", "schedule_cron")
 
 
 class Schedule:
@@ -32,9 +32,9 @@ class Schedule:
         self.words = f"{lead_in} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
 
     @classmethod
-    def of(cls, subject: str, flags: dict[str, Any]) -> Schedule | None:
+    def from_flags(cls, subject: str, flags: dict[str, Any]) -> Schedule | None:
         """Return the Schedule for the --schedule flags, or None without them. Raises CommandError."""
-        given = [name for name in _WHEN if flags.get(name)]
+        given = [name for name in _TIMING_FLAGS if flags.get(name)]
         dest, source, ttl = (flags.get(f"schedule_{n}") or "" for n in ("dest", "source", "ttl"))
         if not given:
             for name, value in (("dest", dest), ("source", source), ("ttl", ttl)):
@@ -59,11 +59,11 @@ class Schedule:
             )
         if source:
             check_subject(source)
-        rule, when = _rule(given[0], str(flags[given[0]]))
-        return cls(rule, when, dest, source, _ttl(ttl) if ttl else "")
+        rule, when = _parse_rule(given[0], str(flags[given[0]]))
+        return cls(rule, when, dest, source, _parse_ttl(ttl) if ttl else "")
 
 
-def _rule(name: str, text: str) -> tuple[str, str]:
+def _parse_rule(name: str, text: str) -> tuple[str, str]:
     """Return the Nats-Schedule header's value and a description, for the timing flag `name` and its value.
 
     Raises CommandError if the value is invalid.
@@ -78,47 +78,47 @@ def _rule(name: str, text: str) -> tuple[str, str]:
             )
         return text.strip(), f"by {' '.join(fields)}"
     if name == "schedule_at":
-        at = _time(text)
+        at = _parse_time(text)
         if at is None:
             raise CommandError(
                 f"{flag}: {one_line(text, 60)!r} is no time.", "Write it as 2026-12-31T23:59:59Z"
             )
-        return f"@at {_written(at)}", f"at {text.strip()}"
-    secs = seconds(text)
+        return f"@at {_format_time(at)}", f"at {text.strip()}"
+    secs = parse_seconds(text)
     if secs is None:
         raise CommandError(f"{flag}: {one_line(text, 60)!r} is not a duration.", "Write 30s, 5m or 1h30m.")
     if name == "schedule_every":
         if secs < 1:
             raise CommandError(f"{flag}: the shortest is 1s.", "Write for example: --schedule-every 1s")
-        return f"@every {_go(secs)}", f"every {text.strip()}"
-    return f"@at {_written(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
+        return f"@every {_go_duration(secs)}", f"every {text.strip()}"
+    return f"@at {_format_time(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
         f"after {text.strip()}"
     )
 
 
-def _ttl(text: str) -> str:
+def _parse_ttl(text: str) -> str:
     """Return --schedule-ttl as a Go duration or "never". Raises CommandError if invalid or below 1s."""
-    secs = seconds(text)
+    secs = parse_seconds(text)
     if text.strip() == "never":
         return "never"
     if secs is None or secs < 1:
         raise CommandError(
             f"--schedule-ttl: {one_line(text, 60)!r} is no lifetime.", "Write 1s or longer, or never."
         )
-    return _go(secs)
+    return _go_duration(secs)
 
 
-def _time(text: str) -> datetime.datetime | None:
+def _parse_time(text: str) -> datetime.datetime | None:
     """Return a timestamp as a datetime in UTC, or None if it is invalid."""
     at = parse_timestamp(text.strip())
     return at and at.astimezone(datetime.UTC)
 
 
-def _written(at: datetime.datetime) -> str:
+def _format_time(at: datetime.datetime) -> str:
     """Return a UTC datetime in RFC 3339 form, ending in "Z"."""
     return at.isoformat().replace("+00:00", "Z")
 
 
-def _go(secs: float) -> str:
+def _go_duration(secs: float) -> str:
     """Return seconds as a Go duration, such as "90s" or "1500ms"; the server does not accept days."""
     return f"{round(secs * 1000)}ms" if secs != int(secs) else f"{int(secs)}s"

@@ -16,16 +16,16 @@ from natslab._util.times import (
 )
 from natslab.clients.client import TRACE, TRACE_PREFIX
 from natslab.clients.client import Client as LabClient
-from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.results import Hop, Traced, one_line
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, Timeout
 
 _KINDS = {0: "client", 1: "route", 2: "gateway", 3: "system", 4: "leafnode", 5: "jetstream", 6: "account"}
-_ONLY = "Nats-Trace-Only"
+_TRACE_ONLY = "Nats-Trace-Only"
 
 
-async def follow(
+async def trace_message(
     context: Context, client: Client, subject: str, payload: bytes, headers: dict[str, str], *, deliver: bool
 ) -> Traced:
     """Publish one message with tracing, and return its path as the servers report it.
@@ -37,11 +37,11 @@ async def follow(
     version = str(client._server_info.get("version", ""))
     if major_minor(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
         raise ClientError(
-            f"{context.where} runs {one_line(version, 20)}, and tracing needs 2.11; nothing was sent.",
+            f"{context.target_name} runs {one_line(version, 20)}, and tracing needs 2.11; nothing was sent.",
             "Who subscribes to it: %nats account report connections",
         )
     if not deliver:
-        headers[_ONLY] = "true"
+        headers[_TRACE_ONLY] = "true"
     reports: asyncio.Queue[Msg] = asyncio.Queue()
 
     async def on_report(msg: Msg) -> None:
@@ -68,21 +68,21 @@ async def follow(
                 client.hub.reset_rates()  # after a burst it would be sent untraced, and so be delivered
             await client.publish(subject, payload, headers=headers or None)
             await sync(client)
-        if (error := error_after(client, before)) is not None:
+        if (error := new_error_since(client, before)) is not None:
             raise error
-        events = await _collect(reports, subject, context.timeout)
+        events = await _collect_reports(reports, subject, context.timeout)
     finally:
         if not listener.is_closed:
             await sub.unsubscribe()
     if context.attached is not None:
         context.attached.traces.tell(json.dumps(event).encode() for event in events)
-    traced = Traced(subject, hops(context.accounts.named(events)), deliver)
-    if not _complete(events):
+    traced = Traced(subject, parse_hops(context.account_names.named(events)), deliver)
+    if not _is_complete(events):
         traced.notes.append("a server on the way did not report in time.")
     return traced
 
 
-async def _collect(queue: asyncio.Queue[Msg], subject: str, timeout: float) -> list[dict[str, Any]]:
+async def _collect_reports(queue: asyncio.Queue[Msg], subject: str, timeout: float) -> list[dict[str, Any]]:
     """Return the decoded trace reports from the queue, once all have arrived or `timeout` seconds pass.
 
     Raises Timeout if none arrives, and ClientError for invalid JSON.
@@ -90,7 +90,7 @@ async def _collect(queue: asyncio.Queue[Msg], subject: str, timeout: float) -> l
     events: list[dict[str, Any]] = []
     try:
         async with asyncio.timeout(timeout):
-            while not _complete(events):
+            while not _is_complete(events):
                 try:
                     events.append(load_json((await queue.get()).data))
                 except ValueError:
@@ -104,21 +104,21 @@ async def _collect(queue: asyncio.Queue[Msg], subject: str, timeout: float) -> l
     return events
 
 
-def _complete(events: list[dict[str, Any]]) -> bool:
+def _is_complete(events: list[dict[str, Any]]) -> bool:
     """Return whether the first server, and each server that the message was forwarded to, has reported.
 
     The reports take different routes, so they arrive in any order.
     """
-    return any(not _path(e) for e in events) and len(events) > sum(int(e.get("hops", 0)) for e in events)
+    return any(not _hop_path(e) for e in events) and len(events) > sum(int(e.get("hops", 0)) for e in events)
 
 
-def _path(event: dict[str, Any]) -> list[int]:
+def _hop_path(event: dict[str, Any]) -> list[int]:
     """Return a report's Nats-Trace-Hop header as numbers ("1.2" -> [1, 2]); [] for the first server."""
     header = event.get("request", {}).get("header", {}).get("Nats-Trace-Hop", [""])[0]
     return [int(n) for n in header.split(".") if n.isdigit()]
 
 
-def hops(events: list[dict[str, Any]]) -> list[Hop]:
+def parse_hops(events: list[dict[str, Any]]) -> list[Hop]:
     """Convert the servers' trace reports to one list of Hops, each server after the one that sent to it.
 
     Servers list their recipients in any order, so those are sorted by name.
@@ -126,34 +126,36 @@ def hops(events: list[dict[str, Any]]) -> list[Hop]:
     start = min(
         (t for e in events for s in e.get("events", []) if (t := unix_time(s.get("ts"))) > 0), default=0.0
     )
-    names = {tuple(_path(event)): natural_key(event.get("server", {}).get("name", "")) for event in events}
+    names = {
+        tuple(_hop_path(event)): natural_key(event.get("server", {}).get("name", "")) for event in events
+    }
 
     def sort_key(event: dict[str, Any]) -> list[Any]:
         """Return the natural sort keys of the servers from the first one to this report's."""
-        path = _path(event)
+        path = _hop_path(event)
         return [names.get(tuple(path[:i]), ()) for i in range(len(path) + 1)]
 
     result: list[Hop] = []
     for event in sorted(events, key=sort_key):
-        depth = len(_path(event))
+        depth = len(_hop_path(event))
         server = event.get("server", {})
         steps = []
         for step in event.get("events", []):
-            hop = _hop(step, server.get("name", ""))
+            hop = _parse_hop(step, server.get("name", ""))
             hop.depth = depth
             hop.cluster = server.get("cluster", "") if hop.step == "in" else ""
             hop.at = max(0.0, unix_time(step.get("ts")) - start)
             steps.append(hop)
-        result += sorted(steps, key=_order)
+        result += sorted(steps, key=_hop_sort_key)
     return result
 
 
-_RANK = {"in": 0, "map": 1, "import": 2, "export": 2, "egress": 3, "store": 4}
+_STEP_ORDER = {"in": 0, "map": 1, "import": 2, "export": 2, "egress": 3, "store": 4}
 
 
-def _order(hop: Hop) -> tuple[Any, ...]:
+def _hop_sort_key(hop: Hop) -> tuple[Any, ...]:
     """Return a key that sorts a server's hops by step (in, map, import, egress, store), then by recipient."""
-    rank = _RANK[hop.step]
+    rank = _STEP_ORDER[hop.step]
     return (
         (rank, hop.to, hop.kind, natural_key(hop.name), hop.subject, hop.queue, hop.stream)
         if rank > 1
@@ -161,7 +163,7 @@ def _order(hop: Hop) -> tuple[Any, ...]:
     )
 
 
-def _hop(step: dict[str, Any], server: str) -> Hop:
+def _parse_hop(step: dict[str, Any], server: str) -> Hop:
     """Convert one event of a server's trace report to a Hop; an unknown type counts as egress."""
     kind = _KINDS.get(step.get("kind", 0), "client")
     error = str(step.get("error", ""))

@@ -11,13 +11,13 @@ from natslab._util.text import format_size
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATS
-from natslab.commands.common.report import bar
+from natslab.commands.common.report import text_bar
 from natslab.commands.common.results import Message, Rows, one_line
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.rate import Rate
 
 #: The kind of message for each subject prefix; the first match wins.
-_KINDS = {
+_KIND_BY_PREFIX = {
     "$NRG.": "RAFT",
     "$JSC.": "JetStream cluster",
     "$JS.ACK.": "JetStream acks",
@@ -28,7 +28,7 @@ _KINDS = {
 }
 
 
-class _Counted(Handle):
+class _TrafficCounter(Handle):
     """A subscription that keeps no messages, only their count (`kinds`) and bytes (`sizes`) by kind."""
 
     def __init__(self, context: Context, subjects: str) -> None:
@@ -36,10 +36,12 @@ class _Counted(Handle):
         self.kinds: Counter[str] = Counter()
         self.sizes: Counter[str] = Counter()
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Add a message to the total count, and to the count and bytes of its kind."""
         default = "requests" if message.reply else "messages"
-        kind = next((name for prefix, name in _KINDS.items() if message.subject.startswith(prefix)), default)
+        kind = next(
+            (name for prefix, name in _KIND_BY_PREFIX.items() if message.subject.startswith(prefix)), default
+        )
         self.count += 1
         self.kinds[kind] += 1
         self.sizes[kind] += len(message.data)
@@ -48,16 +50,16 @@ class _Counted(Handle):
 class Traffic(Rate):
     """A live table of message counts and rates, with one row per kind of message."""
 
-    heard: _Counted
+    heard: _TrafficCounter
 
-    def __init__(self, context: Context, counter: _Counted) -> None:
+    def __init__(self, context: Context, counter: _TrafficCounter) -> None:
         super().__init__(context, counter)
-        self._earlier = time.monotonic(), Counter[str]()
+        self._previous = time.monotonic(), Counter[str]()
 
-    def _rows(self) -> Rows:
+    def _sample(self) -> Rows:
         """Return a table of each kind's totals and its rate since the last call; start a new interval."""
-        (since, before), kinds = self._earlier, self.heard.kinds
-        self._earlier = time.monotonic(), kinds.copy()
+        (since, before), kinds = self._previous, self.heard.kinds
+        self._previous = time.monotonic(), kinds.copy()
         rates = {kind: (n - before[kind]) / max(1.0, time.monotonic() - since) for kind, n in kinds.items()}
         rows = [
             [
@@ -65,7 +67,7 @@ class Traffic(Rate):
                 f"{kinds[kind]:,}",
                 format_size(self.heard.sizes[kind]),
                 f"{rate:,.0f}",
-                bar(rate, max(rates.values())),
+                text_bar(rate, max(rates.values())),
             ]
             for kind, rate in sorted(rates.items())
         ]
@@ -81,7 +83,7 @@ async def traffic(context: Context, subjects: str) -> Traffic:
     It subscribes: meanwhile a request to nobody on these subjects times out instead of being refused.
     """
     check_subject(subjects, wildcards=True)
-    counter = _Counted(context, subjects)
+    counter = _TrafficCounter(context, subjects)
     await counter.begin([subjects], "")
     result = Traffic(context, counter)
     await result.go()

@@ -13,14 +13,14 @@ from nats.aio.msg import Msg
 from natslab._util.escaping import escape_json, json_text
 from natslab.clients.jsapi import Api
 from natslab.commands.common import client_errors
-from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.results import Message, one_line
 from natslab.commands.jobs.job import Handle, next_name, sync
-from natslab.commands.jobs.stream_readers import Ordered, Reader, Start, since
+from natslab.commands.jobs.stream_readers import OrderedReader, Reader, StartPosition, start_time_option
 from natslab.errors import CommandError
 
-_SERVER = ("$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR")
-_WORDS = {
+_SERVER_SUBJECTS = ("$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR")
+_EVENT_LABELS = {
     "io.nats.server.advisory.v1.client_connect": "connected",
     "io.nats.server.advisory.v1.client_disconnect": "disconnected",
 }
@@ -33,7 +33,7 @@ class Events(Handle):
         super().__init__(context, "events", "events", flags["count"] or 0)
         self._flags = flags
         self._pattern = pattern
-        self._undo: list[Any] = []
+        self._event_subs: list[Any] = []
 
     async def listen(self) -> None:
         """Subscribe to the events that the flags select, wait for the servers, and register the job.
@@ -41,14 +41,14 @@ class Events(Handle):
         With --stream, read stored events instead. Raises CommandError if the flags conflict or select
         nothing.
         """
-        context, flags = self._place, self._flags
+        context, flags = self._context, self._flags
         prefix = (context.js_event_prefix or "$JS.EVENT").rstrip(".")
         account: list[str] = []
         if flags["js_advisory"] or flags["all"]:
             account.append(f"{prefix}.ADVISORY.>")
         if flags["js_metric"] or flags["all"]:
             account.append(f"{prefix}.METRIC.>")
-        system = list(_SERVER) if flags["srv_advisory"] or flags["all"] else []
+        system = list(_SERVER_SUBJECTS) if flags["srv_advisory"] or flags["all"] else []
         extra = list(flags["subjects"])
         if flags["stream"]:
             if account or extra:
@@ -56,70 +56,74 @@ class Events(Handle):
                     "--stream reads events that were stored, and the other flags listen to new ones.",
                     "Leave out --js-advisory, --js-metric, --all and --subjects.",
                 )
-            await self._from_stream(flags["stream"], flags["since"])
+            await self._read_stream(flags["stream"], flags["since"])
             return
         if not (account or system or extra):
             raise CommandError(
                 "No events were chosen.", "Choose some: --js-advisory, --js-metric, --srv-advisory or --all"
             )
-        self.name = context.name(next_name(context.session, "events"))
+        self.name = context.client_name(next_name(context.session, "events"))
         try:
             # it receives what that user may receive
-            if context.elsewhere or context.lab_user or context.lab_token:
-                self._client = await context.open(self.name, **self._for_ever())
-                await self._on(self._client, [*system, *account, *extra], str)
+            if context.is_external or context.lab_user or context.lab_token:
+                self._client = await context.connect(self.name, **self._reconnect_options())
+                await self._subscribe_events(self._client, [*system, *account, *extra], str)
             else:
-                context.alive()
+                context.require_running()
                 fleet = context.lab.fleet
                 # Reuse natslab's connections, because a new one would itself cause a connect event.
                 if system:
-                    await self._on(await fleet.system(), system, str)
+                    await self._subscribe_events(await fleet.system(), system, str)
                 if account:
                     watcher = await fleet.watcher()
-                    await self._on(watcher, [f"A.{s}" for s in account], lambda s: s.removeprefix("A."))
+                    await self._subscribe_events(
+                        watcher, [f"A.{s}" for s in account], lambda s: s.removeprefix("A.")
+                    )
                 if extra:
-                    self._client = await context.open(self.name, **self._for_ever())
-                    await self._on(self._client, extra, str)
+                    self._client = await context.connect(self.name, **self._reconnect_options())
+                    await self._subscribe_events(self._client, extra, str)
         except BaseException:
             await asyncio.shield(self.finish("it could not begin"))
             raise
         self.register()
 
-    async def _from_stream(self, stream: str, ago: float | None) -> None:
+    async def _read_stream(self, stream: str, ago: float | None) -> None:
         """Start reading the events stored in `stream`, from `ago` seconds ago or, if None, from the first."""
-        start = Start("all" if ago is None else "by_start_time")
-        start.more = {} if ago is None else since(ago)
+        start = StartPosition("all" if ago is None else "by_start_time")
+        start.options = {} if ago is None else start_time_option(ago)
 
         async def make_reader(_api: Api) -> Reader:
-            return Ordered(self._place, stream, start)
+            return OrderedReader(self._context, stream, start)
 
         await self.read(make_reader)
 
-    async def _read(self, message: Message) -> None:
+    async def _accept(self, message: Message) -> None:
         """Pass a message on to be stored only if its payload matches --filter."""
         if self._pattern.search(message.text):
-            await super()._read(message)
+            await super()._accept(message)
 
-    async def _on(self, client: Client, subjects: list[str], rename: Callable[[str], str]) -> None:
+    async def _subscribe_events(
+        self, client: Client, subjects: list[str], rename: Callable[[str], str]
+    ) -> None:
         """Subscribe `client` to `subjects` and wait for the server; `rename` maps each event's subject.
 
         Raises NatslabError if the server refuses.
         """
 
         async def on_event(msg: Msg) -> None:
-            await self._read(Message(rename(msg.subject), msg.data, pattern=msg.subject))
+            await self._accept(Message(rename(msg.subject), msg.data, pattern=msg.subject))
 
         before = client.last_error
         for subject in subjects:
-            self._undo.append(await client.subscribe(subject, cb=on_event))
-        async with asyncio.timeout(self._place.timeout):
+            self._event_subs.append(await client.subscribe(subject, cb=on_event))
+        async with asyncio.timeout(self._context.timeout):
             await sync(client)
-        if (error := error_after(client, before)) is not None:
-            raise client_errors.sentence(error, doing="events", where=self._place.where)
+        if (error := new_error_since(client, before)) is not None:
+            raise client_errors.translate_error(error, action="events", server=self._context.target_name)
 
     async def finish(self, why: str) -> None:
         """Unsubscribe and end the job, with `why` as the reason. Call it on natslab's loop."""
-        subs, self._undo = self._undo, []
+        subs, self._event_subs = self._event_subs, []
         for sub in subs:
             try:
                 async with asyncio.timeout(1.0):
@@ -131,15 +135,15 @@ class Events(Handle):
     def printed(self, message: Message, number: int) -> bytes:
         """Return an event as a terminal prints it: JSON with --json or --cloudevent, else a numbered line."""
         if self._flags["cloudevent"]:
-            return json_text(self._decoded(message)).encode()
+            return json_text(self._decode(message)).encode()
         return escape_json(message.text).encode() if self.shown_as_json else super().printed(message, number)
 
     @property
     def events(self) -> list[dict[str, Any]]:
         """The received events as dicts; with --cloudevent, as CloudEvents."""
-        return [self._decoded(message) for message in self.messages]
+        return [self._decode(message) for message in self.messages]
 
-    def _decoded(self, message: Message) -> dict[str, Any]:
+    def _decode(self, message: Message) -> dict[str, Any]:
         """Return a message's event as a dict ({"data": text} if not a JSON object), or as a CloudEvent."""
         try:
             event = message.json()
@@ -147,13 +151,13 @@ class Events(Handle):
             event = None
         if not isinstance(event, dict):
             event = {"data": message.text}
-        return _cloud_event(event) if self._flags["cloudevent"] else event
+        return _to_cloud_event(event) if self._flags["cloudevent"] else event
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the heading "events: N events"."""
         return f"events: {self.count} event{'s' if self.count != 1 else ''}"
 
-    def _row(self, message: Message, _number: int) -> list[str]:
+    def _format_row(self, message: Message, _number: int) -> list[str]:
         """Return two cells for an event: its type, and the client, stream or consumer that it concerns."""
         try:
             event = message.json()
@@ -166,7 +170,9 @@ class Events(Handle):
         if message.subject.endswith(".CLIENT.AUTH.ERR"):
             label = "login refused"
         else:
-            label = _WORDS.get(kind, kind.rsplit(".", 1)[-1].replace("_", " ") or one_line(message.subject))
+            label = _EVENT_LABELS.get(
+                kind, kind.rsplit(".", 1)[-1].replace("_", " ") or one_line(message.subject)
+            )
         client_name = [str(client.get("name") or "a client without a name")] if client else []
         details = [
             f"{k} {event[k]}"
@@ -182,7 +188,7 @@ class Events(Handle):
         return self.events
 
 
-def _cloud_event(event: dict[str, Any]) -> dict[str, Any]:
+def _to_cloud_event(event: dict[str, Any]) -> dict[str, Any]:
     """Return the event in a CloudEvents 1.0 envelope, with the field values that the nats CLI uses."""
     kind = str(event.get("type", ""))
     parts = kind.split(".")  # io.nats.jetstream.advisory.v1.max_deliver

@@ -17,9 +17,9 @@ from collections.abc import Mapping
 from natslab.commands.common import shell_words as shell
 from natslab.errors import CommandError
 
-TIME = 10.0  # seconds a program may take
-_MOST = 1024 * 1024  # bytes of its output that are used
-_SIGN = re.compile(r"\{\{\s*\.?(\w+)\s*\}\}")
+TIMEOUT = 10.0  # seconds a program may take
+_MAX_OUTPUT = 1024 * 1024  # bytes of its output that are used
+_PLACEHOLDER = re.compile(r"\{\{\s*\.?(\w+)\s*\}\}")
 
 
 class Program:
@@ -31,15 +31,15 @@ class Program:
     """
 
     def __init__(self, line: str) -> None:
-        self.words = shell.split(line)
-        if not self.words:
+        self.argv = shell.split(line)
+        if not self.argv:
             raise CommandError("The command is empty.", "Give a program and its arguments: --command 'date'")
-        if _SIGN.search(self.words[0]):
+        if _PLACEHOLDER.search(self.argv[0]):
             raise CommandError(
-                f"{self.words[0]!r} would let a message choose the program.", "Name the program itself."
+                f"{self.argv[0]!r} would let a message choose the program.", "Name the program itself."
             )
 
-    def arguments(self, subject: str, request: bytes) -> list[str]:
+    def render_argv(self, subject: str, request: bytes) -> list[str]:
         """Return the program and its arguments with the placeholders filled in from a message.
 
         Raises CommandError if that would turn an argument into an option.
@@ -51,31 +51,33 @@ class Program:
         def fill(match: re.Match[str]) -> str:
             return values.get(match[1], match[0])
 
-        filled = [_SIGN.sub(fill, w) for w in self.words]
-        for before, after in zip(self.words, filled, strict=True):
+        filled = [_PLACEHOLDER.sub(fill, w) for w in self.argv]
+        for before, after in zip(self.argv, filled, strict=True):
             if after.startswith("-") and not before.startswith("-"):
                 raise CommandError(
-                    f"The message would give {self.words[0]} the option {after!r}.", "It was not run."
+                    f"The message would give {self.argv[0]} the option {after!r}.", "It was not run."
                 )
         return filled
 
     async def run(
-        self, subject: str, request: bytes, *, stdin: bytes = b"", limit: float = TIME
+        self, subject: str, request: bytes, *, stdin: bytes = b"", limit: float = TIMEOUT
     ) -> tuple[int, bytes]:
         """Run the program for a message, and return its exit code and its output, including stderr.
 
         Raises CommandError if it cannot be started, or takes longer than `limit` seconds.
         """
-        arguments = self.arguments(subject, request)
+        arguments = self.render_argv(subject, request)
         env = {
             **os.environ,
             "NATS_REQUEST_SUBJECT": subject,
             "NATS_REQUEST_BODY": request.replace(b"\0", b"").decode("utf-8", "surrogateescape"),
         }
-        return await _run(arguments, env, stdin, limit)
+        return await _run_process(arguments, env, stdin, limit)
 
 
-async def _run(arguments: list[str], env: Mapping[str, str], stdin: bytes, limit: float) -> tuple[int, bytes]:
+async def _run_process(
+    arguments: list[str], env: Mapping[str, str], stdin: bytes, limit: float
+) -> tuple[int, bytes]:
     """Run a process and return its exit code and the first MiB of its stdout and stderr.
 
     After `limit` seconds its process group is killed. Raises CommandError then, or if it cannot be started.
@@ -106,4 +108,4 @@ async def _run(arguments: list[str], env: Mapping[str, str], stdin: bytes, limit
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             await asyncio.shield(process.wait())
-    return process.returncode or 0, output[:_MOST]
+    return process.returncode or 0, output[:_MAX_OUTPUT]

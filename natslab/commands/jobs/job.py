@@ -23,20 +23,20 @@ from natslab._util.escaping import escape_line
 from natslab.clients.client import Client as LabClient
 from natslab.clients.jsapi import Api
 from natslab.commands.common import client_errors
-from natslab.commands.common.context import Context, error_after
-from natslab.commands.common.results import Message, Result, one_line, rows_text, with_headers
-from natslab.commands.common.subscription_sync import spread
+from natslab.commands.common.context import Context, new_error_since
+from natslab.commands.common.results import Message, Result, format_message, format_table, one_line
+from natslab.commands.common.subscription_sync import wait_for_interest
 from natslab.commands.jobs.stream_readers import Reader
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
 from natslab.loop import loop, run
 from natslab.session import Session
 
-KEPT = 100_000  # messages that a handle keeps; its count includes older ones
-SHOWN = 20  # messages that its text shows
-_BATCH = 10_000  # messages that a terminal prints at once
-_PAUSE = 0.005  # seconds between two batches
+MAX_KEPT = 100_000  # messages that a handle keeps; its count includes older ones
+MAX_SHOWN = 20  # messages that its text shows
+_PRINT_BATCH = 10_000  # messages that a terminal prints at once
+_PRINT_PAUSE = 0.005  # seconds between two batches
 #: How much nats-py may buffer for a slow pipe; it drops anything more.
-_PATIENT: dict[str, Any] = {"pending_msgs_limit": 2_000_000, "pending_bytes_limit": 2**30}
+_PIPE_BUFFER_LIMITS: dict[str, Any] = {"pending_msgs_limit": 2_000_000, "pending_bytes_limit": 2**30}
 
 
 class _Jobs:
@@ -49,7 +49,7 @@ class _Jobs:
         self.name_counts: weakref.WeakKeyDictionary[object, dict[str, int]] = weakref.WeakKeyDictionary()
 
 
-def jobs(session: Session) -> dict[int, Handle]:
+def running_jobs(session: Session) -> dict[int, Handle]:
     """Return the running jobs of the session's target, by job number."""
     try:
         return session.target().jobs
@@ -124,19 +124,19 @@ class Handle(Result):
         self.broken = False  # it ended because of a failure, which `why` describes
         self.subject = ""  # the first subject, or the stream's name
         self.dropped = 0  # messages lost to a slow pipe in a terminal; set when it ends
-        self._messages: deque[Message] = deque(maxlen=KEPT)
-        self._news = asyncio.Event()
+        self._messages: deque[Message] = deque(maxlen=MAX_KEPT)
+        self._changed = asyncio.Event()
         self._closed = asyncio.Event()
-        self._room = asyncio.Event()  # cleared while too many messages wait to be printed
-        self._room.set()
-        self._waiting: asyncio.Task[None] | None = None  # runs --wait while a terminal prints
-        self._printing = frontend.streams_output()
-        self._shown = 0  # how many of the messages a terminal has printed
+        self._has_capacity = asyncio.Event()  # cleared while too many messages wait to be printed
+        self._has_capacity.set()
+        self._wait_task: asyncio.Task[None] | None = None  # runs --wait while a terminal prints
+        self._streaming = frontend.streams_output()
+        self._printed_count = 0  # how many of the messages a terminal has printed
         self._client: Client | None = None
         self._subscriptions: list[Any] = []
-        self._place = context
+        self._context = context
         self._registry: dict[int, Handle] = {}
-        self._last = time.monotonic()
+        self._last_received = time.monotonic()
 
     # Received messages
 
@@ -179,30 +179,30 @@ class Handle(Result):
         Call it on natslab's loop. The printed messages are discarded, and receiving pauses while too many are
         unprinted. Raises Timeout if --wait expired.
         """
-        if self._shown:
-            await asyncio.sleep(_PAUSE)  # batch messages: a loop turn for each would be slower
-        while self._shown == self.count:
+        if self._printed_count:
+            await asyncio.sleep(_PRINT_PAUSE)  # batch messages: a loop turn for each would be slower
+        while self._printed_count == self.count:
             if self.ended:
-                if self._waiting is not None:
-                    await self._waiting
+                if self._wait_task is not None:
+                    await self._wait_task
                 return []
-            self._news.clear()
-            await self._news.wait()
-        first = self._shown + 1
-        new = itertools.islice(self._messages, len(self._messages) - self.count + self._shown, None)
-        lines = [self.printed(m, n) for n, m in enumerate(itertools.islice(new, _BATCH), first)]
-        self._shown += len(lines)
+            self._changed.clear()
+            await self._changed.wait()
+        first = self._printed_count + 1
+        new = itertools.islice(self._messages, len(self._messages) - self.count + self._printed_count, None)
+        lines = [self.printed(m, n) for n, m in enumerate(itertools.islice(new, _PRINT_BATCH), first)]
+        self._printed_count += len(lines)
         # keep one printed message, for --delta-time
-        while len(self._messages) > self.count - self._shown + 1:
+        while len(self._messages) > self.count - self._printed_count + 1:
             self._messages.popleft()
-        if not self._room.is_set():
-            self._last = time.monotonic()  # more messages are waiting, so it is not idle
-            self._room.set()
+        if not self._has_capacity.is_set():
+            self._last_received = time.monotonic()  # more messages are waiting, so it is not idle
+            self._has_capacity.set()
         return lines
 
     def printed(self, message: Message, number: int) -> bytes:
         """Return a message as the line that a terminal prints: "#NUMBER", subject and payload."""
-        return escape_line("  ".join([f"#{number}", *self._row(message, number)])).encode()
+        return escape_line("  ".join([f"#{number}", *self._format_row(message, number)])).encode()
 
     # Waiting and stopping
 
@@ -236,16 +236,16 @@ class Handle(Result):
         """
         deadline = time.monotonic() + timeout
         while not self.ended and not (count and self.count >= count):
-            self._news.clear()
+            self._changed.clear()
             try:
                 async with asyncio.timeout(max(0.0, deadline - time.monotonic())):
-                    await self._news.wait()
+                    await self._changed.wait()
             except TimeoutError:
                 wanted = count or self.limit
                 out_of = f" of {wanted}" if wanted else ""
                 raise Timeout(
                     f"{self.what}: {self.count}{out_of} messages came within {timeout:g} s.",
-                    _timeout_hint(self._place.session),
+                    _timeout_hint(self._context.session),
                 ) from None
         if count and self.count < count:
             raise Timeout(
@@ -254,13 +254,13 @@ class Handle(Result):
 
     async def until_quiet(self, timeout: float) -> None:
         """Wait until no message has arrived for `timeout` seconds, then end the job, as `sub --wait` does."""
-        self._last = time.monotonic()
-        while not self.ended and (remaining := self._last + timeout - time.monotonic()) > 0:
-            self._news.clear()
+        self._last_received = time.monotonic()
+        while not self.ended and (remaining := self._last_received + timeout - time.monotonic()) > 0:
+            self._changed.clear()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(remaining):
-                    await self._news.wait()
-            await self._room.wait()
+                    await self._changed.wait()
+            await self._has_capacity.wait()
         await self.finish(f"nothing came for {timeout:g} s")
 
     async def waited(self, wait: float | None, to_end: float | None = None) -> None:
@@ -273,13 +273,13 @@ class Handle(Result):
         timeout = to_end if wait is None else wait
         if timeout is None:
             return
-        waiting = self._waited(timeout, to_end)
-        if self._printing:
-            self._waiting = loop().spawn(waiting)
+        waiting = self._wait_for_end(timeout, to_end)
+        if self._streaming:
+            self._wait_task = loop().spawn(waiting)
         else:
             await waiting
 
-    async def _waited(self, timeout: float, to_end: float | None) -> None:
+    async def _wait_for_end(self, timeout: float, to_end: float | None) -> None:
         """Wait for the job to end by itself or, if it has no end, until it is idle for `timeout` seconds.
 
         If the wait fails or is interrupted, the job is ended and the error raised.
@@ -337,11 +337,11 @@ class Handle(Result):
                 await asyncio.wait({asyncio.ensure_future(client.close())}, timeout=1.0)
             self.ended = True
             self._registry.pop(self.id, None)
-            self._ended()
-            self._news.set()
+            self._on_end()
+            self._changed.set()
             self._closed.set()
 
-    def _ended(self) -> None:
+    def _on_end(self) -> None:
         """Do nothing; subclasses override this to clean up when the job has ended."""
 
     # Starting
@@ -352,19 +352,21 @@ class Handle(Result):
         Without subjects it subscribes to a new inbox. `default` names the connection unless --as does. On
         failure the connection is closed.
         """
-        context = self._place
+        context = self._context
         client = await self._connect(default)
         try:
             before = client.last_error
             self.subject = subjects[0] if subjects else client.new_inbox()
             await self._subscribe(client, subjects or [self.subject], queue_group)
-            await self._more(client)
+            await self._subscribe_extra(client)
             async with asyncio.timeout(context.timeout):
                 await sync(client)
-            if (error := error_after(client, before)) is not None:
-                raise client_errors.sentence(error, doing=self.what, where=context.where)
-            if isinstance(client, LabClient) and not context.elsewhere:
-                await spread(context.lab.fleet, client.server, (s.subject for s in self._subscriptions))
+            if (error := new_error_since(client, before)) is not None:
+                raise client_errors.translate_error(error, action=self.what, server=context.target_name)
+            if isinstance(client, LabClient) and not context.is_external:
+                await wait_for_interest(
+                    context.lab.fleet, client.server, (s.subject for s in self._subscriptions)
+                )
         except BaseException:
             await self._abandon(client)
             raise
@@ -373,10 +375,12 @@ class Handle(Result):
     async def _subscribe(self, client: Client, subjects: Sequence[str], queue_group: str) -> None:
         """Subscribe `client` to each subject, and have the server enforce `limit` if it can."""
         for subject in subjects:
-            limits = _PATIENT if self._printing else {}
-            sub = await client.subscribe(subject, queue=queue_group, cb=self._receiver(subject), **limits)
+            limits = _PIPE_BUFFER_LIMITS if self._streaming else {}
+            sub = await client.subscribe(
+                subject, queue=queue_group, cb=self._make_callback(subject), **limits
+            )
             self._subscriptions.append(sub)
-            if self.limit and self._server_limit(subjects):
+            if self.limit and self._can_auto_unsubscribe(subjects):
                 await sub.unsubscribe(limit=self.limit)
 
     async def read(self, make: Callable[[Api], Awaitable[Reader]], default: str = "") -> None:
@@ -387,10 +391,10 @@ class Handle(Result):
         """
         client = await self._connect(default)
         try:
-            reader = await make(self._place.api(client))
+            reader = await make(self._context.make_api(client))
             self.subject = reader.stream
-            await reader.start(client)
-            async with asyncio.timeout(self._place.timeout):
+            await reader.prepare(client)
+            async with asyncio.timeout(self._context.timeout):
                 await sync(client)
         except BaseException:
             await self._abandon(client)
@@ -404,7 +408,7 @@ class Handle(Result):
             self.broken = reader.broken
             loop().spawn(self.finish(reason))
 
-        reader.go(self._read, on_end)
+        reader.start_reading(self._accept, on_end)
 
     async def _connect(self, default: str) -> Client:
         """Open and return the job's connection, and set `name`: --as, else `default`, else "sub1" etc."""
@@ -415,14 +419,16 @@ class Handle(Result):
                 self.broken = True
                 loop().spawn(self.finish(f"{refusal.what} {refusal.hint}".rstrip(".")))
 
-        self.name = self._place.name(default or next_name(self._place.session, self.kind))
-        client = self._client = await self._place.open(self.name, closed_cb=on_closed, **self._for_ever())
+        self.name = self._context.client_name(default or next_name(self._context.session, self.kind))
+        client = self._client = await self._context.connect(
+            self.name, closed_cb=on_closed, **self._reconnect_options()
+        )
         self.name = getattr(client, "label", self.name)
         return client
 
-    def _for_ever(self) -> dict[str, Any]:
+    def _reconnect_options(self) -> dict[str, Any]:
         """Return the options that make an external client reconnect forever; a lab's client needs none."""
-        if not self._place.elsewhere:
+        if not self._context.is_external:
             return {}
 
         async def on_disconnected() -> None:
@@ -447,15 +453,15 @@ class Handle(Result):
         with contextlib.suppress(Exception):
             await asyncio.shield(client.close())
 
-    async def _read(self, message: Message) -> None:
+    async def _accept(self, message: Message) -> None:
         """Wait for capacity, then process the message unless the job has ended or reached its limit."""
-        await self._room.wait()
+        await self._has_capacity.wait()
         if not (self.ended or (self.limit and self.count >= self.limit)):
-            await self._got(message)
+            await self._on_message(message)
 
     def register(self) -> None:
         """Assign the job its `id`, and add it to the running jobs of the session's target."""
-        session = self._place.session
+        session = self._context.session
         table = session.state(_Jobs)
         try:
             target = session.target()
@@ -466,41 +472,41 @@ class Handle(Result):
         self.id = table.last_id[owner] = table.last_id.get(owner, 0) + 1
         self._registry[self.id] = self
 
-    def _server_limit(self, subjects: Sequence[str]) -> bool:
+    def _can_auto_unsubscribe(self, subjects: Sequence[str]) -> bool:
         """Return whether the server can end the subscription at `limit`, which needs a single subject."""
         return len(subjects) == 1
 
-    async def _more(self, client: Client) -> None:
+    async def _subscribe_extra(self, client: Client) -> None:
         """Do nothing; subclasses override this to add subscriptions when the job starts."""
 
-    def _receiver(self, subject: str) -> Callable[[Msg], Any]:
+    def _make_callback(self, subject: str) -> Callable[[Msg], Any]:
         """Return the nats-py callback that passes the messages of the subscription `subject` to this job."""
 
         async def on_message(msg: Msg) -> None:
             """Wait for capacity, then process the Msg unless the job has ended or reached its limit."""
-            await self._room.wait()
+            await self._has_capacity.wait()
             if self.ended or (self.limit and self.count >= self.limit):
                 return
-            await self._got(
+            await self._on_message(
                 Message(msg.subject, msg.data, dict(msg.headers or {}), msg.reply, subject, time.time())
             )
 
         return on_message
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Store a message, and schedule the job's end if that reaches its limit."""
-        self._keep(message)
+        self._store(message)
         if self.limit and self.count >= self.limit:
             self._finish_soon()
 
-    def _keep(self, message: Message) -> None:
+    def _store(self, message: Message) -> None:
         """Append and count a message, and wake waiters; pause receiving if a terminal is too far behind."""
         self._messages.append(message)
         self.count += 1
-        self._last = time.monotonic()
-        self._news.set()
-        if self._printing and len(self._messages) > KEPT // 2:
-            self._room.clear()
+        self._last_received = time.monotonic()
+        self._changed.set()
+        if self._streaming and len(self._messages) > MAX_KEPT // 2:
+            self._has_capacity.clear()
 
     def _finish_soon(self) -> None:
         """Schedule the job's end on natslab's loop, because it has reached its limit."""
@@ -511,31 +517,31 @@ class Handle(Result):
 
     def text(self) -> str:
         """Return the job's description and message count, followed by its newest 20 messages."""
-        newest = self.messages[-SHOWN:]
-        lines = [self._lead() + (f"; it ended: {one_line(self.why)}" if self.broken else "")]
+        newest = self.messages[-MAX_SHOWN:]
+        lines = [self._caption() + (f"; it ended: {one_line(self.why)}" if self.broken else "")]
         if self.count > len(newest):
             lines.append(f"… {self.count - len(newest)} before these")
         first = self.count - len(newest) + 1
-        cells = [[f"#{first + i}", *self._row(m, first + i)] for i, m in enumerate(newest)]
+        cells = [[f"#{first + i}", *self._format_row(m, first + i)] for i, m in enumerate(newest)]
         widths = [max((len(r[i]) for r in cells), default=0) for i in range(2)]
         lines += ["  ".join([r[0].ljust(widths[0]), r[1].ljust(widths[1]), *r[2:]]).rstrip() for r in cells]
         return "\n".join(map(escape_line, lines))
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the job's heading, such as "sub orders.> as sub1: 3 messages"."""
         count = f"{self.count} message{'s' if self.count != 1 else ''}"
         return f"{self.what} as {self.name}: {count}"
 
-    def _row(self, message: Message, _number: int) -> list[str]:
+    def _format_row(self, message: Message, _number: int) -> list[str]:
         """Return two table cells for a message: its subject, and its payload with headers."""
-        return [one_line(message.subject), with_headers(message)]
+        return [one_line(message.subject), format_message(message)]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return the column headings and a [number, subject, message] row for the newest 20 messages."""
-        newest = self.messages[-SHOWN:]
+        newest = self.messages[-MAX_SHOWN:]
         first = self.count - len(newest) + 1
         return ["#", "Subject", "Message"], [
-            [str(first + i), *self._row(m, first + i)] for i, m in enumerate(newest)
+            [str(first + i), *self._format_row(m, first + i)] for i, m in enumerate(newest)
         ]
 
     def json(self) -> Any:
@@ -557,11 +563,11 @@ async def sync(client: Client) -> None:
         await client.sync()
         return
     for _ in range(2):
-        while not await _answered(client):
+        while not await _ping(client):
             await asyncio.sleep(0.02)
 
 
-async def _answered(client: Client) -> bool:
+async def _ping(client: Client) -> bool:
     """Send a PING and return whether its PONG arrived; False if the connection is or gets lost.
 
     Raises ConnectionClosedError if the client is closed.
@@ -583,35 +589,35 @@ class Worker:
     """A daemon thread that runs the user's handlers, one call after the other."""
 
     def __init__(self, name: str) -> None:
-        self._jobs: queue.SimpleQueue[tuple[Callable[[], Any], asyncio.Future[Any]] | None] = (
+        self._calls: queue.SimpleQueue[tuple[Callable[[], Any], asyncio.Future[Any]] | None] = (
             queue.SimpleQueue()
         )
         self._loop = loop().asyncio
         # A daemon thread, so that a handler that never returns does not keep the kernel alive.
-        threading.Thread(target=self._work, name=name, daemon=True).start()
+        threading.Thread(target=self._run_calls, name=name, daemon=True).start()
 
     async def call(self, function: Callable[[], Any]) -> Any:
         """Run `function` on the worker thread, and return its result or raise its exception."""
         future: asyncio.Future[Any] = self._loop.create_future()
-        self._jobs.put((function, future))
+        self._calls.put((function, future))
         return await future
 
-    def end(self) -> None:
+    def stop(self) -> None:
         """Let the thread exit once its queued calls are done; does not wait for that."""
-        self._jobs.put(None)
+        self._calls.put(None)
 
-    def _work(self) -> None:
+    def _run_calls(self) -> None:
         """Run queued calls until `stop`, passing each result or exception to its future on natslab's loop."""
-        while (call := self._jobs.get()) is not None:
+        while (call := self._calls.get()) is not None:
             try:
                 result, error = call[0](), None
             except BaseException as e:  # the thread must survive whatever the user's code raises
                 result, error = None, e
             with contextlib.suppress(RuntimeError):  # the loop is closed, so the process is exiting
-                self._loop.call_soon_threadsafe(_settle, call[1], result, error)
+                self._loop.call_soon_threadsafe(_resolve_future, call[1], result, error)
 
 
-def _settle(future: asyncio.Future[Any], result: Any, error: BaseException | None) -> None:
+def _resolve_future(future: asyncio.Future[Any], result: Any, error: BaseException | None) -> None:
     """Set the future's result, or its exception if `error` is given, unless it is already done.
 
     A BaseException such as SystemExit is replaced by a HandlerError.
@@ -647,40 +653,40 @@ class Replies(Handle):
         self.answers: list[bytes | None] = []  # the reply to each request; None if none was sent
         self.errors: list[HandlerError] = []
         self.output: list[str] = []  # what the handler printed, line by line
-        self._answer = answer
-        self._pause = pause
+        self._responder = answer
+        self._max_delay = pause
         self.worker: Worker | None = None
 
-    async def _made(self, message: Message) -> Answer:
+    async def _build_reply(self, message: Message) -> Answer:
         """Return the (payload, headers) or None that the responder gives for a request, after any delay.
 
         If the responder fails, the error is added to `errors` and a service error reply is returned.
         """
-        if self._pause:
-            await asyncio.sleep(random.random() * self._pause)
+        if self._max_delay:
+            await asyncio.sleep(random.random() * self._max_delay)
         try:
-            reply: Answer = await self._answer(message, self.count)
+            reply: Answer = await self._responder(message, self.count)
             return reply
         except NatslabError as e:
             error = e if isinstance(e, HandlerError) else HandlerError(e.what, e.hint)
-            return self._failed(error, e.what)
+            return self._record_failure(error, e.what)
         except Exception as e:
-            description = f"{type(e).__name__}: {client_errors.said(e)}" if str(e) else type(e).__name__
-            error_reply = self._failed(
+            description = f"{type(e).__name__}: {client_errors.error_text(e)}" if str(e) else type(e).__name__
+            error_reply = self._record_failure(
                 HandlerError(f"The handler raised {description}.", "h.errors has them all."), description
             )
             self.errors[-1].__cause__ = e
             return error_reply
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Publish the reply to a request, record both, and schedule the job's end at its limit."""
-        reply = await self._made(message)
+        reply = await self._build_reply(message)
         if reply is not None and message.reply and self._client is not None:
             payload, headers = reply
             try:
                 await self._client.publish(message.reply, payload, headers=headers or None)
             except (NatslabError, nats.errors.Error) as e:
-                reason = e.what if isinstance(e, NatslabError) else client_errors.said(e)
+                reason = e.what if isinstance(e, NatslabError) else client_errors.error_text(e)
                 self.errors.append(HandlerError(f"The answer could not be sent: {reason}", "Send less."))
                 reply = None
         self._record(message, reply if message.reply else None)
@@ -690,30 +696,30 @@ class Replies(Handle):
     def _record(self, message: Message, reply: Answer) -> None:
         """Store a request, and append its reply's payload, or None, to `answers`."""
         self.answers.append(reply[0] if reply is not None else None)
-        self._keep(message)
+        self._store(message)
 
-    def _failed(self, error: HandlerError, description: str) -> Answer:
+    def _record_failure(self, error: HandlerError, description: str) -> Answer:
         """Append `error` to `errors`, and return an empty reply with service error headers (code 500)."""
         self.errors.append(error)
         # The error headers of the service API (ADR-32).
         return b"", {"Nats-Service-Error": one_line(description), "Nats-Service-Error-Code": "500"}
 
-    def _ended(self) -> None:
+    def _on_end(self) -> None:
         """Stop the handler's worker thread, if there is one."""
         if self.worker is not None:
-            self.worker.end()
+            self.worker.stop()
 
-    def _lead(self) -> str:
+    def _caption(self) -> str:
         """Return the job's heading, with the number of requests and of any failures."""
         count = f"{self.count} request{'s' if self.count != 1 else ''}"
         failed = f", {len(self.errors)} failed" if self.errors else ""
         return f"{self.what} as {self.name}: {count}{failed}"
 
-    def _row(self, message: Message, number: int) -> list[str]:
+    def _format_row(self, message: Message, number: int) -> list[str]:
         """Return two table cells for request `number`: its subject, and "request → reply"."""
         reply = self.answers[number - 1]
         reply_text = one_line(reply) if reply is not None else "(no answer)"
-        return [one_line(message.subject), f"{with_headers(message)} → {reply_text}"]
+        return [one_line(message.subject), f"{format_message(message)} → {reply_text}"]
 
     def json(self) -> Any:
         """Return the job's JSON with the requests, plus the "answers" sent and the "errors"."""
@@ -735,12 +741,12 @@ class Report(Handle):
         self.by_pattern = by_pattern
         self._counts: dict[str, list[int]] = {}
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Add a message to the count and bytes of its subject or subscription, then store it."""
         totals = self._counts.setdefault(message.pattern if self.by_pattern else message.subject, [0, 0])
         totals[0] += 1
         totals[1] += len(message.data)
-        await super()._got(message)
+        await super()._on_message(message)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
         """Return the column headings and [subject, messages, bytes] rows for the `top` busiest subjects."""
@@ -750,4 +756,4 @@ class Report(Handle):
 
     def text(self) -> str:
         """Return the job's heading and the table of counts."""
-        return f"{self._lead()}\n\n{rows_text(*self.table())}".rstrip()
+        return f"{self._caption()}\n\n{format_table(*self.table())}".rstrip()

@@ -19,9 +19,9 @@ from natslab.commands.common.results import Message
 from natslab.errors import ClientError, Timeout
 from natslab.sources.ack_subject import Attempt, parse
 
-SHORT = 0.2  # seconds; a busy server needs some time to deliver, and 0 would never expire
+SHORT_EXPIRY = 0.2  # seconds; a busy server needs some time to deliver, and 0 would never expire
 _GRACE = 1.0  # seconds to wait beyond a request's expiry before giving up
-_WORDS = re.compile(r"[\x00-\x1f]+")
+_CONTROL_CHARS = re.compile(r"[\x00-\x1f]+")
 
 
 class StreamMessage(Message):
@@ -52,7 +52,7 @@ class StreamMessage(Message):
         }
 
 
-def read(stream: str, stored: StoredMessage, client: Any) -> StreamMessage:
+def from_stored(stream: str, stored: StoredMessage, client: Any) -> StreamMessage:
     """Return a StreamMessage for a stored message that was read from `stream` without a consumer."""
     msg = Msg(client, stored.subject, "", stored.data, stored.headers)
     return StreamMessage(msg, Attempt(stream, "", 0, stored.seq, 0, 0.0, stored.pending))
@@ -65,13 +65,13 @@ def _headers(msg: Msg) -> dict[str, str]:
     return {str(k.value) if hasattr(k, "value") else str(k): v for k, v in msg.headers.items()}
 
 
-def delivered(msg: Msg, client: Any = None) -> StreamMessage | None:
+def parse_delivery(msg: Msg, client: Any = None) -> StreamMessage | None:
     """Return a Msg as a StreamMessage, or None if its reply subject is not a JetStream ack subject."""
     metadata = parse(msg.reply)
     return None if metadata is None else StreamMessage(msg, metadata, client)
 
 
-class Ending:
+class PullOutcome:
     """How a pull request ended.
 
     `status` is the server's (404, 408, 409, 423, 400, 503), 200 if the batch is complete, or 0 if the server
@@ -82,13 +82,13 @@ class Ending:
         self.status = status
         self.said = description
         self.pin = ""
-        self.got = 0  # messages received
+        self.received = 0  # messages received
         self.pending = 0  # messages that the consumer had left after the last of them
-        self.enough = False  # the callback wants no more
+        self.satisfied = False  # the callback wants no more
 
 
-Heard = Callable[[StreamMessage], Awaitable[bool]]
-Wire = Callable[[str], None]
+MessageCallback = Callable[[StreamMessage], Awaitable[bool]]
+TraceCallback = Callable[[str], None]
 
 
 class Pull:
@@ -104,24 +104,24 @@ class Pull:
     """
 
     def __init__(
-        self, batch: int, wait: float, config: Mapping[str, Any], *, now: bool = False, **extra: Any
+        self, batch: int, wait: float, config: Mapping[str, Any], *, no_wait: bool = False, **extra: Any
     ) -> None:
         self.batch = batch
         self.wait = wait
-        self.now = now
-        self._most = int(config.get("max_batch") or batch)
-        self._longest = int(config.get("max_expires") or 0) / 1e9 or wait
-        self._more = {k: v for k, v in extra.items() if v is not None}
+        self.no_wait = no_wait
+        self._max_batch = int(config.get("max_batch") or batch)
+        self._max_expires = int(config.get("max_expires") or 0) / 1e9 or wait
+        self._extra = {k: v for k, v in extra.items() if v is not None}
 
     async def run(
         self,
         api: Api,
         stream: str,
         consumer: str,
-        callback: Heard,
-        wire: Wire = lambda _: None,
+        callback: MessageCallback,
+        wire: TraceCallback = lambda _: None,
         sub: Any = None,
-    ) -> Ending:
+    ) -> PullOutcome:
         """Fetch messages, pass each to `callback`, and return the outcome of the last pull request.
 
         Stops when the batch is complete, the server ends the request, or `callback` returns True. `sub` is an
@@ -138,29 +138,33 @@ class Pull:
         try:
             while True:
                 body = {
-                    "batch": min(self._most, self.batch - received),
-                    "expires": round(min(self._longest, wait) * 1e9),
-                    **({"no_wait": True} if self.now else {}),
-                    **self._more,
+                    "batch": min(self._max_batch, self.batch - received),
+                    "expires": round(min(self._max_expires, wait) * 1e9),
+                    **({"no_wait": True} if self.no_wait else {}),
+                    **self._extra,
                     **({"id": pin} if pin else {}),
                 }
-                outcome = await self._ask(client, subject, body, callback, wire, sub)
-                received += outcome.got
+                outcome = await self._request_batch(client, subject, body, callback, wire, sub)
+                received += outcome.received
                 pin = outcome.pin = outcome.pin or pin
                 # A request may expire while the server is still delivering its backlog; with a short
                 # max_expires, even before the first message.
-                if self.now and outcome.got:
-                    early, deadline = outcome.pending > 0, time.monotonic() + SHORT
+                if self.no_wait and outcome.received:
+                    early, deadline = outcome.pending > 0, time.monotonic() + SHORT_EXPIRY
                 else:
-                    early = self._longest < wait
+                    early = self._max_expires < wait
                 expired_early = outcome.status == 408 and early
-                if outcome.enough or received >= self.batch or not (outcome.status == 200 or expired_early):
+                if (
+                    outcome.satisfied
+                    or received >= self.batch
+                    or not (outcome.status == 200 or expired_early)
+                ):
                     return outcome
-                remaining = SHORT if self.now and outcome.got else deadline - time.monotonic()
+                remaining = SHORT_EXPIRY if self.no_wait and outcome.received else deadline - time.monotonic()
                 wait = min(self.wait, max(0.001, remaining))
         except nats.errors.TimeoutError:
             if received:
-                return Ending()
+                return PullOutcome()
             raise Timeout(
                 f"JetStream did not end the request for {consumer} within {wait + _GRACE:g} s.",
                 "Is the server frozen? %natslab status shows.",
@@ -170,9 +174,15 @@ class Pull:
                 with contextlib.suppress(nats.errors.Error):
                     await temporary.unsubscribe()
 
-    async def _ask(
-        self, client: Client, subject: str, body: dict[str, Any], callback: Heard, wire: Wire, sub: Any
-    ) -> Ending:
+    async def _request_batch(
+        self,
+        client: Client,
+        subject: str,
+        body: dict[str, Any],
+        callback: MessageCallback,
+        wire: TraceCallback,
+        sub: Any,
+    ) -> PullOutcome:
         """Send one pull request, pass each message to `callback`, and return the outcome.
 
         `wire` receives the trace lines. Raises nats-py's TimeoutError if nothing arrives.
@@ -182,20 +192,20 @@ class Pull:
         wire(request)
         await client.publish(subject, request.encode(), sub.subject)
         deadline = time.monotonic() + body["expires"] / 1e9 + _GRACE
-        outcome = Ending()
-        while outcome.got < body["batch"] and not outcome.enough:
+        outcome = PullOutcome()
+        while outcome.received < body["batch"] and not outcome.satisfied:
             try:
-                msg = _here(sub) or await sub.next_msg(max(0.001, deadline - time.monotonic()))
+                msg = _pop_pending(sub) or await sub.next_msg(max(0.001, deadline - time.monotonic()))
             except nats.errors.TimeoutError:
-                if outcome.got:
+                if outcome.received:
                     return outcome
                 raise
-            message = delivered(msg, client)
+            message = parse_delivery(msg, client)
             if message is not None:
-                outcome.got += 1
+                outcome.received += 1
                 outcome.pending = message.pending
                 outcome.pin = message.headers.get("Nats-Pin-Id", outcome.pin)
-                outcome.enough = await callback(message)
+                outcome.satisfied = await callback(message)
                 continue
             status, description = status_of(msg)
             wire(f"<<< {status} {description}")
@@ -206,7 +216,7 @@ class Pull:
         return outcome
 
 
-def _here(sub: Any) -> Msg | None:
+def _pop_pending(sub: Any) -> Msg | None:
     """Remove and return the next message in the subscription's queue, or None if it is empty.
 
     This avoids the task and the timer that nats-py creates for each `next_msg`.
@@ -223,11 +233,11 @@ def status_of(msg: Msg) -> tuple[int, str]:
     """Return the (code, description) of a status message; (0, "") if it has no status headers."""
     headers = _headers(msg)
     status = headers.get("Status", "")
-    description = _WORDS.sub(" ", headers.get("Description", "")).strip()
+    description = _CONTROL_CHARS.sub(" ", headers.get("Description", "")).strip()
     return (int(status) if status.isdecimal() else 0), description
 
 
-async def answer(message: StreamMessage, body: bytes, timeout: float) -> bool:
+async def send_ack(message: StreamMessage, body: bytes, timeout: float) -> bool:
     """Send `body` (an ack, nak or the like) for a message, and return whether the server confirmed in time.
 
     Raises ClientError if the client that received the message is closed.

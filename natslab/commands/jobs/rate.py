@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import deque
 
 from natslab.commands.common.context import Context
-from natslab.commands.common.report import bar
-from natslab.commands.common.results import Rows, counted
+from natslab.commands.common.report import text_bar
+from natslab.commands.common.results import Rows, pluralize
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.watching import Watching
 from natslab.loop import loop
 
-_SECONDS = 20
+_HISTORY_SECONDS = 20
 
 
 class Rate(Watching):
@@ -21,26 +21,26 @@ class Rate(Watching):
     """
 
     def __init__(self, context: Context, subscription: Handle) -> None:
-        super().__init__(context, "graph", self._bars, 1.0)
+        super().__init__(context, "graph", self._refresh_chart, 1.0)
         self.heard = subscription
-        self._before = 0
-        self._each: deque[int] = deque(maxlen=_SECONDS)
+        self._last_count = 0
+        self._per_second: deque[int] = deque(maxlen=_HISTORY_SECONDS)
 
-    async def _bars(self) -> Rows:
+    async def _refresh_chart(self) -> Rows:
         """Take a sample and return the chart; also schedule this job's end if the subscription has ended."""
         if self.heard.ended:
             loop().spawn(self.finish("its subscription ended"))
-        return self._rows()
+        return self._sample()
 
-    def _rows(self) -> Rows:
+    def _sample(self) -> Rows:
         """Record how many messages arrived since the last call, and return the last 20 samples as bars."""
         count = self.heard.count
-        self._each.append(count - self._before)
-        self._before = count
-        peak = max(self._each)
-        rows = [[f"{n:,}", bar(n, peak)] for n in self._each]
-        fields = {"count": count, "seconds": list(self._each)}
-        return Rows(f"{self.heard.what}: {counted(count, 'message')}", ["A second", ""], rows, fields)
+        self._per_second.append(count - self._last_count)
+        self._last_count = count
+        peak = max(self._per_second)
+        rows = [[f"{n:,}", text_bar(n, peak)] for n in self._per_second]
+        fields = {"count": count, "seconds": list(self._per_second)}
+        return Rows(f"{self.heard.what}: {pluralize(count, 'message')}", ["A second", ""], rows, fields)
 
     async def finish(self, why: str) -> None:
         """End both the subscription and the chart, with `why` as the reason. Call it on natslab's loop."""

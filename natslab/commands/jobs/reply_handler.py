@@ -9,13 +9,13 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from natslab.commands.common.results import Message
-from natslab.commands.common.shell_words import as_bytes
+from natslab.commands.common.shell_words import encode_payload
 from natslab.errors import CommandError, HandlerError
 
 _HINT = "Write: def handle(msg): return 'an answer'"
 
 
-class Names(dict[str, Any]):
+class CellNamespace(dict[str, Any]):
     """A handler's globals: the cell's own names, falling back to the notebook's current variables."""
 
     def __init__(self, outer: Mapping[str, Any], **initial: Any) -> None:
@@ -54,7 +54,7 @@ class Handler:
             raise CommandError(f"The handler is not Python{location}: {e.msg}.", _HINT) from None
         except (ValueError, RecursionError, MemoryError) as e:
             raise CommandError(f"The handler is not Python: {e}.", _HINT) from None
-        names = Names(outer, __name__="__main__", print=capture_print)
+        names = CellNamespace(outer, __name__="__main__", print=capture_print)
         try:
             exec(code, names)
         except Exception as e:
@@ -72,16 +72,16 @@ class Handler:
         """
         result = self._handle(message)
         if inspect.isawaitable(result):
-            result = asyncio.run(_awaited(result))
-        return payload(result)
+            result = asyncio.run(_as_coroutine(result))
+        return to_payload(result)
 
 
-async def _awaited(result: Any) -> Any:
+async def _as_coroutine(result: Any) -> Any:
     """Await `result` and return its value, because `asyncio.run` accepts only coroutines."""
     return await result
 
 
-def payload(result: Any) -> bytes | None:
+def to_payload(result: Any) -> bytes | None:
     """Convert a handler's result to bytes: text as UTF-8, other values as JSON; None stays None.
 
     Raises HandlerError for a value that JSON cannot represent.
@@ -91,7 +91,7 @@ def payload(result: Any) -> bytes | None:
     if isinstance(result, (bytes, bytearray, memoryview)):
         return bytes(result)
     if isinstance(result, str):
-        return as_bytes(result)
+        return encode_payload(result)
     try:
         return json.dumps(result).encode()
     except (TypeError, ValueError):

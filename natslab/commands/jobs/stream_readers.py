@@ -21,28 +21,41 @@ from natslab._util.times import (
 )
 from natslab.clients import direct_get
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.commands.common.consumer_lookup import NO_CONSUMER, NO_STREAM, info, maybe, missing
+from natslab.commands.common.consumer_lookup import (
+    NO_CONSUMER,
+    NO_STREAM,
+    explain_not_found,
+    fetch_consumer_info,
+    find_consumer,
+)
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message, one_line
-from natslab.commands.jobs.pull import Ending, Pull, StreamMessage, delivered, read, status_of
+from natslab.commands.jobs.pull import (
+    Pull,
+    PullOutcome,
+    StreamMessage,
+    from_stored,
+    parse_delivery,
+    status_of,
+)
 from natslab.errors import ClientError, CommandError, NatslabError, Timeout
 from natslab.loop import loop
 from natslab.tape.subject import matches
 
-_AT_ONCE = 200  # messages per request
+_BATCH_SIZE = 200  # messages per request
 _EXPIRES = 5.0  # seconds until a pull request expires
-_PAUSE = 0.1  # seconds
-_TOO_LONG = 10153  # inactive_threshold is above the stream's limit
-_LOOK = 0.5  # seconds between checks that a push consumer still exists
-_POLL = 0.25  # seconds between two direct reads at the end of a stream
+_RETRY_DELAY = 0.1  # seconds
+_THRESHOLD_TOO_HIGH = 10153  # inactive_threshold is above the stream's limit
+_CHECK_INTERVAL = 0.5  # seconds between checks that a push consumer still exists
+_POLL_INTERVAL = 0.25  # seconds between two direct reads at the end of a stream
 
 AT_END = "the end of the stream was reached"
 
-Heard = Callable[[Message], Awaitable[None]]
-Ended = Callable[[str], object]
+MessageCallback = Callable[[Message], Awaitable[None]]
+EndCallback = Callable[[str], object]
 
 
-class Start:
+class StartPosition:
     """Where to start reading a stream, and which subjects to read.
 
     `policy` is a consumer's deliver_policy, and `options` holds its opt_start_seq or opt_start_time. With
@@ -51,7 +64,7 @@ class Start:
 
     def __init__(self, policy: str = "all", subjects: tuple[str, ...] = (), at_end: bool = False) -> None:
         self.policy = policy
-        self.more: dict[str, Any] = {}
+        self.options: dict[str, Any] = {}
         self.subjects = subjects
         self.at_end = at_end
 
@@ -60,7 +73,7 @@ class Start:
         filters = list(self.subjects)
         if self.policy == "last_per_subject" and not filters:
             filters = [">"]
-        fields: dict[str, Any] = {"deliver_policy": self.policy, **self.more}
+        fields: dict[str, Any] = {"deliver_policy": self.policy, **self.options}
         if len(filters) == 1:
             fields["filter_subject"] = filters[0]
         elif filters:
@@ -68,7 +81,7 @@ class Start:
         return fields
 
 
-def since(ago: float) -> dict[str, Any]:
+def start_time_option(ago: float) -> dict[str, Any]:
     """Return {"opt_start_time": timestamp} for the moment `ago` seconds ago."""
     return {"opt_start_time": timestamp_in(-ago)}
 
@@ -77,24 +90,24 @@ class Reader:
     """The base class of readers, which pass a stream's messages to a callback in a background task."""
 
     def __init__(self, context: Context, stream: str) -> None:
-        self.line = context
+        self.context = context
         self.stream = stream
         self.notes: list[str] = []
         self.limit = 0  # messages after which to stop; 0 = never
         self.broken = False  # it ended because of a failure
-        self._given = 0
+        self._delivered = 0
         self._task: asyncio.Task[None] | None = None
-        self._heard: Heard | None = None
-        self._ended: Ended | None = None
+        self._heard: MessageCallback | None = None
+        self._on_end: EndCallback | None = None
 
-    async def start(self, client: Client) -> None:
+    async def prepare(self, client: Client) -> None:
         """Set up the reader on this connection, without delivering yet. Subclasses may raise NatslabError."""
-        self.api = self.line.api(client)
+        self.api = self.context.make_api(client)
 
-    def go(self, on_message: Heard, on_end: Ended) -> None:
+    def start_reading(self, on_message: MessageCallback, on_end: EndCallback) -> None:
         """Start a background task that calls `on_message` for each message, and finally `on_end(reason)`."""
-        self._heard, self._ended = on_message, on_end
-        self._task = loop().spawn(self._watched())
+        self._heard, self._on_end = on_message, on_end
+        self._task = loop().spawn(self._read_and_report())
 
     async def unsubscribe(self) -> None:
         """Cancel the background task, and release the reader's consumer or subscription."""
@@ -104,27 +117,27 @@ class Reader:
                 break
             task.cancel()
             await asyncio.wait({task}, timeout=0.2)
-        await self._stopped()
+        await self._clean_up()
 
-    async def _watched(self) -> None:
+    async def _read_and_report(self) -> None:
         """Read to the end, then call the end callback with the reason. An error also sets `broken`."""
         reason = "there is nothing more to read"
         try:
-            reason = await self._run()
+            reason = await self._read()
         except NatslabError as e:
             reason, self.broken = e.what.rstrip("."), True
         except nats.errors.Error:
             reason, self.broken = "its connection was closed", True
-        if self._ended is not None:
-            self._ended(reason)
+        if self._on_end is not None:
+            self._on_end(reason)
 
-    async def _give(self, message: Message) -> None:
+    async def _deliver(self, message: Message) -> None:
         """Count a message and pass it to the message callback."""
-        self._given += 1
+        self._delivered += 1
         if self._heard is not None:
             await self._heard(message)
 
-    def _lost(self, label: str = "") -> str:
+    def _mark_deleted(self, label: str = "") -> str:
         """Set `broken`, and return "<label> was deleted"; `label` defaults to the stream or its bucket."""
         self.broken = True
         if not label:
@@ -134,31 +147,31 @@ class Reader:
                     label = f"the {kind} {self.stream.removeprefix(prefix)}"
         return f"{label} was deleted"
 
-    async def _run(self) -> str:
+    async def _read(self) -> str:
         """Deliver messages until reading ends, and return the reason. Subclasses implement this."""
         raise NotImplementedError
 
-    async def _stopped(self) -> None:
+    async def _clean_up(self) -> None:
         """Do nothing; subclasses override this to release resources while the connection is still open."""
 
 
-class Pulled(Reader):
+class PullReader(Reader):
     """A reader that fetches repeatedly from an existing pull consumer."""
 
     def __init__(self, context: Context, stream: str, consumer: str, at_end: bool = False) -> None:
         super().__init__(context, stream)
         self.consumer = consumer
         self.at_end = at_end
-        self.over = False
+        self.done = False
         self._config: dict[str, Any] = {}  # the consumer's configuration
 
-    async def start(self, client: Client) -> None:
+    async def prepare(self, client: Client) -> None:
         """Fetch the consumer's configuration, and set `done` if `at_end` is set and nothing is pending.
 
         Raises JetStreamError if the consumer does not exist, and CommandError if it has priority groups.
         """
-        await super().start(client)
-        details = await info(self.api, self.stream, self.consumer)
+        await super().prepare(client)
+        details = await fetch_consumer_info(self.api, self.stream, self.consumer)
         self._config = details["config"]
         if groups := details["config"].get("priority_groups"):
             raise CommandError(
@@ -167,42 +180,42 @@ class Pulled(Reader):
                     "%js consumer next", self.stream, self.consumer, flags=f"--group {quoted(groups[0])}"
                 ),
             )
-        self.over = self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0
+        self.done = self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0
 
-    async def _run(self) -> str:
+    async def _read(self) -> str:
         """Deliver batches until the end, the limit or the consumer's deletion; return the reason."""
         client = self.api.client
         inbox = client.new_inbox()
         sub = await client.subscribe(inbox)
         try:
-            while not self.over and not (self.limit and self._given >= self.limit):
-                outcome = await self._round(sub)
-                if (reason := await self._after(outcome)) is not None:
+            while not self.done and not (self.limit and self._delivered >= self.limit):
+                outcome = await self._fetch_batch(sub)
+                if (reason := await self._handle_outcome(outcome)) is not None:
                     return reason
-            return AT_END if self.over else f"{self._given} messages came"
+            return AT_END if self.done else f"{self._delivered} messages came"
         finally:
             if not client.is_closed:
                 with contextlib.suppress(nats.errors.Error):
                     await sub.unsubscribe()
 
-    async def _round(self, sub: Any) -> Ending:
+    async def _fetch_batch(self, sub: Any) -> PullOutcome:
         """Fetch and deliver a batch through the inbox `sub`; return its outcome (status 0 on timeout)."""
         # The consumer may be shared, so fetch no more than the limit.
-        batch = min(_AT_ONCE, max(1, self.limit - self._given)) if self.limit else _AT_ONCE
+        batch = min(_BATCH_SIZE, max(1, self.limit - self._delivered)) if self.limit else _BATCH_SIZE
         pull = Pull(batch, _EXPIRES, self._config)
         try:
-            return await pull.run(self.api, self.stream, self.consumer, self._got, sub=sub)
+            return await pull.run(self.api, self.stream, self.consumer, self._handle_message, sub=sub)
         except Timeout:
-            return Ending()
+            return PullOutcome()
 
-    async def _got(self, message: StreamMessage) -> bool:
+    async def _handle_message(self, message: StreamMessage) -> bool:
         """Deliver a message if it is from this consumer, and return whether reading is done."""
         if message.consumer == self.consumer:
-            await self._give(message)
-            self.over = self.over or (self.at_end and message.pending == 0)
-        return self.over
+            await self._deliver(message)
+            self.done = self.done or (self.at_end and message.pending == 0)
+        return self.done
 
-    async def _after(self, outcome: Ending) -> str | None:
+    async def _handle_outcome(self, outcome: PullOutcome) -> str | None:
         """Return the reason to stop reading after this pull outcome, or None to continue.
 
         Pauses after an unexpected status. Raises ClientError if the consumer rejected the request.
@@ -210,115 +223,115 @@ class Pulled(Reader):
         if outcome.status in (200, 404, 408):
             return None
         if outcome.status == 503 or "deleted" in outcome.said.lower():
-            return await self._gone()
+            return await self._handle_missing()
         if outcome.status == 400 or "exceeded" in outcome.said.lower():
             raise ClientError(f"{self.consumer} refuses the request: {outcome.said}.", "")
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_RETRY_DELAY)
         return None
 
-    async def _gone(self) -> str | None:
+    async def _handle_missing(self) -> str | None:
         """Check a consumer that seems to be gone: return the reason if it or its stream was deleted.
 
         That also sets `broken`. Otherwise pause briefly and return None.
         """
         try:
-            if await maybe(self.api, self.stream, self.consumer) is None:
-                return self._lost(f"the consumer {self.consumer}")
+            if await find_consumer(self.api, self.stream, self.consumer) is None:
+                return self._mark_deleted(f"the consumer {self.consumer}")
         except JetStreamError as e:
             if e.code == NO_STREAM:
-                return self._lost()
+                return self._mark_deleted()
             raise
         except NatslabError:  # the server is unreachable; the client reconnects by itself
             pass
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_RETRY_DELAY)
         return None
 
 
-class Ordered(Pulled):
+class OrderedReader(PullReader):
     """A reader with its own consumer without acks, which is recreated after a gap or a failure (ADR-17)."""
 
-    def __init__(self, context: Context, stream: str, start: Start) -> None:
+    def __init__(self, context: Context, stream: str, start: StartPosition) -> None:
         super().__init__(context, stream, "", start.at_end)
         self._start = start
-        self._next = 1  # consumer sequence of the next message
-        self._last = 0  # stream sequence of the last one
+        self._next_cseq = 1  # consumer sequence of the next message
+        self._last_seq = 0  # stream sequence of the last one
         self._gap = False
-        self._short = False  # the stream's limit forbids our inactive_threshold
+        self._omit_threshold = False  # the stream's limit forbids our inactive_threshold
 
-    async def start(self, client: Client) -> None:
+    async def prepare(self, client: Client) -> None:
         """Create the reader's consumer, and set `done` if `at_end` is set and nothing is pending."""
-        self.api = self.line.api(client)
-        created = await self._make()
-        self.over = self.at_end and created["num_pending"] == 0
+        self.api = self.context.make_api(client)
+        created = await self._create_consumer()
+        self.done = self.at_end and created["num_pending"] == 0
 
-    async def _make(self) -> dict[str, Any]:
+    async def _create_consumer(self) -> dict[str, Any]:
         """Create an ephemeral consumer that resumes after the last message, use it, and return its info."""
         config: dict[str, Any] = {
             **self._start.config(),
             "ack_policy": "none",
             "max_deliver": 1,
             "mem_storage": True,
-            **({} if self._short else {"inactive_threshold": 300 * 10**9}),
+            **({} if self._omit_threshold else {"inactive_threshold": 300 * 10**9}),
         }
-        if self._last:
+        if self._last_seq:
             config.pop("opt_start_time", None)
-            config |= {"deliver_policy": "by_start_sequence", "opt_start_seq": self._last + 1}
+            config |= {"deliver_policy": "by_start_sequence", "opt_start_seq": self._last_seq + 1}
         try:
             created = await self.api.call(
                 f"CONSUMER.CREATE.{self.stream}",
                 {"stream_name": self.stream, "config": config, "action": "create"},
             )
         except JetStreamError as e:
-            if e.code == _TOO_LONG and not self._short:
-                self._short = True
-                return await self._make()
-            raise await missing(self.api, self.stream, "", e) from None
+            if e.code == _THRESHOLD_TOO_HIGH and not self._omit_threshold:
+                self._omit_threshold = True
+                return await self._create_consumer()
+            raise await explain_not_found(self.api, self.stream, "", e) from None
         self.consumer = str(created["name"])
-        self._next, self._gap = 1, False
+        self._next_cseq, self._gap = 1, False
         return created
 
-    async def _got(self, message: StreamMessage) -> bool:
+    async def _handle_message(self, message: StreamMessage) -> bool:
         """Deliver a message if it is the next in sequence, and return whether to stop this fetch.
 
         A gap is recorded and stops the fetch; a message from an earlier consumer is ignored.
         """
         if message.consumer != self.consumer:
             return False  # from the previous consumer
-        if message.cseq != self._next:
+        if message.cseq != self._next_cseq:
             self._gap = True
             return True
-        self._next += 1
-        self._last = message.seq
-        return await super()._got(message)
+        self._next_cseq += 1
+        self._last_seq = message.seq
+        return await super()._handle_message(message)
 
-    async def _after(self, outcome: Ending) -> str | None:
+    async def _handle_outcome(self, outcome: PullOutcome) -> str | None:
         """Return the reason to stop reading, or None to continue; after a gap, recreate the consumer."""
         if self._gap:
-            return await self._gone()
-        return await super()._after(outcome)
+            return await self._handle_missing()
+        return await super()._handle_outcome(outcome)
 
-    async def _gone(self) -> str | None:
+    async def _handle_missing(self) -> str | None:
         """Try to recreate the consumer and return None, or the reason to stop if the stream was deleted."""
         try:
-            created = await self._make()
+            created = await self._create_consumer()
         except JetStreamError as e:
             if e.code == NO_STREAM:
-                return self._lost()
+                return self._mark_deleted()
             raise
         except NatslabError:
-            await asyncio.sleep(_PAUSE)
+            await asyncio.sleep(_RETRY_DELAY)
             return None
-        self.over = self.at_end and created["num_pending"] == 0
+        self.done = self.at_end and created["num_pending"] == 0
         return None
 
-    async def _stopped(self) -> None:
+    async def _clean_up(self) -> None:
         """Delete the reader's consumer, ignoring errors."""
         if self.consumer:
             with contextlib.suppress(NatslabError, nats.errors.Error):
                 await self.api.call(f"CONSUMER.DELETE.{self.stream}.{self.consumer}", timeout=0.5)
 
 
-class Pushed(Reader):
+class PushReader(Reader):
     """A reader that subscribes to the deliver subject of an existing push consumer."""
 
     def __init__(
@@ -328,20 +341,20 @@ class Pushed(Reader):
         self.consumer = consumer
         self.at_end = at_end
         self._group = group
-        self._over = asyncio.Event()
-        self._going = asyncio.Event()
+        self._done = asyncio.Event()
+        self._started = asyncio.Event()
         self._sub: Any = None
 
-    async def start(self, client: Client) -> None:
+    async def prepare(self, client: Client) -> None:
         """Look up the consumer and subscribe to its deliver subject.
 
         Raises CommandError if the requested queue group is not the consumer's.
         """
-        await super().start(client)
-        details = await info(self.api, self.stream, self.consumer)
+        await super().prepare(client)
+        details = await fetch_consumer_info(self.api, self.stream, self.consumer)
         config = details["config"]
         if self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0:
-            self._over.set()  # no message will come to mark the end
+            self._done.set()  # no message will come to mark the end
         group = self._group if self._group is not None else config.get("deliver_group", "")
         if config.get("deliver_group", "") != group:
             actual = config.get("deliver_group")
@@ -351,86 +364,86 @@ class Pushed(Reader):
                 + f", not to {one_line(group, 40) or 'none'}.",
                 f"--deliver-group {quoted(actual)}" if actual else "Leave out --deliver-group.",
             )
-        self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._came)
+        self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._handle_push)
 
-    async def _came(self, msg: Msg) -> None:
+    async def _handle_push(self, msg: Msg) -> None:
         """Deliver a pushed message or reply to flow control; with `at_end`, finish after the last message."""
-        await self._going.wait()
-        message = delivered(msg, self.api.client)
+        await self._started.wait()
+        message = parse_delivery(msg, self.api.client)
         if message is None:
             # Reply to flow control. A heartbeat names a stalled request that was sent before we subscribed.
             control_subject = msg.reply or (msg.headers or {}).get("Nats-Consumer-Stalled")
             if status_of(msg)[0] == 100 and control_subject:
                 await self.api.client.publish(control_subject)
             return
-        await self._give(message)
+        await self._deliver(message)
         if self.at_end and message.pending == 0:
-            self._over.set()
+            self._done.set()
 
-    async def _run(self) -> str:
+    async def _read(self) -> str:
         """Deliver messages until the end or the deletion of the consumer or stream; return the reason."""
-        self._going.set()
-        while not self._over.is_set():
+        self._started.set()
+        while not self._done.is_set():
             try:
-                async with asyncio.timeout(_LOOK):
-                    await self._over.wait()
+                async with asyncio.timeout(_CHECK_INTERVAL):
+                    await self._done.wait()
             except TimeoutError:
                 with contextlib.suppress(Timeout):
                     try:
                         await self.api.call(f"CONSUMER.INFO.{self.stream}.{self.consumer}")
                     except JetStreamError as e:
                         if e.code == NO_CONSUMER:
-                            return self._lost(f"the consumer {self.consumer}")
+                            return self._mark_deleted(f"the consumer {self.consumer}")
                         if e.code == NO_STREAM:
-                            return self._lost()
+                            return self._mark_deleted()
         return AT_END
 
-    async def _stopped(self) -> None:
+    async def _clean_up(self) -> None:
         """Unsubscribe from the deliver subject, ignoring errors."""
         if self._sub is not None:
             with contextlib.suppress(nats.errors.Error):
                 await self._sub.unsubscribe()
 
 
-class Direct(Reader):
+class DirectReader(Reader):
     """A reader without a consumer, which polls the stream with batched direct gets (ADR-31)."""
 
-    def __init__(self, context: Context, stream: str, start: Start) -> None:
+    def __init__(self, context: Context, stream: str, start: StartPosition) -> None:
         super().__init__(context, stream)
         if len(start.subjects) > 1 and start.policy != "last_per_subject":
             raise CommandError("--direct reads one subject.", "Use wildcards, or leave out --direct.")
         self._start = start
-        self._last = 0  # the stream's last sequence at the start
-        self._from: dict[str, Any] = {"seq": 1}
+        self._last_seq = 0  # the stream's last sequence at the start
+        self._position: dict[str, Any] = {"seq": 1}
 
-    async def start(self, client: Client) -> None:
+    async def prepare(self, client: Client) -> None:
         """Fetch the stream's info and work out where to start. Raises CommandError if direct gets are off."""
-        await super().start(client)
+        await super().prepare(client)
         try:
             details = await self.api.call(f"STREAM.INFO.{self.stream}")
         except JetStreamError as e:
-            raise await missing(self.api, self.stream, "", e) from None
+            raise await explain_not_found(self.api, self.stream, "", e) from None
         if not details["config"].get("allow_direct"):
             raise CommandError(
                 f"{self.stream} allows no direct reads.",
                 f"Allow them: {command('%js stream edit', self.stream, flags='--allow-direct -f')}; "
                 "or leave out --direct.",
             )
-        self._stored = direct_get.StreamReader(self.api, details["config"])
-        self._last = int(details["state"]["last_seq"])
-        policy, subjects, options = self._start.policy, self._start.subjects, self._start.more
+        self._getter = direct_get.StreamReader(self.api, details["config"])
+        self._last_seq = int(details["state"]["last_seq"])
+        policy, subjects, options = self._start.policy, self._start.subjects, self._start.options
         if policy in ("new", "last_per_subject"):
-            self._from = {"seq": self._last + 1}
+            self._position = {"seq": self._last_seq + 1}
         elif policy == "last":
-            latest = await self._stored.last(subjects[0]) if subjects else None
-            newest = self._last + 1 if subjects else max(1, self._last)
-            self._from = {"seq": latest.seq if latest is not None else newest}
+            latest = await self._getter.last(subjects[0]) if subjects else None
+            newest = self._last_seq + 1 if subjects else max(1, self._last_seq)
+            self._position = {"seq": latest.seq if latest is not None else newest}
         elif policy == "by_start_time":
-            self._from = {"start_time": options["opt_start_time"]}
+            self._position = {"start_time": options["opt_start_time"]}
         elif policy == "by_start_sequence":
-            self._from = {"seq": options["opt_start_seq"]}
+            self._position = {"seq": options["opt_start_seq"]}
 
-    async def _run(self) -> str:
+    async def _read(self) -> str:
         """Poll and deliver messages until the end or until the stream is deleted, and return the reason."""
         try:
             return await self._poll()
@@ -439,32 +452,32 @@ class Direct(Reader):
                 await self.api.call(f"STREAM.INFO.{self.stream}")
             except JetStreamError as e:
                 if e.code == NO_STREAM:
-                    return self._lost()
+                    return self._mark_deleted()
             raise
 
     async def _poll(self) -> str:
         """Deliver the stored messages; then return AT_END if the start position says so, or poll forever."""
         subjects = self._start.subjects or (">",)
-        if self._start.policy == "last_per_subject" and self._last:
+        if self._start.policy == "last_per_subject" and self._last_seq:
             lasts = [
                 stored
                 for subject in subjects
-                for stored in await self._stored.last_per_subject(subject, self._last)
+                for stored in await self._getter.last_per_subject(subject, self._last_seq)
             ]
             for _, stored in sorted({stored.seq: stored for stored in lasts}.items()):
-                await self._give(read(self.stream, stored, self.api.client))
+                await self._deliver(from_stored(self.stream, stored, self.api.client))
         while True:
             pattern = subjects[0] if len(subjects) == 1 else ">"
-            async for stored in self._stored.iter_messages(pattern, _AT_ONCE, self._from):
-                self._from = {"seq": stored.seq + 1}
+            async for stored in self._getter.iter_messages(pattern, _BATCH_SIZE, self._position):
+                self._position = {"seq": stored.seq + 1}
                 if any(matches(subject, stored.subject) for subject in subjects):
-                    await self._give(read(self.stream, stored, self.api.client))
+                    await self._deliver(from_stored(self.stream, stored, self.api.client))
             if self._start.at_end:
                 return AT_END
-            await asyncio.sleep(_POLL)
+            await asyncio.sleep(_POLL_INTERVAL)
 
 
-async def stream_of(api: Api, subjects: tuple[str, ...]) -> str:
+async def find_stream(api: Api, subjects: tuple[str, ...]) -> str:
     """Return the name of the one stream that captures these subjects. Raises CommandError if not just one."""
     streams: set[str] = set()
     for subject in subjects:

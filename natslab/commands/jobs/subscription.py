@@ -14,7 +14,7 @@ from nats.aio.msg import Msg
 
 from natslab._util.files import write_atomic
 from natslab.commands.common.context import Context
-from natslab.commands.common.results import Message, one_line, plain, with_headers
+from natslab.commands.common.results import Message, escape_text, format_message, one_line
 from natslab.commands.jobs import external_program
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.pull import StreamMessage
@@ -33,26 +33,26 @@ class Subscribed(Handle):
         self.replies: dict[int, Message] = {}  # with --match-replies: request number -> reply
         self._flags = flags
         self._program = external_program.Program(flags["translate"]) if flags["translate"] else None
-        self._awaited: dict[str, int] = {}
+        self._open_requests: dict[str, int] = {}
         self._early_replies: dict[str, Message] = {}  # arrived before --translate had finished their request
-        self._began = time.time()
+        self._started_at = time.time()
         self._dump: Path | None = flags["dump"]
         if self._dump is not None:
             if str(self._dump) != "-":
                 folder(self._dump)
-            elif self._printing:
+            elif self._streaming:
                 self.line_end, self._dump = b"\0", None
             else:
                 raise CommandError(
                     "There is no standard output behind the magic.", "Name a folder: --dump FOLDER"
                 )
 
-    def _server_limit(self, subjects: Sequence[str]) -> bool:
+    def _can_auto_unsubscribe(self, subjects: Sequence[str]) -> bool:
         """Return whether the server can enforce the limit: for one subject, without --ignore-subject."""
         # Ignored messages do not count, and only the client knows which they are.
         return len(subjects) == 1 and not self._flags["ignore_subject"]
 
-    async def _more(self, client: Client) -> None:
+    async def _subscribe_extra(self, client: Client) -> None:
         """With --match-replies, also subscribe to all inboxes, to pair replies with their requests."""
         if self._flags["match_replies"]:
             prefix = bytes(client._inbox_prefix).decode()
@@ -60,7 +60,7 @@ class Subscribed(Handle):
             async def on_reply(msg: Msg) -> None:
                 """Store a reply under its request's number, or buffer it if --translate delays that."""
                 reply = Message(msg.subject, msg.data, dict(msg.headers or {}), at=time.time())
-                number = self._awaited.pop(msg.subject, None)
+                number = self._open_requests.pop(msg.subject, None)
                 if number is not None:
                     self.replies[number] = reply
                 elif self._program is not None:
@@ -70,10 +70,10 @@ class Subscribed(Handle):
 
             await client.subscribe(f"{prefix}.>", cb=on_reply)
 
-    async def _got(self, message: Message) -> None:
+    async def _on_message(self, message: Message) -> None:
         """Ack, translate, pair and dump a message as the flags say, then store it; skip ignored subjects."""
         ignored = self._flags["ignore_subject"]
-        if ignored and any(_collide(message.subject, s) for s in ignored):
+        if ignored and any(_matches(message.subject, s) for s in ignored):
             return
         if self._flags["ack"] and message.reply.startswith("$JS.ACK.") and self._client is not None:
             await self._client.publish(message.reply, b"")
@@ -85,21 +85,21 @@ class Subscribed(Handle):
         if message.reply in self._early_replies:
             self.replies[self.count + 1] = self._early_replies.pop(message.reply)
         elif self._flags["match_replies"] and message.reply:
-            self._awaited[message.reply] = self.count + 1
+            self._open_requests[message.reply] = self.count + 1
         if self._dump is not None:
-            self._write(self._dump / f"{self.count + 1}.json", message)
-        await super()._got(message)
+            self._write_dump(self._dump / f"{self.count + 1}.json", message)
+        await super()._on_message(message)
 
     def printed(self, message: Message, number: int) -> bytes:
         """Return a message as a terminal prints it: JSON for `--dump -`, its payload for --raw, or a line."""
         if self.line_end == b"\0":
-            return json.dumps(_dumped(message)).encode()
+            return json.dumps(_to_dump(message)).encode()
         return message.data if self._flags["raw"] else super().printed(message, number)
 
-    def _write(self, path: Path, message: Message) -> None:
+    def _write_dump(self, path: Path, message: Message) -> None:
         """Write a message to `path` as JSON; a failure is appended to `errors` instead of raised."""
         try:
-            write_atomic(path, json.dumps(_dumped(message)))
+            write_atomic(path, json.dumps(_to_dump(message)))
         except OSError as e:
             self.errors.append(
                 CommandError(f"{path} cannot be written: {e.strerror}.", "Name another folder.")
@@ -108,10 +108,10 @@ class Subscribed(Handle):
     def text(self) -> str:
         """Return only the payloads with --raw; otherwise the job's heading and its newest messages."""
         if self._flags["raw"]:
-            return "\n".join(plain(m.text) for m in self.messages)
+            return "\n".join(escape_text(m.text) for m in self.messages)
         return super().text()
 
-    def _row(self, message: Message, number: int) -> list[str]:
+    def _format_row(self, message: Message, number: int) -> list[str]:
         """Return two cells for a message: its subject with any sequence and time, and the content to show.
 
         The content is the payload, the headers or nothing, as the flags select, followed by any matched
@@ -125,22 +125,22 @@ class Subscribed(Handle):
             subject = f"{time.strftime('%H:%M:%S', time.localtime(message.at))} {subject}"
         elif flags["delta_time"]:
             index = number - 2 - (self.count - len(self._messages))
-            previous = self._messages[index].at if index >= 0 else self._began
+            previous = self._messages[index].at if index >= 0 else self._started_at
             subject = f"{message.at - previous:.6f}s {subject}"
         if flags["subjects_only"]:
             content = ""
         elif flags["headers_only"]:
             content = ", ".join(one_line(f"{k}: {v}", 80) for k, v in message.headers.items())
         else:
-            content = with_headers(message)
-        if self._place.trace_on and message.reply:
+            content = format_message(message)
+        if self._context.tracing and message.reply:
             content += f"  <<< reply subject {one_line(message.reply)}"
         if number in self.replies:
-            content += f" → {with_headers(self.replies[number])}"
+            content += f" → {format_message(self.replies[number])}"
         return [subject, content]
 
 
-def _dumped(message: Message) -> dict[str, Any]:
+def _to_dump(message: Message) -> dict[str, Any]:
     """Return a message as the dict that the CLI's --dump writes, with the payload in base64."""
     return {
         "Subject": message.subject,
@@ -150,7 +150,7 @@ def _dumped(message: Message) -> dict[str, Any]:
     }
 
 
-def _collide(subject: str, pattern: str) -> bool:
+def _matches(subject: str, pattern: str) -> bool:
     """Return whether `pattern`, which may have `*` and `>` wildcards, matches the subject."""
     parts, tokens = subject.split("."), pattern.split(".")
     for i, token in enumerate(tokens):

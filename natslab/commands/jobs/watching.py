@@ -16,10 +16,10 @@ from natslab.errors import NatslabError
 from natslab.frontend import is_interactive
 from natslab.loop import loop
 
-_KEPT = 100
-_CLEAR = b"\x1b[2J\x1b[H"
+_MAX_REPORTS = 100
+_CLEAR_SCREEN = b"\x1b[2J\x1b[H"
 
-Look = Callable[[], Awaitable[Result]]
+Fetch = Callable[[], Awaitable[Result]]
 
 
 class Watching(Handle):
@@ -28,48 +28,48 @@ class Watching(Handle):
     `fetch` produces the report every `every` seconds, `limit` times; 0 means until it is stopped.
     """
 
-    def __init__(self, context: Context, kind: str, fetch: Look, every: float, limit: int = 0) -> None:
+    def __init__(self, context: Context, kind: str, fetch: Fetch, every: float, limit: int = 0) -> None:
         super().__init__(context, kind, context.path.partition(" ")[2], limit)
-        self._messages = deque(maxlen=_KEPT)
-        self._look = fetch
-        self._every = every
+        self._messages = deque(maxlen=_MAX_REPORTS)
+        self._fetch = fetch
+        self._interval = every
         self._task: asyncio.Task[None] | None = None
         self.latest: Result | None = None
         self.trouble = ""  # why the last refresh failed, or ""
-        self._cell: Any = None  # the display handle of its notebook output
+        self._display: Any = None  # the display handle of its notebook output
 
     async def go(self) -> Watching:
         """Fetch the first report, register the job, keep refreshing in the background, and return the job.
 
         Raises NatslabError if the first fetch fails.
         """
-        await self._again()
+        await self._refresh()
         self.register()
         if not self.limit or self.count < self.limit:
-            self._task = self._place.spawn(self._on())
+            self._task = self._context.spawn(self._poll())
         else:
             await self.finish("it was enough")
         return self
 
-    async def _on(self) -> None:
+    async def _poll(self) -> None:
         """Refresh the report and its display at each interval until the limit, then end the job.
 
         A failed refresh is recorded in `trouble`, and polling continues.
         """
         while not self.limit or self.count < self.limit:
-            await asyncio.sleep(self._every)
+            await asyncio.sleep(self._interval)
             try:
-                await self._again()
+                await self._refresh()
                 self.trouble = ""
             except NatslabError as e:  # keep polling: the server may come back
                 self.trouble = e.what
-            self._renew()
+            self._update_display()
         loop().spawn(self.finish("it was enough"))
 
-    async def _again(self) -> None:
+    async def _refresh(self) -> None:
         """Fetch a new report into `latest`, and store its terminal text as the job's next message."""
-        self.latest = await self._look()
-        self._keep(Message("", escape_controls(self.latest.terminal()).encode()))
+        self.latest = await self._fetch()
+        self._store(Message("", escape_controls(self.latest.terminal()).encode()))
 
     async def finish(self, why: str) -> None:
         """Stop refreshing and end the job, with `why` as the reason. Call it on natslab's loop."""
@@ -82,20 +82,20 @@ class Watching(Handle):
         """Display the report in the notebook, and keep the display handle for later updates."""
         from IPython.display import display
 
-        self._cell = display(self._repr_mimebundle_(), raw=True, display_id=True)  # type: ignore[no-untyped-call]
+        self._display = display(self._repr_mimebundle_(), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
-    def _renew(self) -> None:
+    def _update_display(self) -> None:
         """Replace the notebook output with the newest report, if it is displayed interactively."""
-        if self._cell is not None and is_interactive():
-            self._cell.update(self._repr_mimebundle_(), raw=True)
+        if self._display is not None and is_interactive():
+            self._display.update(self._repr_mimebundle_(), raw=True)
 
-    def _ended(self) -> None:
+    def _on_end(self) -> None:
         """Update the notebook output a last time."""
-        self._renew()
+        self._update_display()
 
     def printed(self, message: Message, number: int) -> bytes:
         """Return a report's text for a terminal, after a clear-screen sequence if stdout is a TTY."""
-        return (_CLEAR if sys.stdout.isatty() else b"") + message.data + b"\n"
+        return (_CLEAR_SCREEN if sys.stdout.isatty() else b"") + message.data + b"\n"
 
     def text(self) -> str:
         """Return the newest report's text, any refresh error, and while the job runs, how to stop it."""

@@ -17,7 +17,15 @@ from natslab.auth.read_only import INBOX, READ_ONLY
 from natslab.clients.external import ExternalClient
 from natslab.commands.common import client_errors, stored_context
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, ENVIRONMENT, LOCATION, common, flag, switch, together
+from natslab.commands.common.flags import (
+    DURATION,
+    ENVIRONMENT,
+    LOCATION,
+    combine_flags,
+    common_flags,
+    flag,
+    switch,
+)
 from natslab.commands.common.login_files import LITERAL_USER
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text, one_line
@@ -30,22 +38,22 @@ from natslab.tape.tape import Tape
 
 READ_ONLY_HELP = f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}"
 
-_LOGIN = {LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
-_OF_LINES = [
+_LOGIN_FLAGS = {LITERAL_USER, *(name for kind in stored_context.LOGIN_FLAGS for name in kind)}
+_CONNECTION_PARAMS = [
     p
-    for p in common()
+    for p in common_flags()
     if isinstance(p, click.Option) and p.name in {*stored_context.FIELDS, "context", "timeout"} - {"colors"}
 ]
-_SYSTEM = ("user", "password", "creds", "nkey", "inbox_prefix")
+_SYSTEM_FLAGS = ("user", "password", "creds", "nkey", "inbox_prefix")
 
 #: The address of an external NATS, its credentials, and optionally those of its system account.
-WHERE = together(
+TARGET_FLAGS = combine_flags(
     click.argument("target", metavar="[URL|CONTEXT]", required=False),
     *(
         switch(p.opts[0], help=p.help or "")
         if p.is_flag
         else flag(*p.opts, p.name or "", type=p.type, help=p.help or "")
-        for p in _OF_LINES
+        for p in _CONNECTION_PARAMS
     ),
     flag("--system", help="a second login, of the system account: a context, or a URL that holds it"),
     flag("--system-user", help="the same as a user, on the same servers"),
@@ -62,7 +70,7 @@ WHERE = together(
     records="",
     help=READ_ONLY_HELP,
 )
-@WHERE
+@TARGET_FLAGS
 @flag("--name", help="what the pictures call it")
 @flag("--every", type=DURATION, default="30s", show_default=True, help="ask for reports so often")
 @flag("--traces", metavar="SUBJECT", help="sample the traces that the account's msg_trace sends there")
@@ -114,7 +122,7 @@ def attach(
     >>> with natslab.attach("nats://localhost:4222", name="shop") as shop:
     ...     shop.view("overview")
     """
-    attached = connect(target, name, every, flags)
+    attached = connect_external(target, name, every, flags)
     if traces is not None:
         with contextlib.ExitStack() as undo:
             undo.push(attached)
@@ -131,12 +139,18 @@ def attach(
     return attached
 
 
-def connect(target: str | None, name: str | None, every: float, flags: Mapping[str, Any]) -> Attached:
+def connect_external(
+    target: str | None, name: str | None, every: float, flags: Mapping[str, Any]
+) -> Attached:
     """Connect to an external NATS, start polling it, and return it, without making it the session's target.
 
     The arguments and errors are those of `attach`.
     """
-    valid = {*(p.name or "" for p in _OF_LINES), "system", *(f"system_{suffix}" for suffix in _SYSTEM)}
+    valid = {
+        *(p.name or "" for p in _CONNECTION_PARAMS),
+        "system",
+        *(f"system_{suffix}" for suffix in _SYSTEM_FLAGS),
+    }
     if unknown := sorted(flags.keys() - valid):
         raise CommandError(f"attach has no option {unknown[0]}.", available_hint(sorted(valid), 99))
     if not every >= 1:
@@ -148,28 +162,28 @@ def connect(target: str | None, name: str | None, every: float, flags: Mapping[s
         key.removeprefix("system_"): options.pop(key) for key in list(options) if key.startswith("system_")
     }
     system = options.pop("system", None)
-    logins = [_resolved(_with_environment(options | _place(target)))]
+    logins = [_with_context(_with_environment(options | _target_flag(target)))]
     if system or system_options:
-        system_options |= _place(system)
+        system_options |= _target_flag(system)
         shared = (
             {}
             if "context" in system_options
-            else {k: v for k, v in logins[0].items() if k not in {*_LOGIN, "context"}}
+            else {k: v for k, v in logins[0].items() if k not in {*_LOGIN_FLAGS, "context"}}
         )
         if shared:
             # the URL without the first credentials
-            shared["server_url"] = Context("", "", shared, None).where
-        logins.append(_resolved(shared | system_options))
+            shared["server_url"] = Context("", "", shared, None).target_name
+        logins.append(_with_context(shared | system_options))
     for login in logins:  # read them here: warnings about unused flags are not collected on the loop
         Context("", "", login, None).credentials()
-    return run(_open(name, every, logins))
+    return run(_start_attached(name, every, logins))
 
 
-def _place(target: str | None) -> dict[str, Any]:
+def _target_flag(target: str | None) -> dict[str, Any]:
     """Return {"server_url": target} for an address, {"context": target} for a context, or {} for none."""
     if not target:
         return {}
-    is_context = target in stored_context.names() or (target.endswith(".json") and "://" not in target)
+    is_context = target in stored_context.list_names() or (target.endswith(".json") and "://" not in target)
     is_address = not is_context and (target == "localhost" or any(c in target for c in ":.@,"))
     return {"server_url" if is_address else "context": target}
 
@@ -182,7 +196,9 @@ def _with_environment(options: dict[str, Any]) -> dict[str, Any]:
     if "context" in options:
         return options
     defaults = {
-        p.name or "": p.type(v) for p in _OF_LINES if (v := os.environ.get(ENVIRONMENT.get(p.opts[0], "")))
+        p.name or "": p.type(v)
+        for p in _CONNECTION_PARAMS
+        if (v := os.environ.get(ENVIRONMENT.get(p.opts[0], "")))
     }
     defaults = stored_context.from_variables(defaults, options)
     if "server_url" not in options and (
@@ -194,21 +210,21 @@ def _with_environment(options: dict[str, Any]) -> dict[str, Any]:
     return defaults | options
 
 
-def _resolved(options: dict[str, Any]) -> dict[str, Any]:
+def _with_context(options: dict[str, Any]) -> dict[str, Any]:
     """Add the flags of any named context to `options` in place; return a copy with a default inbox prefix."""
     if "context" in options:
-        options |= stored_context.flags_of(options["context"], options)
+        options |= stored_context.load_flags(options["context"], options)
     return {"inbox_prefix": INBOX, **options}
 
 
-async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) -> Attached:
+async def _start_attached(name: str | None, every: float, logins: list[dict[str, Any]]) -> Attached:
     """Connect an observer for each of one or two logins, start polling, and return the Attached.
 
     Raises ClientError if, of two logins, the second is not the only one of the system account.
     """
     contexts = [Context("", "natslab attach", dict(login), None) for login in logins]
     async with contextlib.AsyncExitStack() as undo:
-        observers = [await _observer(context, undo) for context in contexts]
+        observers = [await _start_observer(context, undo) for context in contexts]
         first, last = observers[0], observers[-1]
         if first is not last and (first.system or not last.system):
             wrong = "first login is" if first.system else "login of --system is not"
@@ -227,7 +243,7 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
             None if first.system else first,
             every=every,
             domain=flags.get("js_domain", ""),
-            prefix=contexts[0].api(first.client).prefix,
+            prefix=contexts[0].make_api(first.client).prefix,
         )
         undo.push_async_callback(survey.stop)
         attached = Attached(name, tape, survey, flags)
@@ -236,14 +252,14 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
         return attached
 
 
-async def _observer(context: Context, undo: contextlib.AsyncExitStack) -> Observer:
+async def _start_observer(context: Context, undo: contextlib.AsyncExitStack) -> Observer:
     """Connect with the context's flags and return a started Observer; `undo` gets the connection's close.
 
     Raises NatslabError, with a hint that does not assume a lab.
     """
     client = None
     try:
-        client = await context.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
+        client = await context.connect("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
         undo.push_async_callback(client.close)
         observer = Observer(client)
         async with asyncio.timeout(max(context.timeout, 5.0)):
@@ -254,7 +270,9 @@ async def _observer(context: Context, undo: contextlib.AsyncExitStack) -> Observ
     except Exception as e:
         if isinstance(client, ExternalClient) and client.refusal:  # e.g. expired just after it was accepted
             raise client.refusal from None
-        error = client_errors.sentence(e, doing="attach", where=context.where, timeout=context.timeout)
+        error = client_errors.translate_error(
+            e, action="attach", server=context.target_name, timeout=context.timeout
+        )
         if re.search(r"the lab|%natslab (status|log)", error.hint):  # a hint that assumes a lab
             raise ClientError(error.what, "Check the address and the login.") from None
         raise error from None

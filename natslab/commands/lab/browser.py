@@ -42,13 +42,13 @@ class Chat(Text):
         self._lab, self._endpoint, self._user = lab, lab.websocket, user
         lab.fleet.login(user)  # raises for a user that the lab lacks
 
-    def _address(self) -> str:
+    def _websocket_url(self) -> str:
         """Return the lab's WebSocket URL. Raises LabError if the lab has stopped."""
         if not self._lab.running:
             raise LabError("The lab of this chat is down.", "Start one, and run the cell again.")
         return self._endpoint.url
 
-    def _login(self, info: str) -> str:
+    def _build_connect_line(self, info: str) -> str:
         """Return the browser's CONNECT line, with credentials, in reply to a server's INFO JSON.
 
         Raises ClientError if the INFO is not from a server of this lab.
@@ -71,9 +71,9 @@ class Chat(Text):
         widget = ChatWidget(
             self.facts["pub"],
             self.facts["sub"],
-            self._address,
-            self._login,
-            lambda origin: handshake(self._address(), origin, self._endpoint.tls),
+            self._websocket_url,
+            self._build_connect_line,
+            lambda origin: handshake(self._websocket_url(), origin, self._endpoint.tls),
         )
         data, meta = widget._repr_mimebundle_() or ({}, {})
         return {**data, "text/plain": repr(self)}, meta

@@ -10,7 +10,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result, Rows, Text, one_line
 
-_SHOWN = 20  # the newest are shown
+_MAX_DECISIONS = 20  # the newest are shown
 
 
 @NATSLAB.verb("callout", example="%natslab callout", records="")
@@ -33,7 +33,7 @@ def callout(context: Context, action: str | None) -> Result:
             decision.outcome,
             one_line(decision.why or (decision.user and f"as {decision.user} in {decision.account}")),
         ]
-        for decision in decisions[-_SHOWN:]
+        for decision in decisions[-_MAX_DECISIONS:]
     ]
     entries = [dataclasses.asdict(decision) for decision in decisions]
     empty = f"{service!r} Nobody has asked it yet: log in with a token of lab.callout.issue('ann')."

@@ -8,10 +8,10 @@ import click
 
 from natslab._util.text import join_names
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, flag, many, several
+from natslab.commands.common.flags import DURATION, flag, multi_flag, split_commas
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.common.server_names import only
+from natslab.commands.common.server_names import pick_server
 
 if TYPE_CHECKING:
     from natslab.servers.tls.certificates import Certificate
@@ -21,7 +21,9 @@ CERT = NATSLAB.group("cert", help="Issue and rotate the certificates of a lab wi
 
 @CERT.verb("issue", example="%natslab cert issue renewed --valid 90d")
 @click.argument("name")
-@many("--san", help="a host, IP address, e-mail address or URI that it is for; else 127.0.0.1 and localhost")
+@multi_flag(
+    "--san", help="a host, IP address, e-mail address or URI that it is for; else 127.0.0.1 and localhost"
+)
 @flag("--valid", type=DURATION, default="1y", show_default=True, help="for so long")
 @flag("--age", type=DURATION, default=0, help="as if it had been issued so long ago")
 @flag("--starts-in", type=DURATION, default=0, help="as by a CA whose clock is so far ahead")
@@ -33,9 +35,12 @@ def issue(
 
     Its files are lab.certificates[NAME].cert, .key and .ca; they go with the lab.
     """
-    issued = context.lab.certificates.issue(name, several(san), valid=valid, starts=starts_in - age, ca=ca)
+    issued = context.lab.certificates.issue(
+        name, split_commas(san), valid=valid, starts=starts_in - age, ca=ca
+    )
     return Text(
-        f"The CA {ca} issued {name} for {join_names(issued.sans)}. It is {issued.validity}.", **_facts(issued)
+        f"The CA {ca} issued {name} for {join_names(issued.sans)}. It is {issued.validity}.",
+        **_certificate_json(issued),
     )
 
 
@@ -56,7 +61,10 @@ def ls(context: Context) -> Rows:
         for cert in certificates
     ]
     return Rows(
-        "", ["Name", "For", "CA", "Validity", "Shown by"], rows, [_facts(cert) for cert in certificates]
+        "",
+        ["Name", "For", "CA", "Validity", "Shown by"],
+        rows,
+        [_certificate_json(cert) for cert in certificates],
     )
 
 
@@ -67,11 +75,13 @@ def ls(context: Context) -> Rows:
 def rotate(context: Context, name: str, server: str | None, key: str | None) -> Text:
     """Give a server that certificate: replace its files, and reload. Connections stay."""
     lab = context.lab
-    certificate, target = lab.certificates[name], only(server)
+    certificate, target = lab.certificates[name], pick_server(server)
     lab.server(target.name).rotate(name, key)
-    return Text(f"{target.begins} shows the certificate {name} to new connections.", **_facts(certificate))
+    return Text(
+        f"{target.phrase} shows the certificate {name} to new connections.", **_certificate_json(certificate)
+    )
 
 
-def _facts(certificate: Certificate) -> dict[str, Any]:
+def _certificate_json(certificate: Certificate) -> dict[str, Any]:
     """Return a certificate's fields as a dict of strings, with "sans" as a list."""
     return {name: list(value) if name == "sans" else str(value) for name, value in vars(certificate).items()}

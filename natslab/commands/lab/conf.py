@@ -9,7 +9,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.commands.common.server_names import only
+from natslab.commands.common.server_names import pick_server
 
 
 @NATSLAB.verb("conf", "config", example="%natslab conf n1", records="", takes_body=True)
@@ -22,11 +22,11 @@ def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text
     A cell body in nats-server's syntax is laid over it; over that of every server when none is named.
     """
     if context.body is None and not reset:
-        target = only(server).server
+        target = pick_server(server).server
         text = target.conf()
         return Text(text.rstrip("\n"), server=target.name, conf=text)
     lab = context.lab
-    outcome = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
+    outcome = lab.configure(context.body or "", server and pick_server(server).name, reset=reset, force=force)
     lab.mark("run", context.text)
     sentences = [f"{join_names(outcome.reloaded)} reloaded the configuration."] if outcome.reloaded else []
     sentences += (

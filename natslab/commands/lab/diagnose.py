@@ -19,9 +19,9 @@ from natslab.commands.common import stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.common.report import Part, Report
+from natslab.commands.common.report import Report, ReportTable
 from natslab.commands.common.results import Rows, one_line
-from natslab.commands.lab.attach import READ_ONLY_HELP, WHERE, connect
+from natslab.commands.lab.attach import READ_ONLY_HELP, TARGET_FLAGS, connect_external
 from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.sources.diagnosis.coverage import TRENDS
@@ -33,8 +33,8 @@ from natslab.tape.overview import Finding, Overview
 from natslab.views.overview.state import ROWS
 from natslab.views.overview.words import COLUMNS, coverage, headline, row
 
-WELL, UNKNOWN, TROUBLE = 0, 1, 2
-_LONGEST = 600.0  # seconds
+EXIT_HEALTHY, EXIT_UNKNOWN, EXIT_PROBLEM = 0, 1, 2
+_MAX_WAIT = 600.0  # seconds
 
 
 class Diagnosis(Report):
@@ -60,8 +60,8 @@ class Diagnosis(Report):
             for f in self.findings
         ]
         parts = [
-            Part("", ["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]),
-            Part(summary, COLUMNS, [row(finding) for finding in self.findings]),
+            ReportTable("", ["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]),
+            ReportTable(summary, COLUMNS, [row(finding) for finding in self.findings]),
         ]
         super().__init__(parts, entries, summary)
         if overview:
@@ -69,7 +69,9 @@ class Diagnosis(Report):
                 *([summary] if checks and not self.findings else []),
                 *map(one_line, overview.gaps),
             ]
-            self.exits(TROUBLE if overview.troubles else WELL if overview.complete else UNKNOWN)
+            self.exits(
+                EXIT_PROBLEM if overview.troubles else EXIT_HEALTHY if overview.complete else EXIT_UNKNOWN
+            )
 
     def text(self) -> str:
         """Return the tables, the advice for each finding, and if there is no problem, what was checked."""
@@ -106,10 +108,10 @@ class Diagnosis(Report):
             *coverage(self.overview.checked, self.overview.unchecked),
         ]
         summary = "\n".join(one_line(line, 1000) for line in lines)
-        return "\n\n".join([self.empty, *map(_paragraph, self.findings), summary])
+        return "\n\n".join([self.empty, *map(_format_finding, self.findings), summary])
 
 
-def _paragraph(finding: Finding) -> str:
+def _format_finding(finding: Finding) -> str:
     """Return a finding as a terminal paragraph: level, name, description, evidence, advice and command."""
     line = finding.line.replace("%natslab", "natslab", 1).replace(ESCAPED_BRACE, "{=")
     line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
@@ -124,7 +126,7 @@ def _paragraph(finding: Finding) -> str:
 
 
 @NATSLAB.verb("doctor", example="%natslab doctor", records="", help=READ_ONLY_HELP)
-@WHERE
+@TARGET_FLAGS
 @flag("--wait", type=DURATION, help="watch so long first; 10s where the line names the NATS")
 @switch("--sample", help="take a sample of the traffic too, as %natslab sample")
 @switch("--json", help="show the facts as JSON")
@@ -135,40 +137,43 @@ def doctor(
 
     In a terminal the exit status is 0 when all is well, 2 with a trouble, and 1 when it cannot be told.
     """
-    if not 0 <= (wait or 0) <= _LONGEST:
+    if not 0 <= (wait or 0) <= _MAX_WAIT:
         raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
     # Without a lab to watch, use the environment's NATS: a cron job must not mistake a healthy machine for a
     # healthy NATS.
     by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
     if target or any(flags.values()) or by_environment:
-        with connect(target, None, EVERY, flags) as attached:
+        with connect_external(target, None, EVERY, flags) as attached:
             if sample:
                 attached.sample()
-            overview = _examined(attached.survey, SECOND if wait is None else wait)
+            overview = _watch_with_progress(attached.survey, SECOND if wait is None else wait)
             for finding in overview.findings:
-                finding.line = _addressed(finding.line, attached, flags["system"])
+                finding.line = _add_target_flags(finding.line, attached, flags["system"])
             return Diagnosis(overview, [], attached.survey.round.watched)
     if sample:
-        _sample(context, (), sampling.COUNT, sampling.SECONDS)
-    checks = [] if context.session.remote else machine.examine()
+        _take_sample(context, (), sampling.COUNT, sampling.SECONDS)
+    checks = [] if context.session.remote else machine.check_requirements()
     survey = context.session.target().survey if context.session.remote or context.session.lab else None
     if survey is None:
         return Diagnosis(None, checks)
-    return Diagnosis(_examined(survey, wait or 0), checks, survey.round.watched)
+    return Diagnosis(_watch_with_progress(survey, wait or 0), checks, survey.round.watched)
 
 
-def _addressed(line: str, attached: Attached, system: str | None) -> str:
+def _add_target_flags(line: str, attached: Attached, system: str | None) -> str:
     """Return a finding's follow-up command with the flags that direct it to this external NATS.
 
     Without them it would go to the lab or the selected context.
     """
     observer, name = attached.survey.observers[-1], attached.flags.get("context")
     if line.startswith("%nats server") and len(attached.survey.observers) > 1:
-        observer, name = attached.survey.observers[0], system if system in stored_context.names() else None
+        observer, name = (
+            attached.survey.observers[0],
+            system if system in stored_context.list_names() else None,
+        )
     flags = (
         command("--context", name)
         if name
-        else command("--server", Context("", "", dict(attached.flags), None).where)
+        else command("--server", Context("", "", dict(attached.flags), None).target_name)
     )
     if line == "%natslab sample":
         return f"%natslab doctor {flags} --sample"
@@ -180,7 +185,7 @@ def _addressed(line: str, attached: Attached, system: str | None) -> str:
     return f"{head} {flags}{dashes}{names}"
 
 
-def _examined(survey: Survey, wait: float) -> Overview:
+def _watch_with_progress(survey: Survey, wait: float) -> Overview:
     """Poll the NATS for `wait` seconds while showing progress, and return its overview. Blocks."""
     progress = frontend.Progress()
     return progress.run(_watch(survey, wait, progress.update))
@@ -217,7 +222,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)
-    taken = _sample(context, subjects, count, wait)
+    taken = _take_sample(context, subjects, count, wait)
     findings = [
         f
         for f in context.session.target().survey.overview.findings
@@ -242,7 +247,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     )
 
 
-def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
+def _take_sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
     """Sample the target's traffic on `subjects` for up to `count` messages or `seconds`, and return it."""
     if (attached := context.session.remote) is not None:
         return attached.sample(*subjects, count=count, seconds=seconds)
@@ -250,7 +255,7 @@ def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: fl
 
     async def take() -> Sample:
         """Sample the lab's traffic on a temporary connection, and return the Sample."""
-        observer = Observer(await context.open("natslab sample"))
+        observer = Observer(await context.connect("natslab sample"))
         try:
             await observer.start(system=False)
             return await survey.sample(observer, subjects, count, seconds)

@@ -10,7 +10,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.commands.common.server_names import Place, is_role, only
+from natslab.commands.common.server_names import ServerRef, is_role, pick_server
 from natslab.commands.lab.held_messages import term_message
 from natslab.errors import CommandError, LabError
 from natslab.loop import loop
@@ -36,10 +36,12 @@ def kill(context: Context, server: str | None, force: bool) -> Text:
             if handle.name == server:
                 handle.stop()
         return Text(f"{server} is dead: its connection was cut without a word.", client=server, state="down")
-    target = only(server)
-    _spare(target, force)
+    target = pick_server(server)
+    _check_not_last(target, force)
     target.server.kill()
-    return _did(target, f"is dead.{_after(target, 'in 3 to 11 s')} Start it again: %natslab restart")
+    return _fault_result(
+        target, f"is dead.{_describe_consequence(target, 'in 3 to 11 s')} Start it again: %natslab restart"
+    )
 
 
 @NATSLAB.verb("term", example="%natslab term n1", records="fault")
@@ -67,10 +69,12 @@ def term(
         raise CommandError(
             "--reason belongs to a message.", "%natslab term STREAM CONSUMER SEQ --reason TEXT"
         )
-    target = only(server)
-    _spare(target, force)
+    target = pick_server(server)
+    _check_not_last(target, force)
     target.server.stop()
-    return _did(target, f"has ended.{_after(target, 'at once')} Start it again: %natslab restart")
+    return _fault_result(
+        target, f"has ended.{_describe_consequence(target, 'at once')} Start it again: %natslab restart"
+    )
 
 
 @NATSLAB.verb("freeze", "pause", example="%natslab freeze n1 --for 5s", records="fault")
@@ -79,12 +83,12 @@ def term(
 @_FORCE
 def freeze(context: Context, server: str | None, for_: float | None, force: bool) -> Text:
     """Stop a server's clock (SIGSTOP): its connections stay open and nothing answers."""
-    target = only(server)
-    _spare(target, force)
+    target = pick_server(server)
+    _check_not_last(target, force)
     target.server.freeze()
-    consequence = _after(target, "in 3 to 11 s")
+    consequence = _describe_consequence(target, "in 3 to 11 s")
     if for_ is None:
-        return _did(target, f"is frozen.{consequence} Let it go on: %natslab thaw")
+        return _fault_result(target, f"is frozen.{consequence} Let it go on: %natslab thaw")
     process = context.lab.fleet.servers[target.name]
 
     async def thaw_later() -> None:
@@ -94,59 +98,59 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
             await process.thaw()
 
     loop().post(lambda: loop().spawn(thaw_later()))
-    return _did(target, f"is frozen for {for_:g} s.{consequence}", named=False)
+    return _fault_result(target, f"is frozen for {for_:g} s.{consequence}", append_name=False)
 
 
 @NATSLAB.verb("thaw", "resume", example="%natslab thaw n1", records="fault")
 @_SERVER
 def thaw(context: Context, server: str | None) -> Text:
     """Let a frozen server go on (SIGCONT)."""
-    target = only(server, ("frozen",))
+    target = pick_server(server, ("frozen",))
     target.server.thaw()
-    return _did(target, "goes on.", named=False)
+    return _fault_result(target, "goes on.", append_name=False)
 
 
 @NATSLAB.verb("restart", "start", example="%natslab restart n1", records="fault")
 @_SERVER
 def restart(context: Context, server: str | None) -> Text:
     """Start a server again, on the same port and store; one that runs is stopped first."""
-    target = only(server, ("down",))
+    target = pick_server(server, ("down",))
     target.server.restart()
-    catch_up = " It catches up with the others in up to 3 s." if _members(target) else ""
-    return _did(target, f"is up again.{catch_up}", named=False)
+    catch_up = " It catches up with the others in up to 3 s." if _cluster_members(target) else ""
+    return _fault_result(target, f"is up again.{catch_up}", append_name=False)
 
 
 @NATSLAB.verb("ldm", "lame-duck", example="%natslab ldm n1", records="fault")
 @_SERVER
 def ldm(context: Context, server: str | None) -> Text:
     """Let a server send its clients away one by one and then end (lame duck mode)."""
-    target = only(server)
+    target = pick_server(server)
     target.server.lame_duck()
-    return _did(target, "sends its clients away and then ends.", named=False)
+    return _fault_result(target, "sends its clients away and then ends.", append_name=False)
 
 
 @NATSLAB.verb("reload", example="%natslab reload n1", records="fault", takes_body=True)
 @_SERVER
 def reload(context: Context, server: str | None) -> Text:
     """Let a server read its configuration again; %%natslab reload n1 gives it a new one in the cell body."""
-    target = only(server)
+    target = pick_server(server)
     target.server.reload(context.body)
-    result = Text(f"{target.begins} took the configuration.", server=target.name)
+    result = Text(f"{target.phrase} took the configuration.", server=target.name)
     lab = context.lab
     result.notes += config_check.as_notes(lab.do(lab.fleet.server(target.name).config_warnings()))
     return result
 
 
-def _did(target: Place, message: str, *, named: bool = True) -> Text:
+def _fault_result(target: ServerRef, message: str, *, append_name: bool = True) -> Text:
     """Return a Text that says "SERVER <message>", with the server's name and state as its JSON.
 
     `append_name` adds the name again at the end, to complete a suggested command.
     """
-    name = f" {target.name}" if named else ""
-    return Text(f"{target.begins} {message}{name}", server=target.name, state=target.server.state)
+    name = f" {target.name}" if append_name else ""
+    return Text(f"{target.phrase} {message}{name}", server=target.name, state=target.server.state)
 
 
-def _members(target: Place) -> tuple[str, ...]:
+def _cluster_members(target: ServerRef) -> tuple[str, ...]:
     """Return the names of all servers in the target's cluster; () if it has no peers."""
     topology = current_lab().fleet.topology
     members = topology.clusters.get(topology.cluster_of(target.name), ())
@@ -159,12 +163,12 @@ def _running(names: tuple[str, ...]) -> list[str]:
     return [name for name in names if servers[name].state in ("up", "lame duck")]
 
 
-def _after(target: Place, when: str) -> str:
+def _describe_consequence(target: ServerRef, when: str) -> str:
     """Return a sentence, with a leading space, on whether the cluster still has a quorum; "" if unclustered.
 
     `when` says how soon new leaders are elected.
     """
-    members = _members(target)
+    members = _cluster_members(target)
     if not members:
         return ""
     left = len(_running(members))
@@ -174,7 +178,7 @@ def _after(target: Place, when: str) -> str:
     return f" {left} of {len(members)} {are} left, no majority: JetStream takes nothing there."
 
 
-def _spare(target: Place, force: bool) -> None:
+def _check_not_last(target: ServerRef, force: bool) -> None:
     """Raise LabError if the target is the last running server of several, unless `force` is set."""
     lab = current_lab()
     names = tuple(lab.fleet.servers)

@@ -13,7 +13,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, one_line
-from natslab.commands.common.server_names import only
+from natslab.commands.common.server_names import pick_server
 from natslab.errors import CommandError
 from natslab.servers.cluster import aliases
 from natslab.servers.cluster.fleet import Fleet
@@ -38,18 +38,18 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     if source is not None:
         loaded = syntax.load(source)
         configurations = [loaded.settings]
-        findings = _findings(configurations, ())
+        findings = _audit_all(configurations, ())
         warnings = [*loaded.warnings, *_server_notes(loaded.settings)]
     else:
         fleet = context.lab.fleet
-        servers = [fleet.servers[name] for name in ([only(server).name] if server else fleet.servers)]
+        servers = [fleet.servers[name] for name in ([pick_server(server).name] if server else fleet.servers)]
         configurations = [lab_server.settings for lab_server in servers]
-        findings = _findings(configurations, _own_names(fleet))
+        findings = _audit_all(configurations, _internal_names(fleet))
     failed = [finding for finding in findings if finding.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
         ["Check", "Wants", "Result"],
-        [[finding.check, finding.wants, _verdict(finding.failing)] for finding in findings],
+        [[finding.check, finding.wants, _format_verdict(finding.failing)] for finding in findings],
         [dataclasses.asdict(finding) for finding in findings],
     )
     result.notes += [f"{finding.check}: {finding.fix}" for finding in failed]
@@ -64,7 +64,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     return result
 
 
-def _own_names(fleet: Fleet) -> set[str]:
+def _internal_names(fleet: Fleet) -> set[str]:
     """Return the users and accounts that natslab itself needs, which a learner cannot change."""
     names = {SYS, LAB, *ALIASABLE, *(ALIAS_PREFIX + role for role in ALIASABLE)} - aliases.needed(fleet)
     if fleet.topology.hubs:
@@ -74,12 +74,12 @@ def _own_names(fleet: Fleet) -> set[str]:
     return names
 
 
-def _verdict(failing: list[str]) -> str:
+def _format_verdict(failing: list[str]) -> str:
     """Return "pass", or "FAIL: " and the names that fail a check, in at most 80 characters."""
     return one_line(f"FAIL: {join_names(failing)}", 80) if failing else "pass"
 
 
-def _findings(configurations: list[syntax.Settings], exempt: Collection[str]) -> list[hardening.Finding]:
+def _audit_all(configurations: list[syntax.Settings], exempt: Collection[str]) -> list[hardening.Finding]:
     """Audit the configurations and return one finding per check, with the failing names of all merged.
 
     The users and accounts in `exempt` are not checked. Raises CommandError for a malformed configuration.

@@ -14,15 +14,15 @@ from natslab.commands.common.consumer_lookup import NO_CONSUMER, NO_STREAM
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.common.results import Rows, Text, one_line, with_headers
-from natslab.commands.jobs.pull import StreamMessage, answer
+from natslab.commands.common.results import Rows, Text, format_message, one_line
+from natslab.commands.jobs.pull import StreamMessage, send_ack
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 
-_PATIENCE = 1.0  # seconds for the server to confirm; it needs well below a millisecond
+_ACK_TIMEOUT = 1.0  # seconds for the server to confirm; it needs well below a millisecond
 
 
-def _place(function: Any) -> Any:
+def _message_arguments(function: Any) -> Any:
     """Decorate a command function with the arguments STREAM, CONSUMER and SEQ."""
     for argument in (
         click.argument("seq", type=COUNT),
@@ -34,28 +34,28 @@ def _place(function: Any) -> Any:
 
 
 @NATSLAB.verb("ack", example="%natslab ack ORDERS billing 7")
-@_place
+@_message_arguments
 async def ack(context: Context, stream: str, consumer: str, seq: int) -> Text:
     """Acknowledge a held message: the consumer is done with it."""
-    return await _answer(context, "ack", b"", stream, consumer, seq)
+    return await _acknowledge(context, "ack", b"", stream, consumer, seq)
 
 
 @NATSLAB.verb("nak", example="%natslab nak ORDERS billing 7 --delay 5s")
-@_place
+@_message_arguments
 @flag("--delay", type=DURATION, help="not again before so long")
 async def nak(context: Context, stream: str, consumer: str, seq: int, delay: float | None) -> Text:
     """Refuse a held message: the consumer hands it out again."""
     body = b"-NAK"
     if delay:
         body += b" " + json.dumps({"delay": round(delay * 1e9)}).encode()
-    return await _answer(context, "nak", body, stream, consumer, seq, delay=delay or 0.0)
+    return await _acknowledge(context, "nak", body, stream, consumer, seq, delay=delay or 0.0)
 
 
 @NATSLAB.verb("wpi", example="%natslab wpi ORDERS billing 7")
-@_place
+@_message_arguments
 async def wpi(context: Context, stream: str, consumer: str, seq: int) -> Text:
     """Say that work on a held message goes on (work in progress): its ack wait begins anew."""
-    return await _answer(context, "wpi", b"+WPI", stream, consumer, seq)
+    return await _acknowledge(context, "wpi", b"+WPI", stream, consumer, seq)
 
 
 async def term_message(context: Context, stream: str, consumer: str, seq: int, reason: str | None) -> Text:
@@ -64,7 +64,7 @@ async def term_message(context: Context, stream: str, consumer: str, seq: int, r
     Returns a Text that reports the outcome.
     """
     body = f"+TERM {reason}" if reason else "+TERM"
-    return await _answer(context, "term", body.encode("utf-8", "surrogateescape"), stream, consumer, seq)
+    return await _acknowledge(context, "term", body.encode("utf-8", "surrogateescape"), stream, consumer, seq)
 
 
 @NATSLAB.verb("held", example="%natslab held", records="")
@@ -72,14 +72,14 @@ def held(context: Context) -> Rows:
     """List the messages that were fetched with --hold and not answered yet."""
     entries = sorted(context.lab.held.items())
     rows = [
-        [stream, consumer, str(seq), str(m.attempt), one_line(m.subject), with_headers(m)]
+        [stream, consumer, str(seq), str(m.attempt), one_line(m.subject), format_message(m)]
         for (stream, consumer, seq), m in entries
     ]
     columns = ["Stream", "Consumer", "Seq", "Attempt", "Subject", "Message"]
     return Rows("" if rows else "Nothing is held.", columns, rows, [m.facts() for _, m in entries])
 
 
-async def _answer(
+async def _acknowledge(
     context: Context, kind: str, body: bytes, stream: str, consumer: str, seq: int, delay: float = 0.0
 ) -> Text:
     """Send the ack, nak, wpi or term in `body` for a held message, and return a Text about its effect.
@@ -90,19 +90,19 @@ async def _answer(
     lab = context.lab
     message = lab.held.get((stream, consumer, seq))
     if message is None:
-        raise _not_held(lab, stream, consumer, seq)
-    context.alive()
+        raise _not_held_error(lab, stream, consumer, seq)
+    context.require_running()
     name = f"{one_line(stream)} {seq} of {one_line(consumer)}"
     api = Api(message.client if not message.client.is_closed else await lab.client("you"))
-    before = await _about(api, lab, message)
+    before = await _fetch_consumer(api, lab, message)
     if message.client.is_closed:
         del lab.held[(stream, consumer, seq)]
         raise ClientError(
             f"The client that held {name} is gone, and with it the message.",
             "The consumer hands it out again when its ack wait is over.",
         )
-    confirmed = await answer(message, body, _PATIENCE)
-    after = await _about(api, lab, message)
+    confirmed = await send_ack(message, body, _ACK_TIMEOUT)
+    after = await _fetch_consumer(api, lab, message)
     age = time.time() - message.at
     if kind != "wpi" or not confirmed:
         lab.held.pop((stream, consumer, seq), None)
@@ -114,7 +114,7 @@ async def _answer(
             "The consumer was reset, or the server was killed before it wrote that down; fetch it again.",
         )
     result = Text(
-        f"{name}: {_SAID[kind]}"
+        f"{name}: {_OUTCOMES[kind]}"
         + (f", not before {format_ns(round(delay * 1e9))} from now" if delay else ""),
         stream=stream,
         consumer=consumer,
@@ -123,12 +123,12 @@ async def _answer(
         wire=body.decode("utf-8", "replace"),
     )
     config = after["config"]
-    wait = _wait(config, message.attempt)
+    wait = _ack_wait(config, message.attempt)
     cumulative = config["ack_policy"] == "all"
     floor = before["ack_floor"]
     if cumulative and kind != "wpi" and seq > floor["stream_seq"] and message.cseq <= floor["consumer_seq"]:
         result.words = f"{name}: the server discarded the {kind}"
-        result.notes.append(_DISCARDED.format(seq=seq, cseq=message.cseq, floor=floor["consumer_seq"]))
+        result.notes.append(_DISCARDED_NOTE.format(seq=seq, cseq=message.cseq, floor=floor["consumer_seq"]))
         return result
     if cumulative and kind in ("ack", "term"):
         freed = [k for k in lab.held if k[:2] == (stream, consumer) and k[2] < seq]
@@ -136,12 +136,14 @@ async def _answer(
             del lab.held[key]
         settled = "up to" if kind == "ack" else "before"
         result.notes.append(f"the consumer's ack policy is all: everything {settled} {seq} is acknowledged.")
-    if floor["stream_seq"] >= seq or _unchanged(kind, before, after):
+    if floor["stream_seq"] >= seq or _had_no_effect(kind, before, after):
         result.words = f"{name}: too late for the {kind}"
         has_limits = (await api.call(f"STREAM.INFO.{stream}"))["config"].get(
             "retention", "limits"
         ) == "limits"
-        result.notes.append((_VAIN if has_limits else _TAKEN).format(seq=seq, stream=one_line(stream)))
+        result.notes.append(
+            (_NO_EFFECT_NOTE if has_limits else _REMOVED_NOTE).format(seq=seq, stream=one_line(stream))
+        )
     elif wait and age > wait:
         result.notes.append(
             f"its ack wait ({format_ns(round(wait * 1e9))}) was over: it was handed out again or about to be, "
@@ -150,25 +152,25 @@ async def _answer(
     return result
 
 
-_SAID = {
+_OUTCOMES = {
     "ack": "acknowledged",
     "nak": "refused; it comes again",
     "wpi": "work in progress; its ack wait begins anew",
     "term": "terminated; it does not come again",
 }
-_OVER = "acknowledged, given up, or removed from the stream before"
-_VAIN = f"it changed nothing: {{seq}} was not waiting for an answer any more ({_OVER})."
-_DISCARDED = (
+_SETTLED_REASONS = "acknowledged, given up, or removed from the stream before"
+_NO_EFFECT_NOTE = f"it changed nothing: {{seq}} was not waiting for an answer any more ({_SETTLED_REASONS})."
+_DISCARDED_NOTE = (
     "with ack policy all, only deliveries after the ack floor (consumer sequence {floor}) can be answered, "
     "and this one has consumer sequence {cseq}. If {seq} is still pending, answer its next delivery."
 )
-_TAKEN = (
-    f"{{seq}} was not waiting for an answer any more ({_OVER}); {{stream}} drops what is "
+_REMOVED_NOTE = (
+    f"{{seq}} was not waiting for an answer any more ({_SETTLED_REASONS}); {{stream}} drops what is "
     "acknowledged, and so it drops {seq} if it still had it."
 )
 
 
-def _unchanged(kind: str, before: dict[str, Any], after: dict[str, Any]) -> bool:
+def _had_no_effect(kind: str, before: dict[str, Any], after: dict[str, Any]) -> bool:
     """Return whether an ack or term left the consumer's ack-pending and delivered counts unchanged."""
     return (
         kind in ("ack", "term")
@@ -177,13 +179,13 @@ def _unchanged(kind: str, before: dict[str, Any], after: dict[str, Any]) -> bool
     )
 
 
-def _wait(config: dict[str, Any], attempt: int) -> float:
+def _ack_wait(config: dict[str, Any], attempt: int) -> float:
     """Return the consumer's ack wait in seconds for this delivery attempt, taking backoff into account."""
     steps = config.get("backoff") or [config.get("ack_wait", 0)]
     return float(steps[min(attempt, len(steps)) - 1]) / 1e9
 
 
-async def _about(api: Api, lab: Lab, message: StreamMessage) -> dict[str, Any]:
+async def _fetch_consumer(api: Api, lab: Lab, message: StreamMessage) -> dict[str, Any]:
     """Return the CONSUMER.INFO of the message's consumer.
 
     If the consumer or its stream is gone, drop all of its held messages and raise ClientError.
@@ -203,7 +205,7 @@ async def _about(api: Api, lab: Lab, message: StreamMessage) -> dict[str, Any]:
         ) from None
 
 
-def _not_held(lab: Lab, stream: str, consumer: str, seq: int) -> CommandError:
+def _not_held_error(lab: Lab, stream: str, consumer: str, seq: int) -> CommandError:
     """Return the error for a message that is not held, with a hint that lists those that are."""
     stream, consumer = one_line(stream, 60), one_line(consumer, 60)
     keys = sorted(lab.held)

@@ -12,8 +12,8 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, one_line
-from natslab.commands.common.server_names import only
-from natslab.commands.jobs.job import jobs as running
+from natslab.commands.common.server_names import pick_server
+from natslab.commands.jobs.job import running_jobs as running
 from natslab.errors import CommandError
 from natslab.playback.view import Picture, View
 from natslab.session import DEFAULT_SESSION, current_session
@@ -42,10 +42,10 @@ def log(
     time: bool,
 ) -> Rows:
     """Show a server's log."""
-    target = only(server).server
+    target = pick_server(server).server
     lines = target.log(since=since, level=level, grep=grep)
     lines = lines[-tail:] if tail else lines
-    rows = [[*([_clock(entry.time)] if time else []), entry.level, entry.text] for entry in lines]
+    rows = [[*([_format_clock(entry.time)] if time else []), entry.level, entry.text] for entry in lines]
     entries = [{"time": entry.time, "level": entry.level, "text": entry.text} for entry in lines]
     return Rows(
         "" if rows else f"{target.name} logged nothing of that kind.",
@@ -55,7 +55,7 @@ def log(
     )
 
 
-def _clock(at: float) -> str:
+def _format_clock(at: float) -> str:
     """Return a Unix time as local "HH:MM:SS.ffffff"."""
     return time.strftime("%H:%M:%S", time.localtime(at)) + f"{at % 1:.6f}"[1:]
 
@@ -66,7 +66,7 @@ def _clock(at: float) -> str:
 @flag("--dock", type=click.Choice(SIDES), help="beside the notebook, in JupyterLab")
 def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | None) -> View | Text:
     """Show a live view; further words narrow it."""
-    opened = _view(name, of)
+    opened = _open_view(name, of)
     if dock is not None:
         # The workbench shows only the default session, and finds a view there by its name.
         if context.session is DEFAULT_SESSION and frontend.dock(opened, dock):
@@ -84,11 +84,11 @@ def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | No
 @switch("--film", help="what happened last, as a few moments side by side")
 def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool) -> Picture:
     """Show a still of a view, which stays in the notebook."""
-    opened = _view(name, of)
+    opened = _open_view(name, of)
     return opened.film() if film else opened.picture()
 
 
-def _view(name: str | None, filters: tuple[str, ...]) -> View:
+def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
     """Return the view `name` of the session's lab, NATS or recording. Raises CommandError without a name."""
     if name is None:
         raise CommandError(

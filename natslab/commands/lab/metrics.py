@@ -14,14 +14,14 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.commands.lab.attach import WHERE, connect
+from natslab.commands.lab.attach import TARGET_FLAGS, connect_external
 from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.sources.survey.source import EVERY
 
 
 @NATSLAB.verb("metrics", example="%natslab metrics", records="")
-@WHERE
+@TARGET_FLAGS
 @flag(
     "--dir",
     "folder",
@@ -62,11 +62,11 @@ def metrics(
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
-        with connect(target, None, EVERY, flags) as attached:
+        with connect_external(target, None, EVERY, flags) as attached:
             served = attached.metrics(speed=speed, port=port)
             if folder is not None:
                 served.write(folder)
-                click.echo(f"Serving until interrupted.\n{_how(folder)}", err=True)
+                click.echo(f"Serving until interrupted.\n{_usage_hint(folder)}", err=True)
                 run(asyncio.Event().wait())
             return Text(served.text().rstrip())
     served = context.session.target().metrics(speed=speed, port=port)
@@ -74,14 +74,14 @@ def metrics(
         served.write(folder)
     pace = "in real time" if served.speed == 1 else f"at {served.speed:g} times their speed"
     instructions = (
-        _how(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"
+        _usage_hint(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"
     )
     return Text(
         f"Metrics are served, and {len(RULES)} rules run {pace}: %natslab view alerts\n{instructions}"
     )
 
 
-def _how(folder: Path) -> str:
+def _usage_hint(folder: Path) -> str:
     """Return instructions for opening the dashboard in `folder`, or running Prometheus with its files."""
     line = command("prometheus --web.listen-address 127.0.0.1:9090 --config.file", folder / "prometheus.yml")
     return f"Open {folder / 'dashboard.html'} in a browser, or run: {line}"

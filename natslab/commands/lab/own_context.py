@@ -14,10 +14,10 @@ from natslab.errors import CommandError, ServerError
 from natslab.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
-_MOST = 50  # simultaneous labs of one user
+_MAX_LABS = 50  # simultaneous labs of one user
 
 
-async def write(lab: Lab) -> None:
+async def write_context(lab: Lab) -> None:
     """Write the lab's context under the first free name: natslab, natslab-2, and so on.
 
     The file is removed with the lab. Failures, such as a read-only home folder, are ignored.
@@ -30,15 +30,15 @@ async def write(lab: Lab) -> None:
         "password": login.get("password", ""),
         "creds": login.get("user_credentials", ""),
         "nkey": login.get("nkeys_seed", ""),
-        stored_context.OF_LAB: str(lab.fleet.folder),
+        stored_context.LAB_FIELD: str(lab.fleet.folder),
     }
     if "tls" in login:
         fields |= {**login["tls"].files, "tls_first": "tls_handshake_first" in login}
     with contextlib.suppress(ServerError, OSError):
-        for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MOST + 1))):
-            if _stale(name):
+        for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MAX_LABS + 1))):
+            if _is_stale(name):
                 stored_context.remove(name)
-            path, text = stored_context.path_of(name), stored_context.text_of(fields)
+            path, text = stored_context.path_of(name), stored_context.serialize(fields)
             if await supervisor().make_file(path, text, lab.fleet.folder):
                 lab.fleet.accounts.changed.add(functools.partial(_follow_user, lab, path, fields))
                 return
@@ -50,12 +50,12 @@ def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
     if user != fields["user"] and path.exists():
         fields["user"] = user
         with contextlib.suppress(OSError):
-            write_atomic(path, stored_context.text_of(fields), 0o600)
+            write_atomic(path, stored_context.serialize(fields), 0o600)
 
 
-def _stale(name: str) -> bool:
+def _is_stale(name: str) -> bool:
     """Return whether a context belongs to a lab whose folder is gone, for example after a reboot."""
     with contextlib.suppress(CommandError):
-        folder = stored_context.load(name).get(stored_context.OF_LAB)
+        folder = stored_context.load(name).get(stored_context.LAB_FIELD)
         return isinstance(folder, str) and not os.path.isdir(folder)
     return False

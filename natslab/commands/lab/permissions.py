@@ -6,19 +6,19 @@ import click
 import msgspec
 
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import many, switch
+from natslab.commands.common.flags import multi_flag, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.common.results import Rows, Text, plain
+from natslab.commands.common.results import Rows, Text, escape_text
 from natslab.errors import CommandError
 
 PERMISSIONS = NATSLAB.group("permissions", help="Who may do what, why not, and what a client needs.")
 
-_PUBLISH = {"allowed": "pub", "answer": "answer", "refused": ""}
+_PUBLISH_LABELS = {"allowed": "pub", "answer": "answer", "refused": ""}
 
 
 @PERMISSIONS.verb("try", example="%natslab permissions try orders.new '_INBOX.>'")
 @click.argument("subjects", nargs=-1)
-@many("--user", help="only this user")
+@multi_flag("--user", help="only this user")
 @switch("--again", help="the subjects and users of the last time")
 def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], again: bool) -> Rows:
     """Let each user publish and subscribe to each subject; the view `permissions` shows it.
@@ -33,7 +33,7 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
     def cell(name: str, subject: str) -> str:
         """Return what the user may do on the subject: "pub" or "answer", "sub", both, or "no"."""
         publish, subscribe = matrix.outcomes[name][subject]
-        return f"{_PUBLISH[publish]} {'sub' if subscribe == 'allowed' else ''}".strip() or "no"
+        return f"{_PUBLISH_LABELS[publish]} {'sub' if subscribe == 'allowed' else ''}".strip() or "no"
 
     rows = [[subject, *(cell(name, subject) for name in matrix.users)] for subject in matrix.subjects]
     return Rows("What the server allowed", ["Subject", *matrix.users], rows, matrix.outcomes)
@@ -51,7 +51,9 @@ def why(context: Context, name: str | None) -> Text:
     ]
     recent = list(dict.fromkeys(map(repr, reversed(violations))))[:5]
     nothing = f"No user or client called {name!r} was refused anything." if name else "Nothing was refused."
-    return Text(plain("\n\n".join(reversed(recent)) or nothing), violations=msgspec.to_builtins(violations))
+    return Text(
+        escape_text("\n\n".join(reversed(recent)) or nothing), violations=msgspec.to_builtins(violations)
+    )
 
 
 @PERMISSIONS.verb("allow", example="%natslab permissions allow shop")
@@ -59,7 +61,7 @@ def why(context: Context, name: str | None) -> Text:
 def allow(context: Context, user: str) -> Text:
     """Make the smallest change that allows what a user was refused last, and try all again."""
     violation, updated = context.lab.permissions.allow(user)
-    result = Text(plain(f"{user} now has these {updated.config()}"), permissions=updated.settings())
+    result = Text(escape_text(f"{user} now has these {updated.config()}"), permissions=updated.settings())
     if violation.wanted != violation.right:
         result.warn(f"Its clients have to connect with the inbox prefix {violation.wanted.subject[:-2]}.")
     elif violation.right.operation == "subscribe":
@@ -76,7 +78,7 @@ def needs(context: Context, client: str) -> Text:
     server of its own: with all of the permissions, and without each.
     """
     needed = context.lab.permissions.needs(client)
-    return Text(plain(repr(needed)), permissions=needed.permissions.settings(), line=needed.line)
+    return Text(escape_text(repr(needed)), permissions=needed.permissions.settings(), line=needed.line)
 
 
 @PERMISSIONS.verb("forget", example="%natslab permissions forget billing", records="")
@@ -84,4 +86,4 @@ def needs(context: Context, client: str) -> Text:
 def forget(context: Context, client: str) -> Text:
     """Begin the record of a client anew, so that `needs` leaves out what it did so far."""
     context.lab.permissions.forget(client)
-    return Text(plain(f"The record of {client} begins anew."))
+    return Text(escape_text(f"The record of {client} begins anew."))

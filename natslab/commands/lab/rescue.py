@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import join_names
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, need_force
+from natslab.commands.common.flags import FORCE, require_force
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.servers.cluster import rescue as meta_group
@@ -20,7 +20,7 @@ def rescue(context: Context, force: bool) -> Text:
     """
     lab = context.lab
     dead, survivors = meta_group.casualties(lab.fleet)
-    need_force(
+    require_force(
         force,
         f"rescue would remove {join_names(dead)} for good, with all that is stored only there.",
         "%natslab rescue -f",

@@ -10,10 +10,10 @@ import msgspec
 
 from natslab._util.text import format_size, join_names, pluralize
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, FILE, NUMBER, flag, switch, together
+from natslab.commands.common.flags import COUNT, FILE, NUMBER, combine_flags, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, one_line
-from natslab.commands.common.server_names import place
+from natslab.commands.common.server_names import resolve_server
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError
 from natslab.lab import Lab
@@ -40,7 +40,7 @@ class Size(click.ParamType[int]):
 
 
 #: The flags that apply to every topology.
-_ANY_SHAPE = together(
+_LAB_FLAGS = combine_flags(
     flag("--port", type=NUMBER, help="port of the first server; the system picks one otherwise"),
     flag("--store", type=FILE, help="a folder that keeps streams after the lab"),
     flag("--max-payload", type=Size(), help="the largest message, e.g. 64k"),
@@ -75,24 +75,24 @@ _NAME = flag("--name", help="what the pictures call the lab")
 @NATSLAB.verb("up", example="%natslab up", records="")
 @click.argument("name", required=False)
 @flag("--servers", type=COUNT, default=1, show_default=True, help="so many servers, as one cluster")
-@_ANY_SHAPE
+@_LAB_FLAGS
 @switch("--cluster", help="one server too is a cluster, so that %natslab add can add others")
 @switch("--js", default=True, hidden=True, help="accepted; JetStream is always on")
 def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **flags: Any) -> Text:
     """Start real nats-servers for this notebook."""
-    options = _checked(**flags)
+    options = _lab_options(**flags)
     previous = context.session.lab
-    lab = Lab.up(servers, name=_called(name, previous), clustered=cluster, **options)
-    return _is_up(context, lab, previous)
+    lab = Lab.up(servers, name=_lab_name(name, previous), clustered=cluster, **options)
+    return _report_started(context, lab, previous)
 
 
 @NATSLAB.verb("super", example="%natslab super EAST=3 WEST=3", records="")
 @click.argument("clusters", nargs=-1)
 @_NAME
-@_ANY_SHAPE
+@_LAB_FLAGS
 def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, **flags: Any) -> Text:
     """Start clusters that are joined by gateways: each word says a cluster's name and its servers."""
-    options = _checked(**flags)
+    options = _lab_options(**flags)
     sizes: dict[str, int] = {}
     for spec in clusters:
         cluster, equals, number = spec.partition("=")
@@ -104,8 +104,8 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
             raise CommandError(f"The cluster {cluster} is there twice.", "Give each its own name.")
         sizes[cluster] = int(number)
     previous = context.session.lab
-    lab = Lab.supercluster(sizes, name=_called(name, previous), **options)
-    return _is_up(context, lab, previous)
+    lab = Lab.supercluster(sizes, name=_lab_name(name, previous), **options)
+    return _report_started(context, lab, previous)
 
 
 @NATSLAB.verb("leaf", example="%natslab leaf hub edge1", records="")
@@ -113,7 +113,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
 @click.argument("edges", nargs=-1)
 @flag("--servers", type=COUNT, default=1, show_default=True, help="so many servers of the hub")
 @_NAME
-@_ANY_SHAPE
+@_LAB_FLAGS
 def leaf(
     context: Context, hub: str | None, edges: tuple[str, ...], servers: int, name: str | None, **flags: Any
 ) -> Text:
@@ -123,10 +123,10 @@ def leaf(
     """
     if hub is None:
         raise CommandError("leaf needs a hub and an edge.", "For example: %natslab leaf hub edge1")
-    options = _checked(**flags)
+    options = _lab_options(**flags)
     previous = context.session.lab
-    lab = Lab.leafnodes(hub, edges, servers=servers, name=_called(name, previous), **options)
-    return _is_up(context, lab, previous)
+    lab = Lab.leafnodes(hub, edges, servers=servers, name=_lab_name(name, previous), **options)
+    return _report_started(context, lab, previous)
 
 
 @NATSLAB.verb("add", example="%natslab add")
@@ -136,8 +136,10 @@ def add(context: Context, name: str | None, cluster: str | None) -> Text:
     """Add a server to the lab while it runs: to its cluster, or another leafnode."""
     lab = context.lab
     server = lab.add(name, cluster)
-    result = Text(f"{server.name} has joined: {join_names(lab.servers)}.", server=server.name, **_facts(lab))
-    result.notes += _cost(lab)
+    result = Text(
+        f"{server.name} has joined: {join_names(lab.servers)}.", server=server.name, **_lab_json(lab)
+    )
+    result.notes += _even_size_notes(lab)
     return result
 
 
@@ -149,23 +151,23 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     lab = context.lab
     if server is None:
         raise CommandError("Which server?", f"For example: %natslab remove {list(lab.servers)[-1]}")
-    target = place(server, lab)
+    target = resolve_server(server, lab)
     degraded = lab.remove(target.name, force=force)
     left = f"{join_names(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
     result = Text(
-        f"{target.begins} is no longer in the lab. {left}",
+        f"{target.phrase} is no longer in the lab. {left}",
         server=target.name,
         streams=degraded,
-        **_facts(lab),
+        **_lab_json(lab),
     )
     if degraded:
         have = "has" if len(degraded) == 1 else "have"
         result.notes.append(f"{join_names(degraded)} {have} fewer replicas now than asked for.")
-    result.notes += _cost(lab)
+    result.notes += _even_size_notes(lab)
     return result
 
 
-def _checked(port: int | None, max_payload: int | None, **flags: Any) -> dict[str, Any]:
+def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dict[str, Any]:
     """Validate --port and --max-payload, and return all flags as keyword arguments for `Lab.up`."""
     if port is not None and not 1 <= port <= 65535:
         raise CommandError(f"{port} is not a port.", "Choose one from 1024 to 65535, or leave out --port.")
@@ -176,14 +178,14 @@ def _checked(port: int | None, max_payload: int | None, **flags: Any) -> dict[st
     return {"port": port, **flags}
 
 
-def _called(name: str | None, previous: Lab | None) -> str:
+def _lab_name(name: str | None, previous: Lab | None) -> str:
     """Return `name`, or else the running lab's name, or else "lab". Raises CommandError if it is invalid."""
     if name is not None and (not name.isprintable() or len(name) > 60):
         raise CommandError("That name cannot be used for a lab.", "Use a short word: %natslab up demo")
     return name or (previous.name if previous else "lab")
 
 
-def _is_up(context: Context, lab: Lab, previous: Lab | None) -> Text:
+def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     """Return the "The lab is up" result, which says "already" if `lab` is `previous`.
 
     For a new lab, also record the command on its tape, write its nats CLI context, and add notes on its
@@ -191,11 +193,11 @@ def _is_up(context: Context, lab: Lab, previous: Lab | None) -> Text:
     """
     if lab is not previous:
         lab.mark("run", context.text)
-        lab.do(own_context.write(lab))
+        lab.do(own_context.write_context(lab))
     already = "already " if lab is previous else ""
-    result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_facts(lab))
+    result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_lab_json(lab))
     if lab is not previous:
-        result.notes += _cost(lab)
+        result.notes += _even_size_notes(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
             result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
         if lab.fleet.certificates and lab.fleet.links:
@@ -209,7 +211,7 @@ def _is_up(context: Context, lab: Lab, previous: Lab | None) -> Text:
     return result
 
 
-def _cost(lab: Lab) -> list[str]:
+def _even_size_notes(lab: Lab) -> list[str]:
     """Return a note for each cluster with an even number of servers, which adds no fault tolerance."""
     notes = []
     for cluster, members in lab.fleet.topology.clusters.items():
@@ -224,7 +226,7 @@ def _cost(lab: Lab) -> list[str]:
     return notes
 
 
-def _facts(lab: Lab) -> dict[str, Any]:
+def _lab_json(lab: Lab) -> dict[str, Any]:
     """Return a dict with the lab's name, servers, clients, links ("wires") and jobs."""
     return {
         "name": lab.name,
@@ -255,9 +257,9 @@ def down(context: Context) -> Text:
 def status(context: Context) -> Rows:
     """Show the servers and their states, the clients and the live verbs; what watching costs."""
     if (attached := context.session.remote) is not None:
-        return _attached(attached, context.session.lab)
+        return _attached_status(attached, context.session.lab)
     lab = context.lab
-    fields = _facts(lab)
+    fields = _lab_json(lab)
     rows = [[s["name"], s["state"]] for s in fields["servers"]]
     rows += [
         [f"{wire['a']}-{wire['b']}", f"wire, {wire['state']}"]
@@ -270,7 +272,7 @@ def status(context: Context) -> Rows:
     return Rows("", ["Name", "State"], rows, fields)
 
 
-def _attached(attached: Attached, lab: Lab | None) -> Rows:
+def _attached_status(attached: Attached, lab: Lab | None) -> Rows:
     """Return the status table of an attached NATS: its servers, logins, jobs and the cost of polling it."""
     overview, cost = attached.survey.overview, attached.survey.cost
     rows = [[node.name, "up" if node.up else "does not answer"] for node in overview.servers]

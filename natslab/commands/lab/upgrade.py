@@ -11,7 +11,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.commands.common.server_names import only
+from natslab.commands.common.server_names import pick_server
 
 
 @NATSLAB.verb("upgrade", example="%natslab upgrade n1", records="fault")
@@ -20,13 +20,13 @@ from natslab.commands.common.server_names import only
 @switch("--force", "-f", help="also when streams are lost or go offline, or another server is away")
 def upgrade(context: Context, server: str | None, to: str | None, force: bool) -> Text:
     """Give a server another version: lame duck mode, a start on the same store, and a wait for its health."""
-    target = only(server)
+    target = pick_server(server)
     was_up = target.server.state == "up"
     outcome = target.server.upgrade(to, force=force)
     # Omit the installed version's number: it differs between machines, and outputs are compared.
     version = f"{outcome.version}, with API level {outcome.api_level}" if to else "the installed version"
     when = "already" if was_up and outcome.before == outcome.version else "now"
-    result = Text(f"{target.begins} {when} runs {version}.", **dataclasses.asdict(outcome))
+    result = Text(f"{target.phrase} {when} runs {version}.", **dataclasses.asdict(outcome))
     for label, names in (
         ("Away meanwhile, with no other replica", outcome.interrupted),
         ("Lost, as only its memory had the messages", outcome.lost),

@@ -6,9 +6,9 @@ from typing import Any
 
 import click
 
-from natslab.commands.auth.common import RULES
+from natslab.commands.auth.common import PERMISSION_FLAGS
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import flag, switch, together
+from natslab.commands.common.flags import combine_flags, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.servers.config.server import TRACES, User
@@ -23,14 +23,16 @@ NATSLAB_USER = NATSLAB.group(
 @NATSLAB_USER.verb("add", example="%natslab user add ann --pub-allow 'orders.>'")
 @click.argument("name")
 @flag("--account", help="in this account; otherwise a new user is in A, as you are")
-@together(*RULES)
+@combine_flags(*PERMISSION_FLAGS)
 @switch("--allow-responses", help="it may answer each request once, and else publish only what is allowed")
 def add(context: Context, name: str, account: str | None, **permissions: Any) -> Text:
     """Add a user, or replace the permissions of one."""
     context.lab.add_user(name, account, **permissions)
     account, user = context.lab.fleet.accounts.user(name)
-    summary = _permissions(user)
-    return Text(f"{name} is a user of {account}{f': {summary}' if summary else '.'}", **_facts(account, user))
+    summary = _describe_permissions(user)
+    return Text(
+        f"{name} is a user of {account}{f': {summary}' if summary else '.'}", **_user_json(account, user)
+    )
 
 
 @NATSLAB_USER.verb("ls", "list", example="%natslab user ls", records="")
@@ -39,8 +41,8 @@ def ls(context: Context) -> Rows:
     users = [
         (tenant.name, user) for tenant in context.lab.fleet.accounts.tenants.values() for user in tenant.users
     ]
-    rows = [[user.name, account, _permissions(user) or "everything"] for account, user in users]
-    return Rows("", ["User", "Account", "Permissions"], rows, [_facts(*entry) for entry in users])
+    rows = [[user.name, account, _describe_permissions(user) or "everything"] for account, user in users]
+    return Rows("", ["User", "Account", "Permissions"], rows, [_user_json(*entry) for entry in users])
 
 
 @NATSLAB_USER.verb("rm", "remove", example="%natslab user rm ann")
@@ -61,7 +63,7 @@ def _rules(user: User) -> dict[str, list[str]]:
     }
 
 
-def _permissions(user: User) -> str:
+def _describe_permissions(user: User) -> str:
     """Return a user's permissions as text, such as "pub-allow orders.>; sub-deny a"; "" if unrestricted."""
     parts = [
         f"{rule.replace('_', '-')} {', '.join(subjects)}"
@@ -71,6 +73,6 @@ def _permissions(user: User) -> str:
     return "; ".join([*parts, "allow-responses"] if user.allow_responses else parts)
 
 
-def _facts(account: str, user: User) -> dict[str, Any]:
+def _user_json(account: str, user: User) -> dict[str, Any]:
     """Return a dict with a user's name, account and permissions."""
     return {"name": user.name, "account": account, **_rules(user), "allow_responses": user.allow_responses}

@@ -10,16 +10,16 @@ import click
 from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
-from natslab.commands.common.flags import seconds as duration
+from natslab.commands.common.flags import parse_seconds as duration
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.commands.common.server_names import Side, side
+from natslab.commands.common.server_names import LinkEnd, resolve_link_end
 from natslab.errors import CommandError
 from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.proxy.link import Link
 from natslab.session import current_lab
 
-LONGEST = 30.0  # seconds; a leader sends a heartbeat each second, and followers wait 4 to 9 s for it
+MAX_DELAY = 30.0  # seconds; a leader sends a heartbeat each second, and followers wait 4 to 9 s for it
 _SERVERS = click.argument("servers", nargs=-1)
 _ISOLATE = flag(
     "--isolate", metavar="SERVER", help="all wires of this server, or from this cluster to others"
@@ -34,8 +34,10 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
 
     Two clusters (EAST WEST) mean all wires between them.
     """
-    change = _change("cut", servers, isolate, Link.cut, ("cut",))
-    return change.text(f"{change.alone if isolate else change.said} cut.{change.led} Heal: {change.heal}")
+    change = _change_links("cut", servers, isolate, Link.cut, ("cut",))
+    return change.to_result(
+        f"{change.isolation_phrase if isolate else change.phrase} cut.{change.consequence} Heal: {change.heal_command}"
+    )
 
 
 @NATSLAB.verb("hold", example="%natslab hold n1 n2", records="fault")
@@ -43,8 +45,10 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
 @_ISOLATE
 def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
     """Let nothing through a wire: its connections stay open, as when a network loses everything."""
-    change = _change("hold", servers, isolate, Link.hold, ("cut", "held"))
-    return change.text(f"{change.alone if isolate else change.said} held.{change.led} Heal: {change.heal}")
+    change = _change_links("hold", servers, isolate, Link.hold, ("cut", "held"))
+    return change.to_result(
+        f"{change.isolation_phrase if isolate else change.phrase} held.{change.consequence} Heal: {change.heal_command}"
+    )
 
 
 @NATSLAB.verb("delay", example="%natslab delay n1 n2 80ms", records="fault")
@@ -62,17 +66,19 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
         )
     if not seconds:
         raise CommandError("A delay of nothing is none.", "To end one: %natslab heal n1 n2")
-    if seconds > LONGEST:
+    if seconds > MAX_DELAY:
         raise CommandError(
             f"A delay of {seconds:g} s is more than servers bear: they would take each other for dead.",
-            f"Choose {LONGEST:g}s at most, or cut the wire.",
+            f"Choose {MAX_DELAY:g}s at most, or cut the wire.",
         )
 
     async def apply_delay(link: Link) -> None:
         await link.delay_by(seconds)
 
-    change = _change("delay", servers[:-1], isolate, apply_delay, ("cut",))
-    return change.text(f"{change.said} {seconds * 1000:g} ms long each way now. Heal: {change.heal}")
+    change = _change_links("delay", servers[:-1], isolate, apply_delay, ("cut",))
+    return change.to_result(
+        f"{change.phrase} {seconds * 1000:g} ms long each way now. Heal: {change.heal_command}"
+    )
 
 
 @NATSLAB.verb("heal", example="%natslab heal n1 n2", records="fault")
@@ -82,42 +88,42 @@ def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
     """Make a wire whole again: the one between two servers, all of one server, or all."""
     lab = context.lab
     specs = (*servers, isolate) if isolate is not None else servers
-    sides = [side(spec, lab) for spec in specs]
+    sides = [resolve_link_end(spec, lab) for spec in specs]
     before = {link.names: link.state for link in lab.fleet.links.values()}
     healed = lab.heal(*(end.name for end in sides))
-    change = Wires([lab.fleet.link(a, b) for a, b in healed], sides)
+    change = LinkChange([lab.fleet.link(a, b) for a, b in healed], sides)
     was_cut = any(before[link.names] == "cut" and link.type == "route" for link in change.links)
     catch_up = " Replicas that were cut off catch up in up to 18 s." if was_cut else ""
-    return change.text(f"{change.said} whole again.{catch_up}")
+    return change.to_result(f"{change.phrase} whole again.{catch_up}")
 
 
-class Wires:
+class LinkChange:
     """The links that a fault command changed, with the phrases for its message.
 
     `sides` has two ends for the links between them, one for all of its links, or none for every link.
     """
 
-    def __init__(self, links: list[Link], sides: list[Side]) -> None:
+    def __init__(self, links: list[Link], sides: list[LinkEnd]) -> None:
         self.links = links
         self.sides = sides
 
     @property
-    def said(self) -> str:
+    def phrase(self) -> str:
         """The start of a sentence about the links, such as "The wire between n1 and n2 is"."""
         if not self.sides:
             return "Every wire is"
         if len(self.sides) == 2:
             noun = "wire" if len(self.links) == 1 else f"{len(self.links)} wires"
             are = "is" if len(self.links) == 1 else "are"
-            return f"The {noun} between {' and '.join(end.begins for end in self.sides)} {are}"
-        return f"The {self._of(f' of {self.sides[0].begins}')}"
+            return f"The {noun} between {' and '.join(end.phrase for end in self.sides)} {are}"
+        return f"The {self._describe_links(f' of {self.sides[0].phrase}')}"
 
     @property
-    def alone(self) -> str:
+    def isolation_phrase(self) -> str:
         """The start of a sentence about an isolated side: "n1 is isolated: its wires to n2 and n3 are"."""
-        return f"{self.sides[0].begins} is isolated: its {self._of('')}"
+        return f"{self.sides[0].phrase} is isolated: its {self._describe_links('')}"
 
-    def _of(self, owner: str) -> str:
+    def _describe_links(self, owner: str) -> str:
         """Return "wires<owner> to <far ends> are" for the first side; a cluster's far ends are clusters."""
         near, plural = self.sides[0], len(self.links) > 1
         ends = [link.b if link.a in near.names else link.a for link in self.links]
@@ -127,11 +133,11 @@ class Wires:
         return f"wire{'s' if plural else ''}{owner} to {join_names(ends)} {'are' if plural else 'is'}"
 
     @property
-    def led(self) -> str:
+    def consequence(self) -> str:
         """A sentence, with a leading space, on what the fault means for leaders and quorum; "" if nothing."""
         topology = current_lab().fleet.topology
         if any(end.name in topology.clusters for end in self.sides):
-            return self._decided
+            return self._meta_consequence
         members = topology.clusters.get(topology.cluster_of(self.sides[0].name), ())
         if len(self.sides) > 1 or len(members) < 2:
             return ""
@@ -140,7 +146,7 @@ class Wires:
         return " Neither side is a majority: JetStream takes nothing."
 
     @property
-    def _decided(self) -> str:
+    def _meta_consequence(self) -> str:
         """A sentence, with a leading space, on the clusters without a meta group quorum; "" if none.
 
         The meta group spans all clusters.
@@ -166,11 +172,11 @@ class Wires:
         )
 
     @property
-    def heal(self) -> str:
+    def heal_command(self) -> str:
         """The `%natslab heal` command that restores these links."""
         return " ".join(["%natslab heal", *(end.name for end in self.sides)])
 
-    def text(self, message: str) -> Text:
+    def to_result(self, message: str) -> Text:
         """Return a Text with this message, whose JSON has each link's state under "wires"."""
         entries: list[dict[str, Any]] = [
             {"a": link.a, "b": link.b, "type": link.type, "state": link.state, "delay": link.delay}
@@ -179,13 +185,13 @@ class Wires:
         return Text(message, wires=entries)
 
 
-def _change(
+def _change_links(
     action: str,
     servers: tuple[str, ...],
     isolate: str | None,
     change: Callable[[Link], Coroutine[Any, Any, None]],
     excluded: tuple[str, ...],
-) -> Wires:
+) -> LinkChange:
     """Apply `change` to the links between two servers or clusters, or to all of `isolate`; return them.
 
     `excluded` lists the link states that it does not apply to. Raises CommandError unless exactly one of the
@@ -203,6 +209,6 @@ def _change(
             f"{action} needs two servers{' and a time' if suffix else ''}.",
             f"For example: %natslab {action} n1 n2{suffix}, or for all wires of one: --isolate n1{suffix}",
         )
-    sides = [side(spec, lab) for spec in (servers if isolate is None else (isolate,))]
+    sides = [resolve_link_end(spec, lab) for spec in (servers if isolate is None else (isolate,))]
     changed = lab.change(change, excluded, *(end.name for end in sides))
-    return Wires([lab.fleet.link(a, b) for a, b in changed], sides)
+    return LinkChange([lab.fleet.link(a, b) for a, b in changed], sides)

@@ -27,7 +27,7 @@ class Attendance:
         self.lock = threading.Lock()
 
 
-def current() -> Teacher | Learner | None:
+def current_member() -> Teacher | Learner | None:
     """Return this session's member of the class whose ticket is in the working folder, or None.
 
     A member that is not connected yet starts connecting in the background.
@@ -50,7 +50,7 @@ def resume() -> Teacher | Learner | None:
     It rejoins from a stored ticket only in a notebook that a user has open, never in a test run.
     """
     joined = current_session().state(Attendance).member is not None
-    return current() if joined or os.environ.get("JPY_SESSION_NAME") else None
+    return current_member() if joined or os.environ.get("JPY_SESSION_NAME") else None
 
 
 def enter(new_ticket: Ticket) -> Teacher | Learner:

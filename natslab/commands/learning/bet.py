@@ -13,9 +13,9 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.learning import attendance, evidence
-from natslab.commands.learning.card import Card, headed, marked_up
+from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.evidence import Evidence
-from natslab.commands.learning.lessons import lesson_here
+from natslab.commands.learning.lessons import current_author_edition
 from natslab.errors import CommandError
 from natslab.learning import bets, editions, progress
 from natslab.learning.bets import Answer, Bet
@@ -24,9 +24,9 @@ from natslab.session import current_session
 if TYPE_CHECKING:
     from natslab.commands.learning.class_cards import Poll
 
-_PICTURE = "\tpicture"  # no option begins with a tab
+_PICTURE_ACTION = "\tpicture"  # no option begins with a tab
 
-_HOW = {
+_INSTRUCTIONS = {
     "one": "Choose one, then run the next cell.",
     "several": "Tick what you expect, then run the next cell.",
     "order": "Press them in the order that you expect, then run the next cell.",
@@ -60,7 +60,7 @@ class BetCard(Card):
         if self.answer is None and not what.startswith("\t"):
             self.bet.say(what)
         if poll := self.poll():
-            poll.said(what)
+            poll.on_choice(what)
 
     def text(self) -> str:
         """Return the question and its options, without the learner's choice, so that it is deterministic."""
@@ -86,34 +86,34 @@ class BetCard(Card):
         bet, answer = self.bet, self.answer
         if answer is not None and live:
             intro, headline = bet.question, answer.verdict()
-            footer = "".join(f"<p>{marked_up(reason)}</p>" for reason in answer.why())
+            footer = "".join(f"<p>{inline_markdown(reason)}</p>" for reason in answer.why())
         else:
             intro, headline = bet.setting, bet.question
-            footer = f'<p class="nl-soft nl-how">{self._how()}</p>' if live else ""
-        intro_html = f'<p class="nl-soft">{marked_up(intro)}</p>' if intro else ""
-        question = f'<p class="nl-main">{marked_up(headline)}</p>'
-        return f"{self._title()}{intro_html}{question}{self._options(live)}{footer}"
+            footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
+        intro_html = f'<p class="nl-soft">{inline_markdown(intro)}</p>' if intro else ""
+        question = f'<p class="nl-main">{inline_markdown(headline)}</p>'
+        return f"{self._title_html()}{intro_html}{question}{self._options_html(live)}{footer}"
 
-    def _title(self) -> str:
+    def _title_html(self) -> str:
         """Return the HTML of the card's heading: "Bet" and its position in the lesson."""
-        return headed("Bet", self.place)
+        return heading_html("Bet", self.place)
 
-    def _how(self) -> str:
+    def _instructions(self) -> str:
         """Return the HTML that tells the learner what to do next: choose, or run the next cell."""
         if not self.bet.said:
-            return f"{_HOW[self.bet.kind]} The answer will come from the server."
+            return f"{_INSTRUCTIONS[self.bet.kind]} The answer will come from the server."
         return "<strong>Now run the next cell.</strong> Until then you can change your mind."
 
-    def _options(self, live: bool) -> str:
+    def _options_html(self, live: bool) -> str:
         """Return the options as HTML: buttons or a number field if `live`, otherwise a plain list."""
         bet = self.bet
         if not live:
-            items = "".join(f"<li>{marked_up(option)}</li>" for option in bet.options)
+            items = "".join(f"<li>{inline_markdown(option)}</li>" for option in bet.options)
             return f"<ul>{items}</ul>" if items else ""
-        items = "".join(map(self._option, range(len(bet.options)))) or self._field()
+        items = "".join(map(self._option_html, range(len(bet.options)))) or self._input_html()
         return f'<ul class="nl-options">{items}</ul>'
 
-    def _field(self) -> str:
+    def _input_html(self) -> str:
         """Return the HTML of the number field, disabled once answered; "" if answered while empty."""
         if self.answer and not self.bet.said:
             return ""
@@ -123,7 +123,7 @@ class BetCard(Card):
             f'<li><input data-say="" inputmode="decimal" value="{value}" aria-label="{name}"{disabled}></li>'
         )
 
-    def _option(self, i: int) -> str:
+    def _option_html(self, i: int) -> str:
         """Return the HTML button for option `i`, marked if it was predicted or observed."""
         bet, answer, option = self.bet, self.answer, self.bet.options[i]
         all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
@@ -139,21 +139,21 @@ class BetCard(Card):
             f'<li><button class="{" ".join(name for name, applies in classes.items() if applies)}" '
             f'data-say="{html.escape(option)}" data-key="{option if all_numeric else i + 1}" '
             f'aria-pressed="{str(chosen).lower()}"{" disabled" if answer else ""}>'
-            f"{marked_up(option)}{key}</button>{caption}</li>"
+            f"{inline_markdown(option)}{key}</button>{caption}</li>"
         )
 
 
 class AnswerCard(Card):
     """The card that `%%natslab answer` shows: the bet's card with its result, and a link to the evidence."""
 
-    def __init__(self, of: BetCard, answer: Answer, seen_in: Evidence | None = None) -> None:
+    def __init__(self, bet_card: BetCard, answer: Answer, seen_in: Evidence | None = None) -> None:
         super().__init__()
-        self.of, self.answer, self.seen_in = of, answer, seen_in
+        self.bet_card, self.answer, self.seen_in = bet_card, answer, seen_in
         self.opened = False  # whether the picture is expanded
 
     def say(self, what: str) -> None:
         """Handle the picture button: show the evidence in an open view, or else toggle it on the card."""
-        if what == _PICTURE and self.seen_in is not None:
+        if what == _PICTURE_ACTION and self.seen_in is not None:
             self.opened = not self.opened and not self.seen_in.show()
 
     def text(self) -> str:
@@ -162,23 +162,23 @@ class AnswerCard(Card):
 
     def json(self) -> dict[str, object]:
         """Return the bet's JSON, plus whether the prediction was "right"."""
-        return {**self.of.json(), "right": self.answer.right}
+        return {**self.bet_card.json(), "right": self.answer.right}
 
     def html(self, live: bool) -> str:
         """Return the card's HTML. Without a kernel the answer is collapsed, so a reader can still guess."""
         if live:
-            return self.of.without_votes(True) + self._picture()
+            return self.bet_card.without_votes(True) + self._picture_html()
         paragraphs = "".join(
-            f"<p>{marked_up(line)}</p>" for line in (self.answer.facts(), *self.answer.why())
+            f"<p>{inline_markdown(line)}</p>" for line in (self.answer.facts(), *self.answer.why())
         )
         return f"<details><summary>Answer</summary>{paragraphs}</details>"
 
-    def _picture(self) -> str:
+    def _picture_html(self) -> str:
         """Return the HTML of the picture button and, if it is open, the picture; "" without evidence."""
         if self.seen_in is None:
             return ""
         label = "Close the picture" if self.opened else "Show it in the picture"
-        row = f'<p class="nl-row"><button data-say="{_PICTURE}">{label}</button></p>'
+        row = f'<p class="nl-row"><button data-say="{_PICTURE_ACTION}">{label}</button></p>'
         return row + (f'<div class="nl-proof">{self.seen_in.svg()}</div>' if self.opened else "")
 
 
@@ -200,14 +200,14 @@ def predict(context: Context, name: str) -> BetCard:
     bet, previous = bets.read(name, context.body), cards.get(name)
     if previous is not None and previous.answer is None:
         bet.goes_on(previous.bet)
-    card = cards[name] = BetCard(bet, _place(name))
+    card = cards[name] = BetCard(bet, _describe_position(name))
     card.poll()
     return card
 
 
-def _place(name: str) -> str:
+def _describe_position(name: str) -> str:
     """Return "N of M in this lesson" for a bet; "" if no lesson is running, as in a test."""
-    names = [item.id for item in editions.asked(lesson_here()) if item.kind == "bet"]
+    names = [item.id for item in editions.asked(current_author_edition()) if item.kind == "bet"]
     return f"{names.index(name) + 1} of {len(names)} in this lesson" if name in names else ""
 
 
@@ -228,15 +228,15 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
             f"Run the cell with %%natslab predict {name} first, and the ones below it.",
         )
     card = cards[name]
-    if _nothing_between(name):
+    if _follows_bet_directly(name):
         raise CommandError("Nothing has run since the bet.", "Run the cells between it and this one first.")
     if not seen and card.bet.kind != "several":
         raise CommandError(
             f"The answer of {name} has no value.", f"Write what was seen: %%natslab answer {name} {{=count}}"
         )
-    card.answer = bets.answer(card.bet, _values(seen), context.body or "", band or "")
+    card.answer = bets.answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     card.again()
-    result = AnswerCard(card, card.answer, evidence.of(context.typed))
+    result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))
     if card.bet.said and (lesson := progress.current_lesson()) is not None:
         note = progress.Note(
             lesson.name[:2], "bet", name, card.answer.right, card.bet.text,
@@ -247,13 +247,13 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     return result
 
 
-def _nothing_between(name: str) -> bool:
+def _follows_bet_directly(name: str) -> bool:
     """Return whether the cell that ran just before this one is this bet's `predict` cell."""
     cells = current_session().cells()
     return len(cells) > 1 and re.match(rf"%%natslab predict\s+{re.escape(name)}\s*\n", cells[-2]) is not None
 
 
-def _values(args: tuple[str, ...]) -> list[str]:
+def _flatten_values(args: tuple[str, ...]) -> list[str]:
     """Return the arguments as a list of strings, expanding any JSON list, as `{=a_list}` produces."""
     values: list[str] = []
     for arg in args:

@@ -37,7 +37,7 @@ class Card(Result):
         if self._widget is None:
             from natslab.playback.card import CardWidget
 
-            self._widget = CardWidget(self.html(True), self._said, self._done)
+            self._widget = CardWidget(self.html(True), self._on_choice, self._on_command)
         return self._widget
 
     def again(self) -> None:
@@ -45,13 +45,13 @@ class Card(Result):
         if self._widget is not None:
             self._widget.html = self.html(True)
 
-    def _said(self, choice: str) -> str:
+    def _on_choice(self, choice: str) -> str:
         """Pass the widget's choice to `say`, in the card's session, and return the new HTML."""
         with self._session.activate():
             self.say(choice)
         return self.html(True)
 
-    def _done(self, line: str) -> str:
+    def _on_command(self, line: str) -> str:
         """Run a button's command in the card's session, and return the new HTML, followed by any error."""
         from natslab import frontend
 
@@ -72,7 +72,7 @@ class Card(Result):
         return {**data, MIME: {"html": self.html(True)}, "text/html": page, "text/plain": repr(self)}, meta
 
 
-def marked_up(text: str) -> str:
+def inline_markdown(text: str) -> str:
     """Return the text as escaped HTML, with only Markdown's `code` and *emphasis* converted."""
     parts = re.split(r"(`[^`]+`|\*[^*\s](?:[^*]*[^*\s])?\*)", text)
     return "".join(
@@ -83,12 +83,12 @@ def marked_up(text: str) -> str:
     )  # fmt: skip
 
 
-def headed(title: str, subtitle: str = "") -> str:
+def heading_html(title: str, subtitle: str = "") -> str:
     """Return the HTML of a card's heading: a title and an optional subtitle, which are not escaped."""
     return f'<p class="nl-what"><strong>{title}</strong>{f"<em>{subtitle}</em>" if subtitle else ""}</p>'
 
 
-def button(label: str, line: str) -> str:
+def command_button(label: str, line: str) -> str:
     """Return the HTML of a button that runs the command `line`."""
     return (
         f'<button data-line="{html.escape(line)}" title="{html.escape(line)}">{html.escape(label)}</button>'

@@ -11,7 +11,7 @@ from natslab.classroom.learner import Learner
 from natslab.classroom.roster import Tally
 from natslab.classroom.teacher import Teacher
 from natslab.commands.common.results import one_line
-from natslab.commands.learning.card import Card, headed, marked_up
+from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.learning.bets import Bet
@@ -19,8 +19,8 @@ from natslab.learning.bets import Bet
 if TYPE_CHECKING:
     from natslab.playback.card import CardWidget
 
-NAME = "YOUR-NAME"
-VOTES = "\tvotes"  # no option begins with a tab
+NAME_PLACEHOLDER = "YOUR-NAME"
+VOTES_ACTION = "\tvotes"  # no option begins with a tab
 
 
 class ClassCard(Card):
@@ -35,7 +35,7 @@ class ClassCard(Card):
     def line(self) -> str:
         """The `%natslab class join` command for learners, with the address and the code."""
         ticket = self.member.ticket
-        return f"%natslab class join {ticket.host}:{ticket.port} {ticket.code} {NAME}"
+        return f"%natslab class join {ticket.host}:{ticket.port} {ticket.code} {NAME_PLACEHOLDER}"
 
     def text(self) -> str:
         """Return a fixed description for the teacher or the learner, without the code or any names."""
@@ -52,29 +52,33 @@ class ClassCard(Card):
         if not live:
             return f"<p>{self.text()}</p>"
         if self.member.over:
-            return headed("Class", "over")
-        return self._room(self.member) if isinstance(self.member, Teacher) else self._seat(self.member)
+            return heading_html("Class", "over")
+        return (
+            self._teacher_html(self.member)
+            if isinstance(self.member, Teacher)
+            else self._learner_html(self.member)
+        )
 
-    def _room(self, teacher: Teacher) -> str:
+    def _teacher_html(self, teacher: Teacher) -> str:
         """Return the HTML of the teacher's card: the join command, and who is present or away."""
         people = teacher.roster.people()
         present = [name for name, person in people.items() if person.is_present]
         absent = [name for name in people if name not in present]
         state = pluralize(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
         return (
-            f'{headed("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
+            f'{heading_html("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'
-            + (f"<p>{_names(present)}</p>" if present else "")
-            + (f'<p class="nl-soft">Away: {_names(absent)}</p>' if absent else "")
+            + (f"<p>{_names_html(present)}</p>" if present else "")
+            + (f'<p class="nl-soft">Away: {_names_html(absent)}</p>' if absent else "")
         )
 
-    def _seat(self, learner: Learner) -> str:
+    def _learner_html(self, learner: Learner) -> str:
         """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture."""
         state = self.text() if learner.connected else "Waiting for the teacher. Your votes are sent later."
         pushed = f"<p>The teacher pushed <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         if (scene := learner.scene) != self._drawn[0]:
-            self._drawn = scene, _picture(scene) if scene else ""
-        head = headed("Class", _names([learner.ticket.name]))
+            self._drawn = scene, _picture_html(scene) if scene else ""
+        head = heading_html("Class", _names_html([learner.ticket.name]))
         return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._drawn[1]}'
 
     def widget(self) -> CardWidget:
@@ -93,12 +97,12 @@ class ClassCard(Card):
         return bundle
 
 
-def _names(names: list[str]) -> str:
+def _names_html(names: list[str]) -> str:
     """Return the names, escaped for HTML and joined by " · "."""
     return " · ".join(escape(one_line(name)) for name in names)
 
 
-def _picture(scene: Scene) -> str:
+def _picture_html(scene: Scene) -> str:
     """Return the teacher's scene as HTML with an SVG, or a notice if it cannot be drawn.
 
     The scene is untrusted, so it is drawn locally with its text escaped, and only if all its classes are
@@ -112,7 +116,7 @@ def _picture(scene: Scene) -> str:
         return "<p>This natslab cannot draw the teacher's picture. Install the teacher's version.</p>"
     # Without its own class and stylesheet, the SVG takes the card's theme.
     svg = re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
-    return f'<div class="nl-proof" aria-live="off">{headed("From the teacher")}{svg}</div>'
+    return f'<div class="nl-proof" aria-live="off">{heading_html("From the teacher")}{svg}</div>'
 
 
 class Poll:
@@ -126,9 +130,9 @@ class Poll:
         elif bet.said:
             member.vote(bet)
 
-    def said(self, choice: str) -> None:
+    def on_choice(self, choice: str) -> None:
         """Handle a click on the bet's card: toggle the vote bars, or send a learner's current vote."""
-        if choice == VOTES:
+        if choice == VOTES_ACTION:
             self.opened = not self.opened
         elif isinstance(self.member, Learner):
             self.member.vote(self.bet)
@@ -139,15 +143,15 @@ class Poll:
             return ""
         tally = self.member.roster.tally(self.bet)
         return (
-            f'<p class="nl-row"><button data-say="{VOTES}">{"Hide" if self.opened else "Show"} the votes'
+            f'<p class="nl-row"><button data-say="{VOTES_ACTION}">{"Hide" if self.opened else "Show"} the votes'
             f"</button><strong>{tally.voted} of {tally.total} voted</strong></p>"
-        ) + (_bars(tally) if self.opened else "")
+        ) + (_bars_html(tally) if self.opened else "")
 
 
-def _bars(tally: Tally) -> str:
+def _bars_html(tally: Tally) -> str:
     """Return the HTML bar chart of a tally, with one bar and count per answer."""
     rows = "".join(
-        f'<span>{marked_up(answer)}</span><span class="nl-share">'
+        f'<span>{inline_markdown(answer)}</span><span class="nl-share">'
         f'<i style="width:{count / max(tally.voted, 1):.0%}"></i></span><strong>{count}</strong>'
         for answer, count in tally.counts.items()
     )

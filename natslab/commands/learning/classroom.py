@@ -19,11 +19,11 @@ from natslab.classroom.protocol import FAULTS, MAX_NAME_LENGTH, Fault
 from natslab.classroom.teacher import Teacher
 from natslab.classroom.ticket import Ticket
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import Number, flag, need_force, switch
+from natslab.commands.common.flags import Number, flag, require_force, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.learning import attendance
-from natslab.commands.learning.class_cards import NAME, ClassCard
+from natslab.commands.learning.class_cards import NAME_PLACEHOLDER, ClassCard
 from natslab.commands.run import parse
 from natslab.drawing.scene import Scene
 from natslab.errors import CommandError, LabError
@@ -34,20 +34,20 @@ from natslab.views import _contract as views
 
 CLASS = NATSLAB.group("class", help="A live class: votes, the teacher's picture, a fault for all labs.")
 
-_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
-_COPY = "Copy the line from the teacher's card, with your name at its end."
+_CODE_ALPHABET = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
+_COPY_HINT = "Copy the line from the teacher's card, with your name at its end."
 
 
 @CLASS.verb("open", example="%natslab class open", records="")
 @flag("--port", type=Number(1024, 65535), help="where learners join, on 127.0.0.1; a free one if left out")
 def open_(context: Context, port: int | None) -> ClassCard:
     """Open a class for the notebooks of this folder, and show the line with which learners join."""
-    if attendance.current() is not None:
-        teacher = _teacher()
+    if attendance.current_member() is not None:
+        teacher = _require_teacher()
         if port not in (None, teacher.ticket.port):
             raise LabError("The class is open on another port.", "End it first: %natslab class close")
         return ClassCard(teacher)
-    code = "-".join("".join(secrets.choice(_LETTERS) for _ in range(4)) for _ in range(3))
+    code = "-".join("".join(secrets.choice(_CODE_ALPHABET) for _ in range(4)) for _ in range(3))
     password = secrets.token_hex(16)
     new_ticket = Ticket(
         "127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port()
@@ -67,14 +67,14 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
     full_name, code = " ".join(" ".join(name).split()), code.lower()
     match = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
     if match is None or not 0 < int(match[2]) < 65536:
-        raise CommandError("The address of a class is HOST:PORT, and comes first.", _COPY)
+        raise CommandError("The address of a class is HOST:PORT, and comes first.", _COPY_HINT)
     if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
-        raise CommandError("The code of a class is three groups of four characters.", _COPY)
-    if full_name in ("", NAME):
-        raise CommandError("Your name is missing.", _COPY)
+        raise CommandError("The code of a class is three groups of four characters.", _COPY_HINT)
+    if full_name in ("", NAME_PLACEHOLDER):
+        raise CommandError("Your name is missing.", _COPY_HINT)
     if len(full_name) > MAX_NAME_LENGTH:
         raise CommandError(f"The name has more than {MAX_NAME_LENGTH} characters.", "Use a shorter one.")
-    member = attendance.current()
+    member = attendance.current_member()
     if isinstance(member, Teacher):
         raise LabError("The notebooks of this folder teach a class.", "Join from one in another folder.")
     new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
@@ -92,8 +92,8 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
 @CLASS.verb("status", "follow", example="%natslab class follow", records="")
 def status(context: Context) -> ClassCard:
     """Show the live card: to a learner the teacher's picture, to the teacher who is there."""
-    if (member := attendance.current()) is None:
-        raise LabError("The notebooks of this folder are in no class.", _COPY)
+    if (member := attendance.current_member()) is None:
+        raise LabError("The notebooks of this folder are in no class.", _COPY_HINT)
     return ClassCard(member)
 
 
@@ -102,17 +102,17 @@ def status(context: Context) -> ClassCard:
 @click.argument("of", nargs=-1)
 def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
     """Show all learners a view of this notebook's lab, at the moment that you look at; `off` ends that."""
-    teacher = _teacher()
+    teacher = _require_teacher()
     if view == "off":
         run(teacher.show(lambda: None))
         return Text("The class sees no picture.")
     views.load(view)
     context.lab.view(view, *of)
-    run(teacher.show(lambda: _scene(context.session.lab, view, of)))
+    run(teacher.show(lambda: _current_scene(context.session.lab, view, of)))
     return Text(f"The class sees your {view} view, with: %natslab class follow")
 
 
-def _scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
+def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
     """Return the scene of a lab's view at the tape's cursor, or None without a lab.
 
     The view of an attached NATS is never shared.
@@ -138,7 +138,7 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
     flags = [*(["--isolate", isolate] if isolate else []), *(["--for", for_] if for_ else [])]
     pushed = Fault(secrets.token_hex(8), fault, [*words, *flags])
     parse(pushed.to_command(), python=False)
-    outcomes = run(_teacher().push(pushed))
+    outcomes = run(_require_teacher().push(pushed))
     missed = {
         name: max(outcome.text for outcome in reports) or "No lab is up." if reports else "No answer."
         for name, reports in outcomes.items()
@@ -158,11 +158,11 @@ def save(context: Context, file: str, force: bool) -> Text:
     """Write names and votes to a JSON file."""
     votes = {
         name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
-        for name, person in run(_teacher().people()).items()
+        for name, person in run(_require_teacher().people()).items()
     }
     try:
         path = Path(file).expanduser()
-        need_force(force or not path.exists(), f"{file} exists.", "add -f to replace it.")
+        require_force(force or not path.exists(), f"{file} exists.", "add -f to replace it.")
         with rewriting(path) as out:
             out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
     except OSError as e:
@@ -173,7 +173,7 @@ def save(context: Context, file: str, force: bool) -> Text:
 @CLASS.verb("leave", example="%natslab class leave", records="")
 def leave(context: Context) -> Text:
     """Leave the class, and take your name and votes along."""
-    if (member := attendance.current()) is None:
+    if (member := attendance.current_member()) is None:
         return Text("You are in no class.")
     if isinstance(member, Teacher):
         raise LabError("You teach this class.", "End it for all: %natslab class close")
@@ -184,15 +184,15 @@ def leave(context: Context) -> Text:
 @CLASS.verb("close", example="%natslab class close", records="")
 def close(context: Context) -> Text:
     """End the class for all: its login, names and votes are gone."""
-    if attendance.current() is None:
+    if attendance.current_member() is None:
         return Text("No class is open.")
-    run(_teacher().leave())
+    run(_require_teacher().leave())
     return Text("The class is closed.")
 
 
-def _teacher() -> Teacher:
+def _require_teacher() -> Teacher:
     """Return the session's Teacher. Raises LabError if no class is open or the user is a learner."""
-    member = attendance.current()
+    member = attendance.current_member()
     if member is None:
         raise LabError("No class is open.", "Open one: %natslab class open")
     if not isinstance(member, Teacher):

@@ -17,13 +17,13 @@ from natslab.learning import course, editions, lessons, progress
 from natslab.learning.progress import Standing
 
 
-def lesson_here() -> dict[str, Any]:
+def current_author_edition() -> dict[str, Any]:
     """Return the author's edition of the running lesson as a notebook dict; without cells if none runs."""
     path = progress.current_lesson()
     return (lessons.authors(path.name, path.parent) if path is not None else None) or {"cells": []}
 
 
-def folder_here() -> Path:
+def lesson_folder() -> Path:
     """Return the folder of the running lesson, or else the working directory."""
     path = progress.current_lesson()
     return path.parent if path is not None else Path.cwd()
@@ -32,7 +32,7 @@ def folder_here() -> Path:
 @NATSLAB.verb("progress", example="%natslab progress", records="")
 def show(context: Context) -> Rows:
     """List the bets and tasks of the lessons that you are not sure of, and count the others."""
-    folder = folder_here()
+    folder = lesson_folder()
     standings = progress.standings(progress.read(folder, context.problems))
     rows, entries = [], []
     counts: dict[Standing, int] = {"sure": 0, "shaky": 0, "new": 0}
@@ -73,7 +73,7 @@ def lesson(context: Context, number: str | None, start_over: bool) -> Text:
 
     Where two lessons share a number, say more of the name: `15-silence`.
     """
-    path = _lesson(number)
+    path = _find_lesson(number)
     if not start_over:
         notebook = lessons.authors(course.name_of(path), path.parent)
         kinds = [item.kind for item in editions.asked(notebook or {"cells": []})]
@@ -87,11 +87,11 @@ def lesson(context: Context, number: str | None, start_over: bool) -> Text:
     return Text("\n".join(lines), kept=backup.name if backup else None)
 
 
-def _lesson(number: str | None) -> Path:
+def _find_lesson(number: str | None) -> Path:
     """Return the path of the lesson with this number or name, or of the running one. Raises CommandError."""
     running = progress.current_lesson()
     if number is None:
         if running is None:
             raise CommandError("This notebook is no lesson.", "Name one by its number: %natslab lesson 01")
         return progress.current_notebook()
-    return folder_here() / lessons.named(number, folder_here())
+    return lesson_folder() / lessons.named(number, lesson_folder())

@@ -20,7 +20,7 @@ from natslab.servers.process import disk
 from natslab.servers.process.supervisor import supervisor
 from natslab.session import current_lab
 
-_LONGEST = 20  # seconds
+_TIMEOUT = 20  # seconds
 _CHILD = """\
 import sys
 sys.path.append(sys.argv[1])
@@ -29,15 +29,15 @@ own_run.main(sys.argv[2])
 """
 
 
-def begin(cell: str) -> Future[list[str]]:
+def start_run(cell: str) -> Future[list[str]]:
     """Start running a cell in a separate process, and return a future of its last line's values as strings.
 
     Cancelling the future kills the process, as does the end of this kernel.
     """
-    return loop().submit(_run(cell))
+    return loop().submit(_run_in_child(cell))
 
 
-async def _run(cell: str) -> list[str]:
+async def _run_in_child(cell: str) -> list[str]:
     """Run a cell in a supervised child process and return its values; remove its temporary folder after."""
     manager = supervisor()
     ended = asyncio.Event()
@@ -69,14 +69,14 @@ def main(folder: str) -> None:
     from IPython.core.interactiveshell import InteractiveShell
     from traitlets.config import Config
 
-    signal.alarm(_LONGEST)
+    signal.alarm(_TIMEOUT)
     os.environ.pop("JPY_SESSION_NAME", None)  # no lesson runs here
     shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
-    values = answer(shell, Path(folder, "cell").read_text(encoding="utf-8"))
+    values = evaluate_cell(shell, Path(folder, "cell").read_text(encoding="utf-8"))
     disk.write(Path(folder, "seen"), json.dumps(values))
 
 
-def answer(shell: Any, cell: str) -> list[str]:
+def evaluate_cell(shell: Any, cell: str) -> list[str]:
     """Reset the IPython shell, run a cell with a new one-server lab, and return its last line's values.
 
     A list or tuple gives one string per item. The lab is stopped afterwards. Raises what the cell raises.

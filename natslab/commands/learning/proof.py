@@ -12,12 +12,12 @@ import click
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result
-from natslab.commands.learning.lessons import lesson_here
+from natslab.commands.learning.lessons import current_author_edition
 from natslab.errors import CommandError, NatslabError, NotProved
 from natslab.learning import tasks
 from natslab.session import current_session
 
-_AGAIN = "Start the lesson over: restart the kernel, and run the cells from the top, each once."
+_RESTART_HINT = "Start the lesson over: restart the kernel, and run the cells from the top, each once."
 
 
 class Proof(Result):
@@ -50,11 +50,11 @@ class Proof(Result):
             self.holds = True
             print(self)
         elif isinstance(error, Exception) and not isinstance(error, NatslabError):
-            cause = tasks.muddled(current_session().cells(), lesson_here())
-            raise NotProved(_why(error, trace), cause or _AGAIN) from error
+            cause = tasks.muddled(current_session().cells(), current_author_edition())
+            raise NotProved(_describe_failure(error, trace), cause or _RESTART_HINT) from error
 
 
-def _why(error: Exception, trace: TracebackType | None) -> str:
+def _describe_failure(error: Exception, trace: TracebackType | None) -> str:
     """Return why a proof failed: the assert's message, a missing variable, or the line and its exception."""
     if isinstance(error, AssertionError):
         return str(error)

@@ -11,18 +11,18 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.learning import own_run
 from natslab.commands.learning.bet import BetCard
-from natslab.commands.learning.card import Card, headed, marked_up
-from natslab.commands.learning.lessons import folder_here
+from natslab.commands.learning.card import Card, heading_html, inline_markdown
+from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
 from natslab.learning import again, bets, lessons, progress
 from natslab.learning.progress import Note
 
-MOST = 3  # per recall
-_PATIENCE = 3.0  # seconds that a click waits for a run
+MAX_QUESTIONS = 3  # per recall
+_RUN_TIMEOUT = 3.0  # seconds that a click waits for a run
 _ANSWER, _NEXT, _SKIP = "\tanswer", "\tnext", "\tskip"  # no option begins with a tab
 
 
-class Again(BetCard):
+class RecallQuestion(BetCard):
     """A missed bet, asked again with other numbers and answered by a run in a separate lab.
 
     If it has no variant, or the run fails, the original question and its recorded result are used.
@@ -31,10 +31,12 @@ class Again(BetCard):
     def __init__(self, note: Note) -> None:
         """Choose the next variant of the bet in `note`. Raises CommandError if its lesson lacks it."""
         self.note = note
-        self.first, *variants = again.questions(lessons.asking(note.lesson, note.id, folder_here()), note.id)
+        self.original, *variants = again.questions(
+            lessons.asking(note.lesson, note.id, lesson_folder()), note.id
+        )
         # Use the variant after the one that was asked last.
         last = next((i for i, variant in enumerate(variants, 1) if variant.bet.text == note.about), 0)
-        self.question = variants[last % len(variants)] if variants else self.first
+        self.question = variants[last % len(variants)] if variants else self.original
         self.late = False  # its run failed or took too long
         self.run: Future[list[str]] | None = None
         super().__init__(self.question.bet)
@@ -42,21 +44,21 @@ class Again(BetCard):
     def begin(self) -> None:
         """Start the background run that answers the question, if it has one, while the learner reads."""
         if self.question.cell:
-            self.run = own_run.begin(self.question.cell)
+            self.run = own_run.start_run(self.question.cell)
 
     def leave(self) -> None:
         """Cancel the background run, if one was started."""
         if self.run is not None:
             self.run.cancel()
 
-    def _title(self) -> str:
+    def _title_html(self) -> str:
         """Return "", or if the run gave no answer, an HTML notice with the original question's setting."""
         if not self.late:
             return ""  # the recall card has a heading
-        setting = f"Lesson {self.note.lesson} asked: {self.first.bet.setting}"
-        return f'<p class="nl-soft">The run gave no answer in time. {marked_up(setting)}</p>'
+        setting = f"Lesson {self.note.lesson} asked: {self.original.bet.setting}"
+        return f'<p class="nl-soft">The run gave no answer in time. {inline_markdown(setting)}</p>'
 
-    def _how(self) -> str:
+    def _instructions(self) -> str:
         """Return a sentence that says whether the answer comes from a new run or from the earlier one."""
         if self.run is None:
             return "The server has answered it before."
@@ -70,10 +72,10 @@ class Again(BetCard):
         values = self.note.values
         if self.run is not None:
             try:
-                values = self.run.result(_PATIENCE)
+                values = self.run.result(_RUN_TIMEOUT)
             except Exception:  # no failure of the run may hold up the lesson
                 self.leave()
-                self.late, self.question, self.bet = True, self.first, self.first.bet
+                self.late, self.question, self.bet = True, self.original, self.original.bet
         self.answer = bets.answer(self.bet, values, self.question.answer, self.question.band)
         prediction, lesson = ", ".join(self.bet.said), progress.current_lesson()
         if not prediction or lesson is None:
@@ -87,7 +89,7 @@ class Again(BetCard):
 class RecallCard(Card):
     """The card that asks up to three recall questions in turn; `at` is the index of the current one."""
 
-    def __init__(self, questions: list[Again]) -> None:
+    def __init__(self, questions: list[RecallQuestion]) -> None:
         super().__init__()
         self.questions = questions
         self.at = 0
@@ -129,17 +131,21 @@ class RecallCard(Card):
             return '<p class="nl-soft">That was all. On with the lesson.</p>'
         question = self.questions[self.at]
         is_last = self.at + 1 == len(self.questions)
-        row = _button(_NEXT, "Go on" if is_last else "Next question")
+        row = _action_button(_NEXT, "Go on" if is_last else "Next question")
         if question.answer is None:
             needs_submit = question.bet.kind in ("several", "order")
-            row = _button(_ANSWER, "Answer") if needs_submit else _button(_ANSWER, "Just show me", "S")
-            row += _button(_SKIP, "Skip" if is_last else "Skip all", "Esc")
+            row = (
+                _action_button(_ANSWER, "Answer")
+                if needs_submit
+                else _action_button(_ANSWER, "Just show me", "S")
+            )
+            row += _action_button(_SKIP, "Skip" if is_last else "Skip all", "Esc")
         origin = "like one in" if question.question.cell else "from"
         position = f"{self.at + 1} of {len(self.questions)}, {origin} lesson {question.note.lesson}"
-        return f'{headed("Still know it?", position)}{question.html(True)}<p class="nl-row">{row}</p>'
+        return f'{heading_html("Still know it?", position)}{question.html(True)}<p class="nl-row">{row}</p>'
 
 
-def _button(action: str, label: str, key: str = "") -> str:
+def _action_button(action: str, label: str, key: str = "") -> str:
     """Return the HTML of a button that sends `action` to the card, with an optional shortcut key."""
     key_attr = f' data-key="{key.lower()}"' if key else ""
     return f'<button data-say="{action}"{key_attr}>{label}{f"<kbd>{key}</kbd>" if key else ""}</button>'
@@ -154,7 +160,7 @@ def recall(context: Context) -> RecallCard | Text | None:
     current = progress.current_lesson()
     if current is None:
         return None
-    questions: list[Again] = []
+    questions: list[RecallQuestion] = []
     try:
         standings = progress.standings(progress.read(current.parent))
     except CommandError as e:
@@ -165,10 +171,10 @@ def recall(context: Context) -> RecallCard | Text | None:
             and standing == "shaky"
             and lesson != current.name[:2]
             and note.values
-            and len(questions) < MOST
+            and len(questions) < MAX_QUESTIONS
         ):
             try:
-                questions.append(Again(note))
+                questions.append(RecallQuestion(note))
             except CommandError:
                 continue  # the lesson has changed
     return RecallCard(questions) if questions else None

@@ -6,28 +6,28 @@ import statistics
 from collections import Counter
 
 from natslab._util.text import pluralize
-from natslab.commands.common.results import one_line, rows_text
+from natslab.commands.common.results import format_table, one_line
 from natslab.learning.progress import Note
 from natslab.learning.roster import Roster
 
 _LEGEND = "+ right or solved   x missed or not solved yet   s solved after a look at the solution   . not yet"
-_SPLITS = 3
-_BAR = 20  # characters for all votes
+_MAX_SPLIT_BETS = 3
+_BAR_WIDTH = 20  # characters for all votes
 
 
-def report(roster: Roster) -> str:
+def format_report(roster: Roster) -> str:
     """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets."""
     if not roster.begun and roster.unread:
         return f"The readable files of {pluralize(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:
         return f"Of {pluralize(len(roster.learners), 'learner')} nobody has begun."
-    parts = [*(_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
-    if split := roster.split()[:_SPLITS]:
-        parts += ["The bets that split the room most:", *map(_votes, split)]
+    parts = [*(_format_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
+    if split := roster.split()[:_MAX_SPLIT_BETS]:
+        parts += ["The bets that split the room most:", *map(_format_votes, split)]
     return "\n\n".join(parts)
 
 
-def _lesson(roster: Roster, lesson: str) -> str:
+def _format_lesson(roster: Roster, lesson: str) -> str:
     """Return a lesson's heading and a table of each learner's cells run, bets, tasks and minutes."""
     works = roster.of(lesson)
     ids_by_kind = {kind: roster.asked(lesson, kind) for kind in ("bet", "task")}
@@ -35,7 +35,10 @@ def _lesson(roster: Roster, lesson: str) -> str:
         [
             name,
             f"{len(work.ran)} of {len(work.cells)}" if work.cells else "",
-            *(" ".join(_sign(work.counting(kind, id)) for id in ids) for kind, ids in ids_by_kind.items()),
+            *(
+                " ".join(_status_symbol(work.counting(kind, id)) for id in ids)
+                for kind, ids in ids_by_kind.items()
+            ),
             "" if work.minutes is None else f"{work.minutes:.0f}",
         ]
         for name, work in works.items()
@@ -44,21 +47,21 @@ def _lesson(roster: Roster, lesson: str) -> str:
     title = f"Lesson {lesson}" + (f", median {statistics.median(minutes):.0f} min" if minutes else "")
     header = [title, *(f"{kind}s: {', '.join(ids)}" for kind, ids in ids_by_kind.items() if ids)]
     return "\n".join(
-        [*map(one_line, header), rows_text(["Who", "Cells run", "Bets", "Tasks", "Minutes"], rows)]
+        [*map(one_line, header), format_table(["Who", "Cells run", "Bets", "Tasks", "Minutes"], rows)]
     )
 
 
-def _sign(note: Note | None) -> str:
+def _status_symbol(note: Note | None) -> str:
     """Return "." for no attempt, "x" for wrong, "s" for solved after seeing the solution, else "+"."""
     if note is None:
         return "."
     return "x" if not note.right else "s" if note.seen == "solution" else "+"
 
 
-def _votes(notes: list[Note]) -> str:
+def _format_votes(notes: list[Note]) -> str:
     """Return one bet's question and a text bar for each distinct prediction, the most frequent first."""
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
     for (prediction, right), votes in Counter((note.said, note.right) for note in notes).most_common():
-        bar = "#" * max(1, round(_BAR * votes / len(notes)))
-        lines.append(f"  {bar:{_BAR}} {votes:2} said {prediction}{' (right)' if right else ''}")
+        bar = "#" * max(1, round(_BAR_WIDTH * votes / len(notes)))
+        lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} said {prediction}{' (right)' if right else ''}")
     return "\n".join(one_line(line, 400) for line in lines)

@@ -16,18 +16,18 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import Handle
-from natslab.commands.learning.card import Card, button, marked_up
-from natslab.commands.learning.lessons import lesson_here
+from natslab.commands.learning.card import Card, command_button, inline_markdown
+from natslab.commands.learning.lessons import current_author_edition
 from natslab.errors import CommandError, LabError
 from natslab.learning import editions, progress, tasks
 from natslab.learning.tasks import SIGNS, Task, Verdict
 from natslab.session import current_session
 
-_PATIENCE = 3.0  # seconds to wait for messages in transit
+_SETTLE_TIMEOUT = 3.0  # seconds to wait for messages in transit
 
 _RING = '<circle cx="9" cy="9" r="8" class="edge" stroke-width="1.5"/>'
 #: The SVG icon for each state of a verdict.
-_PICTURES = {
+_ICONS = {
     "done": '<circle cx="9" cy="9" r="9" class="fill"/>'
     '<path d="M5 9.5 8 12.5 13 6.5" class="edge ground" stroke-width="2"/>',
     "not yet": f'{_RING}<path d="M9 1A8 8 0 0 0 9 17Z" class="fill"/>',
@@ -46,9 +46,9 @@ class TaskCard(Card):
 
     def text(self) -> str:
         """Return the verdict, its details and the opened hints, as deterministic text."""
-        verdict = self._now()
+        verdict = self._current_verdict()
         symbol, prefix = SIGNS[verdict.state], "" if verdict.state == "no lab" else f"{verdict.state}: "
-        details = [verdict.detail, self._next(), verdict.muddled, *self._hints()]
+        details = [verdict.detail, self._next_step(), verdict.muddled, *self._hints()]
         return "\n".join(
             [f"{symbol} {prefix}{verdict.sentence}", *(f"    {line}" for line in details if line)]
         )
@@ -57,7 +57,7 @@ class TaskCard(Card):
         """Return a dict with the task's id, and the verdict's state and sentence."""
         return {"task": self.task.id, "state": self.verdict.state, "sentence": self.verdict.sentence}
 
-    def _now(self) -> Verdict:
+    def _current_verdict(self) -> Verdict:
         """Return the verdict, or if it was "no lab" and a lab has started since, one that says to rerun."""
         if self.verdict.state == "no lab":
             with contextlib.suppress(LabError):
@@ -65,7 +65,7 @@ class TaskCard(Card):
                 return Verdict("no lab", "the lab was not up, and now it is", "Run the lesson down to here.")
         return self.verdict
 
-    def _next(self) -> str:
+    def _next_step(self) -> str:
         """Return instructions if the learner has tried nothing yet; otherwise ""."""
         if self.verdict.state == "nothing tried":
             return "Write your lines in the cell above, run it, then run this one again."
@@ -80,18 +80,18 @@ class TaskCard(Card):
 
     def html(self, live: bool) -> str:
         """Return the HTML of the verdict, opened hints and any solution; if `live`, with icon and buttons."""
-        verdict = self._now()
+        verdict = self._current_verdict()
         prefix = "" if verdict.state == "no lab" else f"{verdict.state.capitalize()}: "
         sentence = verdict.sentence if prefix else verdict.sentence[:1].upper() + verdict.sentence[1:]
-        shapes = _PICTURES[verdict.state]
+        shapes = _ICONS[verdict.state]
         icon = f'<svg class="nl-sign" viewBox="0 0 18 18" aria-hidden="true">{shapes}</svg>' if live else ""
-        parts = [f'<p class="nl-main">{icon}{marked_up(prefix + sentence)}</p>']
+        parts = [f'<p class="nl-main">{icon}{inline_markdown(prefix + sentence)}</p>']
         parts += [
-            f'<p class="nl-soft">{marked_up(line)}</p>'
-            for line in (verdict.detail, self._next(), verdict.muddled)
+            f'<p class="nl-soft">{inline_markdown(line)}</p>'
+            for line in (verdict.detail, self._next_step(), verdict.muddled)
             if line
         ]
-        parts += [f'<p class="nl-hint">{marked_up(hint)}</p>' for hint in self._hints()]
+        parts += [f'<p class="nl-hint">{inline_markdown(hint)}</p>' for hint in self._hints()]
         if self.solution:
             parts.append(f"<pre>{html.escape(self.solution)}</pre>")
         if live and (buttons := self._buttons()):
@@ -102,12 +102,18 @@ class TaskCard(Card):
         """Return the HTML of each button that applies now: start the lab, next hint, show a solution."""
         task, state = self.task, self.verdict.state
         if state == "no lab":
-            return [button("Start the lab", "%natslab up")] if self._now() is self.verdict else []
+            return (
+                [command_button("Start the lab", "%natslab up")]
+                if self._current_verdict() is self.verdict
+                else []
+            )
         buttons = []
         if state != "done" and task.open < len(task.hints):
-            buttons.append(button("Next hint" if task.open else "First hint", f"%natslab hint {task.id}"))
+            buttons.append(
+                command_button("Next hint" if task.open else "First hint", f"%natslab hint {task.id}")
+            )
         if not self.solution and (state == "done" or task.tries >= tasks.TRIES):
-            buttons.append(button("A solution beside mine", f"%natslab solution {task.id}"))
+            buttons.append(command_button("A solution beside mine", f"%natslab solution {task.id}"))
         return buttons
 
 
@@ -130,13 +136,13 @@ def check(context: Context, name: str) -> TaskCard:
     task, cards = tasks.read(name, context.body), context.session.state(TaskCards)
     if (previous := cards.get(name)) is not None:
         task.tries, task.open, task.looked = previous.task.tries, previous.task.open, previous.task.looked
-    verdict = _judged(task, context.names)
+    verdict = _judge_when_settled(task, context.variables)
     if verdict.state == "not yet":
         task.tries += 1
-        verdict.muddled = tasks.muddled(current_session().cells(), lesson_here())
+        verdict.muddled = tasks.muddled(current_session().cells(), current_author_edition())
     card = cards[name] = TaskCard(task, verdict)
     if verdict.state in ("done", "not yet") and (lesson := progress.current_lesson()) is not None:
-        title = next((a.about for a in editions.asked(lesson_here()) if a.id == name), name)
+        title = next((a.about for a in editions.asked(current_author_edition()) if a.id == name), name)
         looked = "solution" if task.looked else ""
         note = progress.Note(lesson.name[:2], "task", name, verdict.state == "done", title, seen=looked)
         if problem := progress.add(lesson.parent, note):
@@ -147,9 +153,9 @@ def check(context: Context, name: str) -> TaskCard:
     return card
 
 
-def _judged(task: Task, variables: Mapping[str, Any]) -> Verdict:
+def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:
     """Run the task's asserts and return the verdict, retrying a "not yet" for up to 3 seconds."""
-    deadline = time.monotonic() + _PATIENCE
+    deadline = time.monotonic() + _SETTLE_TIMEOUT
     while True:
         try:
             current_session().target().settle()
@@ -177,7 +183,7 @@ def _with_jobs(variables: Mapping[str, Any]) -> dict[str, Any]:
     return merged
 
 
-def _card(name: str) -> TaskCard:
+def _get_card(name: str) -> TaskCard:
     """Return the card of the task `name`. Raises CommandError if it has not been checked in this session."""
     cards = current_session().state(TaskCards)
     if name not in cards:
@@ -192,7 +198,7 @@ def _card(name: str) -> TaskCard:
 @click.argument("name")
 def hint(context: Context, name: str) -> Text:
     """Give the next hint for a task."""
-    card = _card(name)
+    card = _get_card(name)
     task = card.task
     if not task.hints:
         return Text(f"There are no hints for {name}.")
@@ -205,7 +211,7 @@ def hint(context: Context, name: str) -> Text:
 @click.argument("name")
 def solution(context: Context, name: str) -> Text:
     """Show a solution of a task that was tried twice, or is done."""
-    card = _card(name)
+    card = _get_card(name)
     task, done = card.task, card.verdict.state == "done"
     if not done and task.tries < tasks.TRIES:
         remaining = pluralize(tasks.TRIES - task.tries, "more try", "more tries")
@@ -213,6 +219,6 @@ def solution(context: Context, name: str) -> Text:
             f"The solution of {name} comes after {remaining}.", f"A hint helps: %natslab hint {name}"
         )
     task.looked = task.looked or not done
-    card.solution = editions.solution_of(lesson_here(), name)
+    card.solution = editions.solution_of(current_author_edition(), name)
     card.again()
     return Text(card.solution or f"There is no solution of {name} here.", task=name)

@@ -16,7 +16,7 @@ from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.info import Names
 from natslab.commands.common.results import Text, one_line
 from natslab.commands.schema import SCHEMA
-from natslab.commands.schema.messages import MESSAGES, schema
+from natslab.commands.schema.messages import MESSAGES, build_schema
 from natslab.errors import CommandError
 
 _TYPE = click.argument("schema")
@@ -54,7 +54,7 @@ def search(context: Context, pattern: str) -> Names:
 @switch("--yaml", help="as YAML")
 def info(context: Context, schema: str, yaml: bool) -> Facts:
     """Show the JSON Schema of a type of message."""
-    document = _known(schema)
+    document = _find_schema(schema)
     if not yaml:
         return Facts(json.dumps(document, indent=2), document)
     import yaml as pyyaml  # slow to load
@@ -72,7 +72,7 @@ def info(context: Context, schema: str, yaml: bool) -> Facts:
 @click.argument("file")
 def validate(context: Context, schema: str, file: str) -> Facts:
     """Check a JSON file against a type of message."""
-    document = _known(schema)
+    document = _find_schema(schema)
     try:
         content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
         instance = load_json(decode_text(content))
@@ -86,7 +86,7 @@ def validate(context: Context, schema: str, file: str) -> Facts:
         ) from None
     except ValueError as e:
         raise CommandError(f"{one_line(file, 200)} is no JSON: {e}.", "Mend it there.") from None
-    return _judged(instance, document, file)
+    return _validate_json(instance, document, file)
 
 
 @SCHEMA.verb("request", "req", example="%nats schema request '$JS.API.INFO'", records="")
@@ -107,13 +107,13 @@ async def request(context: Context, subject: str, body: str, schema: str | None,
         raise CommandError(
             f"The answer is a {one_line(type, 100)}.", "Leave out --schema to check it as that."
         )
-    result = _judged(instance, _known(type), "The answer")
+    result = _validate_json(instance, _find_schema(type), "The answer")
     if show:
         result.notes.append(one_line(reply.data, 2000))
     return result
 
 
-def _known(type: str) -> dict[str, Any]:
+def _find_schema(type: str) -> dict[str, Any]:
     """Return the JSON Schema of a message type. Raises CommandError if the type is unknown."""
     if type not in MESSAGES:
         similar = [name for name in MESSAGES if type.rpartition(".")[2] in name]
@@ -121,10 +121,10 @@ def _known(type: str) -> dict[str, Any]:
             f"{one_line(type, 100)} is no type that natslab knows.",
             f"Did you mean {similar[0]}?" if len(similar) == 1 else "See them: %nats schema search",
         )
-    return schema(type)
+    return build_schema(type)
 
 
-def _judged(instance: Any, document: dict[str, Any], label: str) -> Facts:
+def _validate_json(instance: Any, document: dict[str, Any], label: str) -> Facts:
     """Validate `instance` against the schema `document` and return a result that lists the errors.
 
     `label` names the instance in the text. The exit status is 1 if it is invalid.

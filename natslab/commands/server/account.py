@@ -12,11 +12,11 @@ import click
 from natslab._util.text import available_hint, command, join_names
 from natslab.clients.jsapi import Api
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, JSON, flag, need_force
+from natslab.commands.common.flags import FORCE, JSON, flag, require_force
 from natslab.commands.common.info import Facts
-from natslab.commands.common.protocol_lines import ask, requested, value_of
+from natslab.commands.common.protocol_lines import api_request_lines, format_argument, request_lines
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.server.ask import ALL, ARCHIVE, Answer, Servers, polled
+from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError, Timeout
 
@@ -27,7 +27,7 @@ ACCOUNT = SERVER.group(
     group_flags=JSON,
 )
 
-_PAUSE = 0.02  # seconds between checks that the streams are gone
+_POLL_INTERVAL = 0.02  # seconds between checks that the streams are gone
 
 
 @ACCOUNT.verb(
@@ -35,8 +35,8 @@ _PAUSE = 0.02  # seconds between checks that the streams are gone
     "i",
     example="%nats server account info A",
     records="",
-    why=f"{ALL} What it knows of the account is shown.",
-    wire=lambda _: polled("ACCOUNTZ"),
+    why=f"{POLL_EXPLANATION} What it knows of the account is shown.",
+    wire=lambda _: explain_poll("ACCOUNTZ"),
 )
 @click.argument("account")
 @flag("--host", help="only what the server of this name says")
@@ -44,7 +44,7 @@ _PAUSE = 0.02  # seconds between checks that the streams are gone
 async def info(context: Context, account: str, host: str | None, archive: Path | None) -> Facts:
     """Show who is connected in an account, and what it gives to others and takes from them."""
     servers = Servers(context, host=host)
-    replies = await _about(servers, account)
+    replies = await _request_account(servers, account)
     first = replies[0].facts["account_detail"]
     details = [a.facts["account_detail"] for a in replies]
     clients, leafs = (
@@ -58,13 +58,20 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
     ]
     sections = {f"Account {one_line(account)}": pairs}
     for heading, entries in (
-        ("Exports", sorted((str(e["subject"]), _to(e)) for e in first.get("exports") or [])),
-        ("Imports", sorted((str(i["subject"]), _from(i)) for i in first.get("imports") or [] if not _own(i))),
+        ("Exports", sorted((str(e["subject"]), _describe_export(e)) for e in first.get("exports") or [])),
+        (
+            "Imports",
+            sorted(
+                (str(i["subject"]), _describe_import(i))
+                for i in first.get("imports") or []
+                if not _is_builtin_import(i)
+            ),
+        ),
     ):
         if entries:
             sections[heading] = [(one_line(subject), text) for subject, text in entries]
     result = Facts(sections, {**first, "servers": [a.json() for a in replies]})
-    result.notes += servers.silent(replies)
+    result.notes += servers.missing_notes(replies)
     return result
 
 
@@ -77,9 +84,9 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
         "asked in the system account."
     ),
     wire=lambda context: [
-        *polled("ACCOUNTZ"),
-        *requested("$SYS.REQ.SERVER.PING.JSZ"),
-        *ask(f"ACCOUNT.PURGE.{value_of(context, 'account')}"),
+        *explain_poll("ACCOUNTZ"),
+        *request_lines("$SYS.REQ.SERVER.PING.JSZ"),
+        *api_request_lines(f"ACCOUNT.PURGE.{format_argument(context, 'account')}"),
     ],
 )
 @click.argument("account")
@@ -87,37 +94,37 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
 async def purge(context: Context, account: str, force: bool) -> Text:
     """Remove every stream of an account, and with them their consumers, buckets and object stores."""
     servers = Servers(context)
-    await _about(servers, account)
-    names = await _streams(servers, account)
+    await _request_account(servers, account)
+    names = await _stream_names(servers, account)
     if not names:
         return Text(f"{one_line(account)} has no streams.", account=account, streams=[])
     summary = (
         join_names(names) if len(names) <= 5 else f"{join_names(names[:4])} and {len(names) - 4} more streams"
     )
-    need_force(
+    require_force(
         force,
         f"purge would remove {summary} of {one_line(account)} for good.",
         command("%nats server account purge", account, flags="-f"),
     )
-    subject = f"ACCOUNT.PURGE.{context.accounts.key(account)}"
+    subject = f"ACCOUNT.PURGE.{context.account_names.key(account)}"
     async with context.system() as system:
-        await Api(system, timeout=context.timeout, on_exchange=context.heard()).call(subject)
+        await Api(system, timeout=context.timeout, on_exchange=context.trace_callback()).call(subject)
     deadline = time.monotonic() + context.timeout
-    while left := await _streams(servers, account):
+    while left := await _stream_names(servers, account):
         if time.monotonic() >= deadline:
             raise Timeout(
                 f"{join_names(left)} of {one_line(account)} {'is' if len(left) == 1 else 'are'} still there.",
                 "%nats server report jetstream shows the servers.",
                 subject,
             )
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_POLL_INTERVAL)
     return Text(f"{summary} of {one_line(account)} {'was' if len(names) == 1 else 'were'} removed.",
                 account=account, streams=names)  # fmt: skip
 
 
-async def _about(servers: Servers, account: str) -> list[Answer]:
+async def _request_account(servers: Servers, account: str) -> list[ServerReply]:
     """Return the ACCOUNTZ replies of the servers that know the account. Raises CommandError if none do."""
-    replies = await servers.raw("ACCOUNTZ", {"account": account})
+    replies = await servers.request_raw("ACCOUNTZ", {"account": account})
     matches = [a for a in replies if a.facts.get("account_detail")]
     if not matches:
         names = {str(name) for a in await servers.ask("ACCOUNTZ") for name in a.facts.get("accounts") or []}
@@ -125,7 +132,7 @@ async def _about(servers: Servers, account: str) -> list[Answer]:
     return matches
 
 
-async def _streams(servers: Servers, account: str) -> list[str]:
+async def _stream_names(servers: Servers, account: str) -> list[str]:
     """Ask all servers for the account's streams and return their sorted, distinct names."""
     replies = await servers.ask("JSZ", {"accounts": True, "streams": True})
     return sorted(
@@ -139,20 +146,20 @@ async def _streams(servers: Servers, account: str) -> list[str]:
     )
 
 
-def _to(export: dict[str, Any]) -> str:
+def _describe_export(export: dict[str, Any]) -> str:
     """Return an export's type and who may import it, such as "stream, to everybody"."""
     approved = [str(name) for name in export.get("approved_accounts") or []]
     audience = "accounts with an activation token" if export.get("token_req") else "everybody"
     return f"{export.get('type', '')}, to {join_names(sorted(approved)) if approved else audience}"
 
 
-def _from(entry: dict[str, Any]) -> str:
+def _describe_import(entry: dict[str, Any]) -> str:
     """Return an import's type, source account and any different local subject: "stream, from A, as x"."""
     local = str(entry.get("local_subject") or "")
     alias = f", as {local}" if local and local != entry.get("subject") else ""
     return f"{entry.get('type', '')}, from {entry.get('account', '')}{alias}"
 
 
-def _own(entry: dict[str, Any]) -> bool:
+def _is_builtin_import(entry: dict[str, Any]) -> bool:
     """Return whether the import is one that the server adds to every account, for $SYS or $JS.API."""
     return entry.get("account") == "SYS" and str(entry.get("subject", "")).startswith(("$SYS.", "$JS.API"))

@@ -13,13 +13,13 @@ import nats.errors
 from nats.aio.client import Client
 
 from natslab._util.text import available_hint, join_names
-from natslab.commands.common.capture import Capture
+from natslab.commands.common.capture import AuditArchive
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, together
-from natslab.commands.common.json_view import Node
-from natslab.commands.common.protocol_lines import INBOX, requested
-from natslab.commands.common.quorum import APART
-from natslab.commands.common.unreachable import absent, states_of
+from natslab.commands.common.flags import FILE, NUMBER, Number, combine_flags, flag, multi_flag
+from natslab.commands.common.json_view import JsonObject
+from natslab.commands.common.protocol_lines import INBOX, request_lines
+from natslab.commands.common.quorum import SEPARATE_SYSTEM
+from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.sources.survey.observer import decode_reply
@@ -33,15 +33,15 @@ _EXPECTED_GAP = 1.5  # used instead while expected replies are missing: a server
 
 
 #: The --explain text of most `nats server` commands.
-ALL = "A request to all servers at once, in the system account; each answers for itself."
+POLL_EXPLANATION = "A request to all servers at once, in the system account; each answers for itself."
 
 
-def polled(endpoint: str) -> list[str]:
+def explain_poll(endpoint: str) -> list[str]:
     """Return the protocol lines, for `--explain`, that request an endpoint such as VARZ from all servers."""
-    return [f"SUB {INBOX} 1", *requested(f"$SYS.REQ.SERVER.PING.{endpoint}")]
+    return [f"SUB {INBOX} 1", *request_lines(f"$SYS.REQ.SERVER.PING.{endpoint}")]
 
 
-class Answer:
+class ServerReply:
     """One server's reply to a monitoring request.
 
     `server` is the server's identity, `facts` the reported data as a dict, `error` the error description or
@@ -71,9 +71,9 @@ class Answer:
         return str(self.server.get("id", ""))
 
     @property
-    def data(self) -> Node:
+    def data(self) -> JsonObject:
         """The reported data, with its fields as attributes."""
-        return Node(self.facts)
+        return JsonObject(self.facts)
 
     def __repr__(self) -> str:
         return f"<answer of {self.name}>"
@@ -86,7 +86,7 @@ class Answer:
         }
 
 
-async def ask_all(
+async def request_all(
     context: Context,
     system: Client,
     endpoint: str,
@@ -94,7 +94,7 @@ async def ask_all(
     expect: int,
     first: float,
     scope: str = "SERVER",
-) -> list[Answer]:
+) -> list[ServerReply]:
     """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, sorted by server name.
 
     With scope "ACCOUNT", any user may send it, and the servers report on that user's account. Waits up to
@@ -102,23 +102,25 @@ async def ask_all(
     Timeout if there is none.
     """
     subject = f"$SYS.REQ.{scope}.PING.{endpoint}"
-    if context.elsewhere and endpoint not in SMALL:
-        replies = await _paged(context, system, scope, endpoint, body, expect)
+    if context.is_external and endpoint not in SMALL:
+        replies = await _request_paged(context, system, scope, endpoint, body, expect)
     else:
-        replies = await _gather(context, system, subject, body, expect, first, gzip=bool(context.elsewhere))
+        replies = await _collect_replies(
+            context, system, subject, body, expect, first, gzip=bool(context.is_external)
+        )
     if not replies:
         raise Timeout(
             f"No server answered {subject}.",
             "Only users of the system account may ask; without --user the lab's own is used."
-            if context.elsewhere or context.lab_user
+            if context.is_external or context.lab_user
             else "%natslab status shows the servers.",
         )
     return sorted(replies, key=lambda a: (a.name, a.id))
 
 
-async def _paged(
+async def _request_paged(
     context: Context, client: Client, scope: str, report: str, body: Mapping[str, Any], expect: int
-) -> list[Answer]:
+) -> list[ServerReply]:
     """Request a report from external servers in pages and return up to `expect` replies (0: all).
 
     Paging keeps a large reply from closing a leafnode connection. Notes on omitted data are added to
@@ -127,12 +129,14 @@ async def _paged(
 
     async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
         """Publish one request and return the raw reply of each server, waiting for those in `names`."""
-        results = await _gather(context, client, subject, options, 0, context.timeout, names, gzip=True)
+        results = await _collect_replies(
+            context, client, subject, options, 0, context.timeout, names, gzip=True
+        )
         return list({reply.id: reply.reply for reply in results if reply.id}.values())
 
     subject = f"$SYS.REQ.{scope}.PING"
     # Collect all replies, not just `expect`: the first ones may not be those that a filter selects.
-    roll_call = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
+    roll_call = await _collect_replies(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
     servers = [reply.server for reply in roll_call if reply.id]
     watcher = context.attached.survey.system if context.attached else None
     varz: dict[str, Json] = context.attached.survey.round.varz if context.attached else {}
@@ -141,14 +145,14 @@ async def _paged(
         replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
         varz = {reply["server"]["id"]: reply.get("data") or {} for reply in replies}
     pager = Pager(send, client._server_info, servers, varz, scope)
-    results = [Answer(reply, 0.0) for reply in await pager.request(report, body)]
+    results = [ServerReply(reply, 0.0) for reply in await pager.request(report, body)]
     context.notes += [note for note in pager.omitted if note not in context.notes]
     if pager.omitted and not results:
         raise ClientError(pager.omitted[0])
     return results[: expect or None]
 
 
-async def _gather(
+async def _collect_replies(
     context: Context,
     system: Client,
     subject: str,
@@ -158,7 +162,7 @@ async def _gather(
     names: Collection[str] = (),
     *,
     gzip: bool = False,
-) -> list[Answer]:
+) -> list[ServerReply]:
     """Publish one request and return the replies in order of arrival; [] if none comes in `first` seconds.
 
     Stops once the servers in `names` have replied, or else after `expect` replies or a gap.
@@ -167,13 +171,13 @@ async def _gather(
     inbox = system.new_inbox()
     sub = await system.subscribe(inbox)
     started = time.monotonic()
-    replies: list[Answer] = []
-    payload = json.dumps(context.accounts.keyed(body)).encode() if body else b""
+    replies: list[ServerReply] = []
+    payload = json.dumps(context.account_names.keyed(body)).encode() if body else b""
     try:
         await system.publish(
             subject, payload, reply=inbox, headers={"Accept-Encoding": "gzip"} if gzip else None
         )
-        if context.trace_on:
+        if context.tracing:
             context.trace.append(f">>> {subject}: {payload.decode() or '(nothing)'}")
         while awaited if names else (not expect or len(replies) < expect):
             remaining = started + (context.timeout if replies else first) - time.monotonic()
@@ -189,10 +193,10 @@ async def _gather(
                 break  # 503: no responders, or no permission
             if (reply := decode_reply(msg.data)) is None:
                 continue
-            if context.trace_on:
+            if context.tracing:
                 text = json.dumps(reply) if gzip else msg.data.decode("utf-8", "replace")
                 context.trace.append(f"<<< {text[:2000]}")
-            replies.append(Answer(context.accounts.named(reply), time.monotonic() - started))
+            replies.append(ServerReply(context.account_names.named(reply), time.monotonic() - started))
             if replies[-1].name in awaited:
                 awaited.remove(replies[-1].name)
     finally:
@@ -204,16 +208,16 @@ async def _gather(
 LIMIT = click.argument("limit", required=False, type=NUMBER)
 ARCHIVE = flag("--archive", type=FILE, help="ask nobody: read what an audit archive holds")
 
-_LIMITING = together(
+_SERVER_FLAGS = combine_flags(
     flag("--host", help="only the server of this name"),
     flag("--cluster", help="only servers of this cluster"),
-    many("--tags", help="only servers with this tag"),
+    multi_flag("--tags", help="only servers with this tag"),
     flag("--watch", type=Number(1, 3600), help="go on, and look again every so many seconds"),
     ARCHIVE,
 )
 
 
-def limiting(run: F) -> F:
+def server_flags(run: F) -> F:
     """Decorate a report command with the flags that select servers, and with --watch, which repeats it."""
 
     @functools.wraps(run)
@@ -223,7 +227,7 @@ def limiting(run: F) -> F:
             return await run(context, **flags)
         return await Watching(context, "report", lambda: run(context, **flags), watch).go()
 
-    return _LIMITING(cast("F", run_or_watch))
+    return _SERVER_FLAGS(cast("F", run_or_watch))
 
 
 class Servers:
@@ -246,75 +250,79 @@ class Servers:
         tags: Iterable[str] = (),
         host_is: str = "server_name",
     ) -> None:
-        self.line = context
+        self.context = context
         self.expect = expect or 0
         filters = {host_is: host, "cluster": cluster, "tags": list(tags)}
         self.filter = {k: v for k, v in filters.items() if v}
 
-    async def ask(self, what: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
+    async def request(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
         """Request the monitoring endpoint `what` and return the successful replies, sorted by server name.
 
         Raises ClientError if all replies are errors.
         """
-        return self.accepted(await self.raw(what, body))
+        return self.drop_errors(await self.request_raw(endpoint, body))
 
-    async def raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
+    async def request_raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
         """Request a monitoring endpoint and return all replies, errors included, sorted by server name.
 
         Raises ClientError or CommandError if no server replies.
         """
-        context = self.line
+        context = self.context
         if archive := context.values.get("archive"):
-            return self._stored(Capture(archive), endpoint, body or {})
+            return self._read_archive(AuditArchive(archive), endpoint, body or {})
         try:
             async with context.system() as system:
                 expect = self.expect
-                if not expect and not self.filter and not context.elsewhere:
-                    expect = len(states_of(context)) - len(absent(context))
+                if not expect and not self.filter and not context.is_external:
+                    expect = len(lab_server_states(context)) - len(unreachable_servers(context))
                 # The filter may match no server, so do not wait long.
                 first = (
-                    min(context.timeout, 1.0) if self.filter and not context.elsewhere else context.timeout
+                    min(context.timeout, 1.0) if self.filter and not context.is_external else context.timeout
                 )
                 options = {**(body or {}), **self.filter}
-                return await ask_all(context, system, endpoint, options, expect, first)
+                return await request_all(context, system, endpoint, options, expect, first)
         except ClientError as e:
-            raise self._nobody(e) from None
+            raise self._no_reply_error(e) from None
 
-    def _stored(self, capture: Capture, endpoint: str, body: Mapping[str, Any]) -> list[Answer]:
+    def _read_archive(
+        self, capture: AuditArchive, endpoint: str, body: Mapping[str, Any]
+    ) -> list[ServerReply]:
         """Return the archived replies of an endpoint from the servers that match the filter, by name.
 
         Problems with the archive are added to the command's; raises CommandError if no reply could be read.
         """
         account = str(body.get("account") or "") if endpoint in ("ACCOUNTZ", "RAFTZ") else ""
         # VARZ contains the data of STATSZ.
-        archived = capture.answers("VARZ" if endpoint == "STATSZ" else endpoint, account)
-        self.line.problems += capture.problems
+        archived = capture.replies("VARZ" if endpoint == "STATSZ" else endpoint, account)
+        self.context.problems += capture.problems
         if capture.problems and not archived:
             raise CommandError(capture.problems[0], "Make the archive again: %nats audit gather")
-        replies = sorted((Answer(entry, 0.0) for entry in archived), key=lambda a: (a.name, a.id))
+        replies = sorted((ServerReply(entry, 0.0) for entry in archived), key=lambda a: (a.name, a.id))
         wanted = {"name" if k == "server_name" else k: v for k, v in self.filter.items()}
         tags = set(wanted.pop("tags", ()))
         replies = [a for a in replies if tags <= set(a.server.get("tags") or ())]
         replies = [a for a in replies if all(a.server.get(k) == v for k, v in wanted.items())]
         for reply in replies if endpoint == "CONNZ" else ():
             reply.facts["connections"] = [
-                conn for conn in reply.facts.get("connections") or [] if _asked_for(conn, body)
+                conn for conn in reply.facts.get("connections") or [] if _matches_connz_request(conn, body)
             ]
         return replies
 
-    def _nobody(self, error: ClientError) -> ClientError | CommandError:
+    def _no_reply_error(self, error: ClientError) -> ClientError | CommandError:
         """Return a CommandError that names the filter if one was used on a lab, else `error` unchanged."""
-        if not self.filter or self.line.elsewhere:
+        if not self.filter or self.context.is_external:
             return error
         criteria = " and ".join(
             f"{'tags' if k == 'tags' else 'cluster' if k == 'cluster' else 'name'} "
             f"{', '.join(v) if isinstance(v, list) else v}"
             for k, v in self.filter.items()
         )
-        return CommandError(f"No server with the {criteria} answers.", available_hint(states_of(self.line)))
+        return CommandError(
+            f"No server with the {criteria} answers.", available_hint(lab_server_states(self.context))
+        )
 
     @staticmethod
-    def accepted(replies: list[Answer]) -> list[Answer]:
+    def drop_errors(replies: list[ServerReply]) -> list[ServerReply]:
         """Return the replies that are not errors. Raises ClientError if there are only errors."""
         successful = [a for a in replies if not a.error]
         if replies and not successful:
@@ -322,25 +330,25 @@ class Servers:
             raise ClientError(f"{names} refused: {replies[0].error}.", "Look at the flags.")
         return successful
 
-    def silent(self, replies: Iterable[Answer]) -> list[str]:
+    def missing_notes(self, replies: Iterable[ServerReply]) -> list[str]:
         """Return a note, with the reason if known, for each lab server that is missing from the replies.
 
         Returns [] for an external system, and if a filter or an expected count was given.
         """
-        if self.line.elsewhere or self.filter or self.expect:
+        if self.context.is_external or self.filter or self.expect:
             return []
         names = {a.name for a in replies}
-        unreachable = absent(self.line)
+        unreachable = unreachable_servers(self.context)
         notes = []
-        for name in states_of(self.line):
+        for name in lab_server_states(self.context):
             if name not in names:
                 reason = f": it is {unreachable[name]}" if name in unreachable else ""
-                hint = f". --on {name} asks it" if unreachable.get(name) == APART else ""
+                hint = f". --on {name} asks it" if unreachable.get(name) == SEPARATE_SYSTEM else ""
                 notes.append(f"{name} did not answer{reason}{hint}.")
         return notes
 
 
-def _asked_for(connection: Mapping[str, Any], body: Mapping[str, Any]) -> bool:
+def _matches_connz_request(connection: Mapping[str, Any], body: Mapping[str, Any]) -> bool:
     """Return whether an archived connection passes the filters in the CONNZ request `body`."""
     subject = body.get("filter_subject")
     subjects = [*(connection.get("subscriptions_list") or [])]

@@ -17,18 +17,18 @@ from natslab.clients.direct_get import parse_time
 from natslab.clients.subject import check_subject
 from natslab.commands.common import login_files
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, FILE, NUMBER, flag, many, seconds, switch
-from natslab.commands.common.protocol_lines import requested, value_of
+from natslab.commands.common.flags import DURATION, FILE, NUMBER, flag, multi_flag, parse_seconds, switch
+from natslab.commands.common.protocol_lines import format_argument, request_lines
 from natslab.commands.common.results import one_line
 from natslab.commands.server.ask import Servers
-from natslab.commands.server.check_result import Check, Perf, formatting
+from natslab.commands.server.check_result import Check, Perf, format_flags
 from natslab.commands.server.listing import SERVER
 from natslab.errors import ClientError, CommandError, LabError, NatslabError
 
 CHECK = SERVER.group(
     "check",
     help="Health checks, in the form that monitoring systems read: OK, WARNING or CRITICAL.",
-    group_flags=formatting,
+    group_flags=format_flags,
     why=(
         "What is asked is what the other verbs ask; the answer is held against limits and said in a form "
         "that monitoring systems read: OK, WARNING or CRITICAL."
@@ -36,12 +36,12 @@ CHECK = SERVER.group(
 )
 
 
-def span(limit: float) -> str:
+def format_seconds(limit: float) -> str:
     """Format a threshold in seconds the way a user would type it, such as "500ms" or "2s"."""
     return f"{limit * 1000:g}ms" if limit < 1 else f"{limit:g}s"
 
 
-def expression(text: str, flag: str) -> re.Pattern[str]:
+def compile_regex(text: str, flag: str) -> re.Pattern[str]:
     """Compile a regular expression. Raises CommandError, which names `flag`, if it is invalid."""
     try:
         return re.compile(text)
@@ -82,12 +82,12 @@ def expression(text: str, flag: str) -> re.Pattern[str]:
     help="warn when a message to us takes so long",
 )
 @flag("--req-critical", type=DURATION, default="1s", show_default=True, help="critical")
-async def connection(context: Context, **flags: Any) -> Check:
+async def check_connection(context: Context, **flags: Any) -> Check:
     """Connect, and see how long that, a PING and a message take."""
     check = Check("Connection", "connection", flags)
     started = time.monotonic()
     try:
-        client = await context.open("natslab check")
+        client = await context.connect("natslab check")
     except (NatslabError, TimeoutError) as e:
         check.say("critical", f"connection failed: {e.what if isinstance(e, NatslabError) else 'timeout'}")
         return check.done()
@@ -111,7 +111,9 @@ async def connection(context: Context, **flags: Any) -> Check:
     for name, elapsed in took.items():
         warn, crit = flags[f"{name}_warn"], flags[f"{name}_critical"]
         exceeded = crit if elapsed >= crit else warn if elapsed >= warn else 0.0
-        message = f"{labels[name]} {'later than' if exceeded else 'within'} {span(exceeded or warn)}"
+        message = (
+            f"{labels[name]} {'later than' if exceeded else 'within'} {format_seconds(exceeded or warn)}"
+        )
         check.say("critical" if elapsed >= crit else "warning" if exceeded else "ok", message)
         check.perf.append(
             Perf(f"{name}_time", elapsed, f"Seconds until: {labels[name]}", "s", warn, crit, steady=False)
@@ -124,16 +126,16 @@ async def connection(context: Context, **flags: Any) -> Check:
     "req",
     example="%nats server check request --subject help.me --match-payload yes",
     records="",
-    wire=lambda context: requested(value_of(context, "subject")),
+    wire=lambda context: request_lines(format_argument(context, "subject")),
 )
 @flag("--subject", required=True, help="ask here")
 @flag("--payload", default="", help="with this payload")
-@many("--headers", help="with this header, as Key:value")
+@multi_flag("--headers", help="with this header, as Key:value")
 @flag("--match-payload", help="the answer's payload must match this expression")
-@many("--match-headers", help="the answer must have this header, as Key:expression")
+@multi_flag("--match-headers", help="the answer must have this header, as Key:expression")
 @flag("--response-critical", type=DURATION, help="critical when the answer takes so long")
 @flag("--response-warn", type=DURATION, help="warn when it takes so long")
-async def request(
+async def check_request(
     context: Context, subject: str, payload: str, headers: tuple[str, ...], match_payload: str | None,
     match_headers: tuple[str, ...], response_critical: float | None, response_warn: float | None,
     **flags: Any,
@@ -141,7 +143,7 @@ async def request(
     """Ask a service something, and see what it answers."""
     check_subject(subject)
     check = Check("Request", "request", flags)
-    pattern = expression(match_payload or "", "--match-payload")
+    pattern = compile_regex(match_payload or "", "--match-payload")
     sent = {k.strip(): v.strip() for k, _, v in (h.partition(":") for h in headers)}
     started = time.monotonic()
     async with context.client() as client:
@@ -153,7 +155,7 @@ async def request(
             check.say("critical", f"nobody answers on {one_line(subject)}")
             return check.done()
         except (nats.errors.TimeoutError, TimeoutError):
-            check.say("critical", f"no answer within {span(context.timeout)}")
+            check.say("critical", f"no answer within {format_seconds(context.timeout)}")
             return check.done()
     took = time.monotonic() - started
     if match_payload and pattern.search(reply.data.decode("utf-8", "replace")) is None:
@@ -161,11 +163,11 @@ async def request(
     for text in match_headers:
         key, _, value = text.partition(":")
         actual = (reply.headers or {}).get(key.strip())
-        if actual is None or expression(value.strip(), "--match-headers").search(str(actual)) is None:
+        if actual is None or compile_regex(value.strip(), "--match-headers").search(str(actual)) is None:
             check.say("critical", f"the header {key.strip()} does not match {value.strip()}")
     check.limits(
         f"answer {'later than' if took >= (response_warn or response_critical or took + 1) else 'within'} "
-        f"{span(response_warn or response_critical or 0)}",
+        f"{format_seconds(response_warn or response_critical or 0)}",
         took,
         response_warn,
         response_critical,
@@ -182,7 +184,7 @@ async def request(
     "server",
     example="%nats server check server --name n1 --js-required",
     records="",
-    wire=lambda context: requested("$SYS.REQ.SERVER.PING.VARZ", {"server_name": context.values["name"]}),
+    wire=lambda context: request_lines("$SYS.REQ.SERVER.PING.VARZ", {"server_name": context.values["name"]}),
 )
 @flag("--name", required=True, help="this server")
 @flag("--cpu-warn", type=NUMBER, help="warn at so many percent of a processor")
@@ -200,7 +202,7 @@ async def request(
 @switch("--js-required", help="JetStream must be on")
 @flag("--tls-cert-warn", type=DURATION, help="warn when its certificate expires so soon")
 @flag("--tls-cert-crit", type=DURATION, help="critical")
-async def server(
+async def check_server(
     context: Context, name: str, auth_required: bool, tls_required: bool, js_required: bool, **options: Any
 ) -> Check:
     """Look at one server."""
@@ -233,12 +235,12 @@ async def server(
         check.perf.append(Perf(key, value, help, unit, warn or 0, crit or 0, steady=False))
         inverted = prefix in ("conn", "subs") and warn is not None and crit is not None and crit < warn
         check.limits(f"{help}: {value:g}", value, warn, crit, more_is_worse=not inverted)
-    _certificate(check, varz, options["tls_cert_warn"], options["tls_cert_crit"])
-    up = seconds(str(varz.get("uptime", ""))) or 0.0
+    _check_certificate(check, varz, options["tls_cert_warn"], options["tls_cert_crit"])
+    up = parse_seconds(str(varz.get("uptime", ""))) or 0.0
     warn, crit = options["uptime_warn"], options["uptime_critical"]
     check.perf.append(Perf("uptime", up, "Uptime in seconds", "s", warn or 0, crit or 0, steady=False))
     check.limits(f"up for {'less' if up <= max(warn or 0, crit or 0) else 'more'} than "
-                 f"{span(max(warn or 0, crit or 0))}", up, warn, crit, more_is_worse=False)  # fmt: skip
+                 f"{format_seconds(max(warn or 0, crit or 0))}", up, warn, crit, more_is_worse=False)  # fmt: skip
     return check.done()
 
 
@@ -247,12 +249,14 @@ async def server(
     "raft",
     example="%nats server check meta --expect 3 --lag-critical 10 --seen-critical 2s",
     records="",
-    wire=lambda _: requested("$SYS.REQ.SERVER.PING.JSZ"),
+    wire=lambda _: request_lines("$SYS.REQ.SERVER.PING.JSZ"),
 )
 @flag("--expect", type=NUMBER, required=True, help="so many servers")
 @flag("--lag-critical", type=NUMBER, required=True, help="critical when one lags by more operations")
 @flag("--seen-critical", type=DURATION, required=True, help="critical when one was not heard of for so long")
-async def meta(context: Context, expect: int, lag_critical: int, seen_critical: float, **flags: Any) -> Check:
+async def check_meta(
+    context: Context, expect: int, lag_critical: int, seen_critical: float, **flags: Any
+) -> Check:
     """Look at the meta group of JetStream, as its leader tells it."""
     check = Check("JetStream Meta Cluster", "meta", flags)
     replies = await Servers(context).ask("JSZ")
@@ -271,7 +275,7 @@ async def meta(context: Context, expect: int, lag_critical: int, seen_critical: 
     for key, label, failing in (
         ("offline", "offline", [p for p in peers if p.get("offline")]),
         ("not_current", "not current", [p for p in peers if not p.get("current")]),
-        ("inactive", f"not heard of for {span(seen_critical)}",
+        ("inactive", f"not heard of for {format_seconds(seen_critical)}",
          [p for p in peers if int(p.get("active") or 0) > seen_critical * 1e9]),
         ("lagged", f"lag by more than {lag_critical}",
          [p for p in peers if int(p.get("lag") or 0) > lag_critical]),
@@ -284,7 +288,7 @@ async def meta(context: Context, expect: int, lag_critical: int, seen_critical: 
     return check.done()
 
 
-def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: float | None) -> None:
+def _check_certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: float | None) -> None:
     """Add a message about the expiry of the server's TLS certificate to `check`.
 
     `warn` and `crit` are thresholds in seconds before the expiry; nothing is added if neither is set.
@@ -301,7 +305,7 @@ def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: f
         return
     for level, limit in (("critical", crit), ("warning", warn)):
         if limit and remaining <= limit:
-            check.say(level, f"the TLS certificate expires in less than {span(limit)}")
+            check.say(level, f"the TLS certificate expires in less than {format_seconds(limit)}")
             return
     check.say("ok", "the TLS certificate is valid")
 
@@ -316,19 +320,19 @@ def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: f
 @flag("--validity-warn", type=DURATION, help="warn when it expires so soon")
 @flag("--validity-critical", type=DURATION, help="critical")
 @switch("--require-expiry", default=True, help="it must expire some day")
-async def credential(
+async def check_credential(
     context: Context, credential: Path, validity_warn: float | None, validity_critical: float | None,
     require_expiry: bool, **flags: Any,
 ) -> Check:  # fmt: skip
     """Look at a credentials file: until when it is valid. Nothing is sent."""
     check = Check("Credential", "credential", flags)
     try:
-        token = await asyncio.to_thread(login_files.jwt, credential)
+        token = await asyncio.to_thread(login_files.read_jwt, credential)
     except ClientError as e:
         check.say("critical", e.what.rstrip("."))
         return check.done()
     try:
-        claims = _claims(token) if token else {}
+        claims = _decode_claims(token) if token else {}
     except (ValueError, binascii.Error, IndexError):
         claims = {}
     if not claims:
@@ -343,15 +347,15 @@ async def credential(
     if remaining <= 0:
         check.say("critical", "expired")
     elif validity_critical and remaining <= validity_critical:
-        check.say("critical", f"expires in less than {span(validity_critical)}")
+        check.say("critical", f"expires in less than {format_seconds(validity_critical)}")
     elif validity_warn and remaining <= validity_warn:
-        check.say("warning", f"expires in less than {span(validity_warn)}")
+        check.say("warning", f"expires in less than {format_seconds(validity_warn)}")
     else:
         check.say("ok", "valid")
     return check.done()
 
 
-def _claims(token: str) -> dict[str, Any]:
+def _decode_claims(token: str) -> dict[str, Any]:
     """Return the claims of a JWT without verifying its signature."""
     body = token.split(".")[1]
     claims: dict[str, Any] = load_json(base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)))

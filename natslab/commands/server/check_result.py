@@ -16,11 +16,11 @@ from natslab._util.escaping import (
     prometheus_label,
     prometheus_name,
 )
-from natslab.commands.common.flags import FILE, flag, together
-from natslab.commands.common.results import Result, one_line, rows_text
+from natslab.commands.common.flags import FILE, combine_flags, flag
+from natslab.commands.common.results import Result, format_table, one_line
 from natslab.servers.process.disk import write
 
-CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2}
+STATUS_CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2}
 
 
 @dataclass(frozen=True)
@@ -35,14 +35,16 @@ class Perf:
     crit: float = 0.0
     steady: bool = True  # whether the value is the same on every run
 
-    def nagios(self) -> str:
+    def to_nagios(self) -> str:
         """Return the metric as Nagios performance data: `name=value`, then `;warn;crit` if either is set."""
-        number = f"{self.value:.4f}" if self.unit == "s" else _decimal(self.value)
-        limits = f";{_decimal(self.warn)};{_decimal(self.crit)}" if self.warn or self.crit else ""
+        number = f"{self.value:.4f}" if self.unit == "s" else _format_decimal(self.value)
+        limits = (
+            f";{_format_decimal(self.warn)};{_format_decimal(self.crit)}" if self.warn or self.crit else ""
+        )
         return f"{nagios_label(self.name)}={number}{self.unit}{limits}"
 
 
-def _decimal(value: float) -> str:
+def _format_decimal(value: float) -> str:
     """Format a number with all its whole digits and no exponent, which Nagios cannot read."""
     return f"{value:.9f}".rstrip("0").rstrip(".")
 
@@ -78,7 +80,7 @@ class Check(Result):
     @property
     def exit_status(self) -> int:
         """The Nagios exit code: 0 for OK, 1 for WARNING, 2 for CRITICAL; always 0 in Prometheus format."""
-        return 0 if self.format == "prometheus" else CODES[self.status]
+        return 0 if self.format == "prometheus" else STATUS_CODES[self.status]
 
     def say(self, level: str, text: str) -> None:
         """Append `text` to the messages of `level`, which is "critical", "warning" or "ok"."""
@@ -103,9 +105,11 @@ class Check(Result):
 
     def text(self) -> str:
         """Return the result in the format selected by --format; the Nagios format omits varying metrics."""
-        return {"nagios": self._nagios, "json": self._json, "prometheus": self._prometheus}.get(
-            self.format, self._table
-        )()
+        return {
+            "nagios": self._format_nagios,
+            "json": self._format_json,
+            "prometheus": self._format_prometheus,
+        }.get(self.format, self._format_table)()
 
     def json(self) -> Any:
         """Return the status, messages and metrics as a dict with the nats CLI's keys."""
@@ -129,7 +133,7 @@ class Check(Result):
             self.notes.append(f"it was written to {self._outfile}.")
         return self
 
-    def _nagios(self) -> str:
+    def _format_nagios(self) -> str:
         """Return the Nagios line: status, name and messages, then the metrics that are stable across runs."""
         messages = [
             *(f"Crit:{t}" for t in self.criticals),
@@ -137,14 +141,14 @@ class Check(Result):
             *(f"OK:{t}" for t in self.oks),
         ]
         line = nagios_text(one_line(" ".join([self.status, self.name, *messages]), 2000))
-        metrics = " ".join(p.nagios() for p in self.perf if p.steady)
+        metrics = " ".join(p.to_nagios() for p in self.perf if p.steady)
         return f"{line} | {metrics}" if metrics else line
 
-    def _json(self) -> str:
+    def _format_json(self) -> str:
         """Return the result as JSON text."""
         return json_text(self.json())
 
-    def _prometheus(self) -> str:
+    def _format_prometheus(self) -> str:
         """Return the metrics and the status code as gauges in Prometheus text format."""
         item = prometheus_label(self.name)
         lines = []
@@ -153,17 +157,17 @@ class Check(Result):
             lines += [
                 f"# HELP {name} {p.help}",
                 f"# TYPE {name} gauge",
-                f'{name}{{item="{item}"}} {_decimal(p.value)}',
+                f'{name}{{item="{item}"}} {_format_decimal(p.value)}',
             ]
         name = prometheus_name(f"{self.namespace}_{self.suite}_status_code")
         lines += [
             f"# HELP {name} Nagios compatible status code for {self.suite}",
             f"# TYPE {name} gauge",
-            f'{name}{{item="{item}",status="{self.status}"}} {CODES[self.status]}',
+            f'{name}{{item="{item}",status="{self.status}"}} {STATUS_CODES[self.status]}',
         ]
         return "\n".join(lines)
 
-    def _table(self) -> str:
+    def _format_table(self) -> str:
         """Return the status line, followed by text tables of the messages and the metrics."""
         messages = [
             *(["OK", t] for t in self.oks),
@@ -171,17 +175,25 @@ class Check(Result):
             *(["Critical", t] for t in self.criticals),
         ]
         metrics = [
-            [p.name, _decimal(p.value), p.unit, _decimal(p.crit), _decimal(p.warn), p.help] for p in self.perf
+            [
+                p.name,
+                _format_decimal(p.value),
+                p.unit,
+                _format_decimal(p.crit),
+                _format_decimal(p.warn),
+                p.help,
+            ]
+            for p in self.perf
         ]
         columns = ["Metric", "Value", "Unit", "Critical Threshold", "Warning Threshold", "Description"]
         parts = [f"{escape_line(self.name)}: {self.status}"]
-        parts += ["Status Detail\n\n" + rows_text(["Status", "Message"], messages)] if messages else []
-        parts += ["Check Metrics\n\n" + rows_text(columns, metrics)] if metrics else []
+        parts += ["Status Detail\n\n" + format_table(["Status", "Message"], messages)] if messages else []
+        parts += ["Check Metrics\n\n" + format_table(columns, metrics)] if metrics else []
         return "\n\n".join(parts)
 
 
 #: The output flags of all `server check` commands.
-formatting = together(
+format_flags = combine_flags(
     flag(
         "--format", type=click.Choice(["nagios", "json", "prometheus", "text"]), default="nagios",
         show_default=True, help="show it like this",

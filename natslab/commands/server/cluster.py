@@ -12,37 +12,45 @@ import click
 from natslab._util.text import available_hint, quoted
 from natslab.clients.jsapi import Api
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, FORCE, JSON, flag, many, need_force, seconds
-from natslab.commands.common.leadership import Lead, Led, until
-from natslab.commands.common.protocol_lines import ask, requested
+from natslab.commands.common.flags import (
+    DURATION,
+    FORCE,
+    JSON,
+    flag,
+    multi_flag,
+    parse_seconds,
+    require_force,
+)
+from natslab.commands.common.leadership import Leadership, Led, poll_leadership
+from natslab.commands.common.protocol_lines import api_request_lines, request_lines
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.server.ask import Answer, Servers, polled
+from natslab.commands.server.ask import ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
-from natslab.commands.server.report import OURS
-from natslab.commands.server.request import tell
+from natslab.commands.server.report import INTERNAL_PREFIX
+from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, Timeout
 
 CLUSTER = SERVER.group(
     "cluster", "r", "raft", help="The meta group of JetStream, and connections in a cluster."
 )
 
-_SETTLE = 12.0  # seconds to wait for a new meta leader
+_ELECTION_TIMEOUT = 12.0  # seconds to wait for a new meta leader
 
 
-_META = (
+_META_EXPLANATION = (
     "In a cluster a RAFT group of all servers, the meta group, decides which server holds which stream. "
     "Its leader is asked, in the system account"
 )
 
 
-async def _meta(servers: Servers) -> tuple[Lead, dict[str, Any]]:
+async def _find_meta_leader(servers: Servers) -> tuple[Leadership, dict[str, Any]]:
     """Return the meta group's leadership and its leader's RAFTZ report; the highest term wins.
 
     Without a leader the report is {}, and the leadership's `cluster` is "" if there is no meta group at all.
     """
     replies = await servers.ask("RAFTZ")
     best: dict[str, Any] = {}
-    leader: Answer | None = None
+    leader: ServerReply | None = None
     for reply in replies:
         for account in reply.facts.values():
             group = account.get("_meta_") if isinstance(account, dict) else None
@@ -52,26 +60,28 @@ async def _meta(servers: Servers) -> tuple[Lead, dict[str, Any]]:
         clustered = any(
             isinstance(a, dict) and "_meta_" in a for reply in replies for a in reply.facts.values()
         )
-        return Lead(cluster="?" if clustered else ""), {}
+        return Leadership(cluster="?" if clustered else ""), {}
     peers = sorted(
         {leader.name, *(str(p.get("name", "")) for p in (best.get("peers") or {}).values())} - {""}
     )
-    return Lead(leader.name, str(best.get("term", "")), tuple(peers), leader.cluster or "?"), best
+    return Leadership(leader.name, str(best.get("term", "")), tuple(peers), leader.cluster or "?"), best
 
 
-def _alone() -> CommandError:
+def _standalone_error() -> CommandError:
     """Return the error saying that a standalone server has no meta group."""
     return CommandError(
         "There is no meta group: a server alone decides alone.", "In a cluster: %natslab up --servers 3"
     )
 
 
-def _api(context: Context, system: Any) -> Api:
+def _system_api(context: Context, system: Any) -> Api:
     """Return a JetStream API client on the system connection, which uses no prefix or domain."""
-    return Api(system, timeout=context.timeout, on_exchange=context.heard())
+    return Api(system, timeout=context.timeout, on_exchange=context.trace_callback())
 
 
-def _place(cluster: str | None, tags: tuple[str, ...], host: str | None, **_: Any) -> dict[str, Any] | None:
+def _step_down_body(
+    cluster: str | None, tags: tuple[str, ...], host: str | None, **_: Any
+) -> dict[str, Any] | None:
     """Return the body of a step-down request with the next leader's placement, or None if none is given."""
     placement = {"cluster": cluster, "tags": list(tags), "preferred": host}
     placement = {k: v for k, v in placement.items() if v}
@@ -80,11 +90,11 @@ def _place(cluster: str | None, tags: tuple[str, ...], host: str | None, **_: An
 
 @CLUSTER.verb(
     "step-down", "stepdown", "sd", "elect", "down", "d", example="%nats server raft step-down --host n2",
-    why=f"{_META}, to let another lead; the others vote at once.",
-    wire=lambda context: [*polled("RAFTZ"), *ask("META.LEADER.STEPDOWN", _place(**context.values))],
+    why=f"{_META_EXPLANATION}, to let another lead; the others vote at once.",
+    wire=lambda context: [*explain_poll("RAFTZ"), *api_request_lines("META.LEADER.STEPDOWN", _step_down_body(**context.values))],
 )  # fmt: skip
 @flag("--cluster", help="the next leader should be in this cluster")
-@many("--tags", help="… on a server with this tag")
+@multi_flag("--tags", help="… on a server with this tag")
 @flag("--host", help="… on this server")
 @JSON
 @FORCE
@@ -94,17 +104,17 @@ async def step_down(
     """Let another server lead the meta group, and wait until it does."""
     servers = Servers(context)
 
-    async def fetch_lead(_: float) -> Lead:
+    async def fetch_lead(_: float) -> Leadership:
         """Request RAFTZ and return the meta group's current leadership."""
-        return (await _meta(servers))[0]
+        return (await _find_meta_leader(servers))[0]
 
     before = await fetch_lead(0.0)
     if not before.cluster:
-        raise _alone()
+        raise _standalone_error()
     before = (
         before
         if before.leader
-        else await until(fetch_lead, lambda now: bool(now.leader), context.timeout) or before
+        else await poll_leadership(fetch_lead, lambda now: bool(now.leader), context.timeout) or before
     )
     if not before.leader:
         raise Timeout(
@@ -118,9 +128,11 @@ async def step_down(
         return Led("the meta group", host, host, 0.0)
     started = time.monotonic()
     async with context.system() as system:
-        await _api(context, system).call("META.LEADER.STEPDOWN", _place(cluster, tags, host))
-    after = await until(
-        fetch_lead, lambda lead: bool(lead.leader) and int(lead.since) > int(before.since), context.election
+        await _system_api(context, system).call("META.LEADER.STEPDOWN", _step_down_body(cluster, tags, host))
+    after = await poll_leadership(
+        fetch_lead,
+        lambda lead: bool(lead.leader) and int(lead.since) > int(before.since),
+        context.election_timeout,
     )
     if after is None:
         raise Timeout(
@@ -141,10 +153,10 @@ async def step_down(
     example="%nats server raft peer-remove n3 -f",
     records="fault",
     why=(
-        f"{_META}, to forget a server for good. Replicas that were there are made on other servers; what had "
+        f"{_META_EXPLANATION}, to forget a server for good. Replicas that were there are made on other servers; what had "
         "its only replica there is lost."
     ),
-    wire=lambda _: [*polled("RAFTZ"), *ask("SERVER.REMOVE", {"peer": "…"})],
+    wire=lambda _: [*explain_poll("RAFTZ"), *api_request_lines("SERVER.REMOVE", {"peer": "…"})],
 )
 @click.argument("name")
 @FORCE
@@ -156,9 +168,9 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     then on.
     """
     servers = Servers(context)
-    lead, group = await _meta(servers)
+    lead, group = await _find_meta_leader(servers)
     if not lead.cluster:
-        raise _alone()
+        raise _standalone_error()
     if not lead.leader:
         raise Timeout(
             "Nobody leads the meta group, so nobody can be removed.",
@@ -174,19 +186,21 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
         )
     if peer is None:
         raise CommandError(f"{one_line(name, 40)} is not in the meta group.", available_hint(lead.peers))
-    need_force(
+    require_force(
         force,
         f"peer-remove would take {peer} out of JetStream; what has its only replica there is lost.",
         f"%nats server raft peer-remove {quoted(peer)} -f",
     )
     async with context.system() as system:
-        await _api(context, system).call("SERVER.REMOVE", {"peer": peer})
+        await _system_api(context, system).call("SERVER.REMOVE", {"peer": peer})
 
-    async def fetch_lead(_: float) -> Lead:
+    async def fetch_lead(_: float) -> Leadership:
         """Request RAFTZ and return the meta group's current leadership."""
-        return (await _meta(servers))[0]
+        return (await _find_meta_leader(servers))[0]
 
-    after = await until(fetch_lead, lambda now: bool(now.leader) and peer not in now.peers, _SETTLE)
+    after = await poll_leadership(
+        fetch_lead, lambda now: bool(now.leader) and peer not in now.peers, _ELECTION_TIMEOUT
+    )
     result = Text(
         f"{peer} was removed from the meta group", removed=peer, peers=list(after.peers if after else ())
     )
@@ -205,9 +219,9 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
         "disconnected, one after the other; the clients connect again, to another server."
     ),
     wire=lambda _: [
-        *polled("CONNZ"),
+        *explain_poll("CONNZ"),
         "(for each connection too many)",
-        *requested("$SYS.REQ.SERVER.….KICK", {"cid": "…"}),
+        *request_lines("$SYS.REQ.SERVER.….KICK", {"cid": "…"}),
     ],
 )
 @click.argument("duration", required=False, type=DURATION, default="2m")
@@ -216,7 +230,7 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
 @flag("--idle", type=DURATION, help="only those that have been idle for so long")
 @flag("--account", help="only those of this account")
 @flag("--subject", help="only those that subscribe to what matches this subject; needs --account")
-@many("--kind", type=click.Choice(["Client", "Leafnode"]), default=("Client",), help="only this kind")
+@multi_flag("--kind", type=click.Choice(["Client", "Leafnode"]), default=("Client",), help="only this kind")
 @FORCE
 async def balance(
     context: Context, duration: float, server_name: str | None, cluster: str | None, idle: float | None,
@@ -228,7 +242,7 @@ async def balance(
     """
     if subject and not account:
         raise CommandError("--subject needs the account too.", "Add --account A, the learner's.")
-    need_force(
+    require_force(
         force,
         "balance would disconnect clients, whatever they are doing.",
         "%nats server cluster balance -f",
@@ -237,7 +251,7 @@ async def balance(
     body = {"auth": True, "acc": account, "filter_subject": subject, "limit": 16_384}
     replies = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
     by_server = {
-        a.name: [c for c in a.facts.get("connections") or [] if _movable(c, kind, idle)] for a in replies
+        a.name: [c for c in a.facts.get("connections") or [] if _is_movable(c, kind, idle)] for a in replies
     }
     ids = {a.name: a.id for a in replies}
     total = sum(map(len, by_server.values()))
@@ -249,7 +263,7 @@ async def balance(
     for i, (name, conn) in enumerate(surplus):
         if i:
             await asyncio.sleep(duration / len(surplus))
-        await tell(context, ids[name], "KICK", {"cid": conn["cid"]}, name)
+        await send_admin_request(context, ids[name], "KICK", {"cid": conn["cid"]}, name)
         moved.append({"server": name, "name": conn.get("name", ""), "cid": conn["cid"]})
     n = len(moved)
     verb = "was" if n == 1 else "were"
@@ -261,10 +275,10 @@ async def balance(
     return Text(summary, moved=moved, before={name: len(conns) for name, conns in by_server.items()})
 
 
-def _movable(connection: dict[str, Any], kind: tuple[str, ...], idle: float | None) -> bool:
+def _is_movable(connection: dict[str, Any], kind: tuple[str, ...], idle: float | None) -> bool:
     """Return whether a connection is not natslab's, is of a kind in `kind`, and was idle `idle` seconds."""
-    if str(connection.get("name", "")).startswith(OURS):
+    if str(connection.get("name", "")).startswith(INTERNAL_PREFIX):
         return False
     if str(connection.get("kind") or "Client") not in kind:
         return False
-    return idle is None or (seconds(str(connection.get("idle", "0s"))) or 0.0) >= idle
+    return idle is None or (parse_seconds(str(connection.get("idle", "0s"))) or 0.0) >= idle

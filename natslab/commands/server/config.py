@@ -8,26 +8,26 @@ import click
 
 from natslab._util.text import available_hint, format_size, quoted
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FORCE, need_force, switch
+from natslab.commands.common.flags import FORCE, require_force, switch
 from natslab.commands.common.info import Facts
-from natslab.commands.common.protocol_lines import requested
-from natslab.commands.common.report import bar
+from natslab.commands.common.protocol_lines import request_lines
+from natslab.commands.common.report import text_bar
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.common.unreachable import states_of
-from natslab.commands.server.ask import Answer, Servers, polled
+from natslab.commands.common.unreachable import lab_server_states
+from natslab.commands.server.ask import ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
-from natslab.commands.server.request import tell
+from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, ServerError
 
 CONFIG = SERVER.group("config", help="The configuration of servers.")
 
 
-async def one_of(context: Context, servers: Servers, name: str, endpoint: str) -> Answer:
+async def request_server(context: Context, servers: Servers, name: str, endpoint: str) -> ServerReply:
     """Request a monitoring endpoint and return the reply of the server with that name or ID.
 
     Raises ServerError if that lab server is down or frozen, and CommandError if there is no such server.
     """
-    state = states_of(context).get(name, "")
+    state = lab_server_states(context).get(name, "")
     if state in ("down", "frozen"):
         remedy = "restart" if state == "down" else "thaw"
         raise ServerError(f"{name} is {state}.", f"%natslab {remedy} {name}")
@@ -45,20 +45,20 @@ async def one_of(context: Context, servers: Servers, name: str, endpoint: str) -
     example="%nats server config reload n1 -f",
     records="fault",
     why="The server reads its file again and changes all of what it says, or nothing.",
-    wire=lambda _: [*polled("STATSZ"), *requested("$SYS.REQ.SERVER.….RELOAD")],
+    wire=lambda _: [*explain_poll("STATSZ"), *request_lines("$SYS.REQ.SERVER.….RELOAD")],
 )
 @click.argument("id")
 @FORCE
 async def reload(context: Context, id: str, force: bool) -> Text:
     """Let a server read its configuration again; %natslab reload gives it a new one."""
     servers = Servers(context)
-    server = await one_of(context, servers, id, "STATSZ")
-    need_force(
+    server = await request_server(context, servers, id, "STATSZ")
+    require_force(
         force,
         f"reload would let {server.name} read its configuration again.",
         f"%nats server config reload {quoted(server.name)} -f",
     )
-    await tell(context, server.id, "RELOAD", {}, server.name)
+    await send_admin_request(context, server.id, "RELOAD", {}, server.name)
     return Text(f"{server.name} read its configuration again", server=server.name)
 
 
@@ -67,14 +67,14 @@ async def reload(context: Context, id: str, force: bool) -> Text:
     example="%nats server graph n1",
     records="",
     why="A request to the servers in the system account; the bars are drawn here.",
-    wire=lambda _: polled("VARZ"),
+    wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("server")
 @switch("--jetstream", "-j", help="what JetStream uses")
 async def graph(context: Context, server: str, jetstream: bool) -> Facts:
     """Show as bars what a server uses at this moment; it differs from run to run."""
     servers = Servers(context)
-    reply = await one_of(context, servers, server, "VARZ")
+    reply = await request_server(context, servers, server, "VARZ")
     varz = reply.facts
     js = varz.get("jetstream") or {}
     config, stats = js.get("config") or {}, js.get("stats") or {}
@@ -84,7 +84,7 @@ async def graph(context: Context, server: str, jetstream: bool) -> Facts:
             ("Memory", stats.get("memory", 0), config.get("max_memory", 0)),
             ("Storage", stats.get("storage", 0), config.get("max_storage", 0)),
         ):
-            pairs.append((label, f"{bar(used, maximum)} {format_size(used)} of {format_size(maximum)}"))
+            pairs.append((label, f"{text_bar(used, maximum)} {format_size(used)} of {format_size(maximum)}"))
         api = stats.get("api") or {}
         pairs.append(("API requests", f"{api.get('total', 0):,}"))
         pairs.append(("RAFT groups", f"{stats.get('ha_assets', 0):,}"))
@@ -93,9 +93,9 @@ async def graph(context: Context, server: str, jetstream: bool) -> Facts:
         maximum = int(varz.get("max_connections") or 0)
         count = int(varz.get("connections") or 0)
         pairs += [
-            ("CPU", f"{bar(varz.get('cpu', 0), 100 * cores)} {varz.get('cpu', 0):g} %"),
+            ("CPU", f"{text_bar(varz.get('cpu', 0), 100 * cores)} {varz.get('cpu', 0):g} %"),
             ("Memory", format_size(int(varz.get("mem") or 0))),
-            ("Connections", f"{bar(count, maximum)} {count:,} of {maximum:,}"),
+            ("Connections", f"{text_bar(count, maximum)} {count:,} of {maximum:,}"),
             ("Subscriptions", f"{varz.get('subscriptions', 0):,}"),
             ("Messages in", f"{varz.get('in_msgs', 0):,}"),
             ("Messages out", f"{varz.get('out_msgs', 0):,}"),

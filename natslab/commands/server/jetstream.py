@@ -12,20 +12,28 @@ import click
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
-from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
+from natslab.commands.common.report import Column, Report, ReportTable, full_flag, sort_items, visible_columns
 from natslab.commands.common.results import one_line
-from natslab.commands.server.ask import ALL, ARCHIVE, LIMIT, Answer, Servers, limiting, polled
-from natslab.commands.server.report import REPORT, asked
+from natslab.commands.server.ask import (
+    ARCHIVE,
+    LIMIT,
+    POLL_EXPLANATION,
+    ServerReply,
+    Servers,
+    explain_poll,
+    server_flags,
+)
+from natslab.commands.server.report import REPORT, select_servers
 from natslab.servers.cluster.upgrading import required_level
 
-_MOST = 10_000  # accounts per reply
+_MAX_ACCOUNTS = 10_000  # accounts per reply
 
 
 @dataclass
-class _Store:
+class _Usage:
     """The JetStream usage of one server, for all accounts or for one; `memory` and `file` are bytes."""
 
-    reply: Answer
+    reply: ServerReply
     streams: int
     consumers: int
     messages: int
@@ -64,7 +72,7 @@ class _Store:
         return bool(self.meta) and self.meta.get("leader") == self.reply.name
 
     @classmethod
-    def of(cls, reply: Answer, account: str | None) -> _Store:
+    def from_reply(cls, reply: ServerReply, account: str | None) -> _Usage:
         """Return the usage in a JSZ reply: the server's totals, or those of `account` on that server."""
         jsz = reply.facts
         if account is None:
@@ -100,31 +108,31 @@ class _Store:
         )
 
 
-def _number(head: str, key: str, *sorts: str, steady: bool = True, bytes: bool = False) -> Column:
+def _number_column(head: str, key: str, *sorts: str, steady: bool = True, bytes: bool = False) -> Column:
     """Return a sortable column that shows the row's attribute `key` as a count, or as a byte size.
 
     `sorts` are the --sort values that select it; a column that is not `steady` varies between runs.
     """
     show = format_size if bytes else "{:,}".format
-    return Column(head, lambda s: show(getattr(s, key)), steady, sorts, rank=lambda s: getattr(s, key))
+    return Column(head, lambda s: show(getattr(s, key)), steady, sorts, sort_key=lambda s: getattr(s, key))
 
 
 _COLUMNS = [
     Column(
         "Server", lambda s: s.reply.name + ("*" if s.is_leader else ""), keys=("name",),
-        rank=lambda s: s.reply.name,
+        sort_key=lambda s: s.reply.name,
     ),
     Column("Cluster", lambda s: s.reply.cluster, keys=("cluster",)),
     Column("Domain", lambda s: s.domain),
-    _number("Streams", "streams", "streams"),
-    _number("Consumers", "consumers", "consumers"),
-    _number("Messages", "messages", "msgs"),
-    _number("Bytes", "bytes", "mbytes", "bytes", bytes=True),
-    _number("Memory", "memory", "mem", bytes=True),
-    _number("File", "file", "file", "store", bytes=True),
-    _number("API Req", "api", "api", steady=False),
-    _number("API Err", "errors", "err", steady=False),
-    _number("Pending", "pending", steady=False),
+    _number_column("Streams", "streams", "streams"),
+    _number_column("Consumers", "consumers", "consumers"),
+    _number_column("Messages", "messages", "msgs"),
+    _number_column("Bytes", "bytes", "mbytes", "bytes", bytes=True),
+    _number_column("Memory", "memory", "mem", bytes=True),
+    _number_column("File", "file", "file", "store", bytes=True),
+    _number_column("API Req", "api", "api", steady=False),
+    _number_column("API Err", "errors", "err", steady=False),
+    _number_column("Pending", "pending", steady=False),
 ]  # fmt: skip
 _SORTS = [
     "name", "cluster", "streams", "consumers", "msgs", "mbytes", "bytes", "mem", "file", "store", "api",
@@ -138,40 +146,40 @@ _SORTS = [
     "js",
     example="%nats server report jetstream",
     records="",
-    wire=lambda _: polled("JSZ"),
+    wire=lambda _: explain_poll("JSZ"),
 )
 @LIMIT
 @flag("--account", help="only this account")
 @flag("--sort", type=click.Choice(_SORTS), default="cluster", show_default=True, help="sort by this")
 @switch("--compact", default=True, help="accepted; names are short here")
 @switch("--leaders", "-l", help="how many streams and consumers each server leads")
-@limiting
-@full
-async def jetstream(
+@server_flags
+@full_flag
+async def report_jetstream(
     context: Context, limit: int | None, account: str | None, sort: str, compact: bool, leaders: bool,
     reverse: bool, full: bool, **flags: Any,
 ) -> Report:  # fmt: skip
     """Show what each server stores, and the meta group that decides where; its leader is starred."""
-    servers = asked(context, limit, flags)
-    body: dict[str, Any] = {"limit": _MOST} if account or leaders else {}
+    servers = select_servers(context, limit, flags)
+    body: dict[str, Any] = {"limit": _MAX_ACCOUNTS} if account or leaders else {}
     if account:
         body |= {"account": account, "streams": True, "consumer": True, "config": True}
     elif leaders:
         body |= {"accounts": True, "streams": True, "consumer": True}
     replies = await servers.ask("JSZ", body)
-    usages = [_Store.of(a, account) for a in replies]
-    rows = ordered(usages, _COLUMNS, sort, reverse, lambda s: (s.reply.cluster, s.reply.name))
-    columns = shown(_COLUMNS, full, sort)
+    usages = [_Usage.from_reply(a, account) for a in replies]
+    rows = sort_items(usages, _COLUMNS, sort, reverse, lambda s: (s.reply.cluster, s.reply.name))
+    columns = visible_columns(_COLUMNS, full, sort)
     if not any(s.domain for s in usages):
-        columns = [c for c in columns if c.head != "Domain"]
+        columns = [c for c in columns if c.heading != "Domain"]
     title = "JetStream Summary" + (f" for Account {one_line(account, 40)}" if account else "")
-    table = Part.of(title, columns, rows)
-    table.rows.append(_total(columns, usages))
-    parts = [table, *(_meta(s, full) for s in rows if s.is_leader)]
+    table = ReportTable.from_items(title, columns, rows)
+    table.rows.append(_total_row(columns, usages))
+    parts = [table, *(_meta_table(s, full) for s in rows if s.is_leader)]
     if leaders:
-        parts += _led(replies)
+        parts += _leader_tables(replies)
     report = Report(parts, [a.json() for a in replies])
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     sizes = [int(s.meta.get("cluster_size") or 0) for s in usages if s.meta]
     if sizes and not servers.filter and not any(s.is_leader for s in usages):
         size, quorum = max(sizes), max(sizes) // 2 + 1
@@ -181,10 +189,10 @@ async def jetstream(
     return report
 
 
-def _total(columns: Sequence[Column], usages: Sequence[_Store]) -> list[str]:
+def _total_row(columns: Sequence[Column], usages: Sequence[_Usage]) -> list[str]:
     """Return the cells of the table's last row, which sums the usage of all servers."""
-    total = _Store(
-        Answer({}, 0.0),
+    total = _Usage(
+        ServerReply({}, 0.0),
         sum(s.streams for s in usages),
         sum(s.consumers for s in usages),
         sum(s.messages for s in usages),
@@ -198,10 +206,10 @@ def _total(columns: Sequence[Column], usages: Sequence[_Store]) -> list[str]:
         "API Err": f"{sum(s.errors for s in usages):,}",
         "Pending": f"{sum(s.pending for s in usages):,}",
     }
-    return [overrides[c.head] if c.head in overrides else c.cell(total) for c in columns]
+    return [overrides[c.heading] if c.heading in overrides else c.cell(total) for c in columns]
 
 
-def _meta(leader: _Store, full: bool) -> Part:
+def _meta_table(leader: _Usage, full: bool) -> ReportTable:
     """Return the table of the meta group's peers, as reported by its leader."""
     meta = leader.meta
     peers = [
@@ -210,40 +218,40 @@ def _meta(leader: _Store, full: bool) -> Part:
     ]
     columns = [
         Column("Connection Name", lambda p: str(p["name"])),
-        Column("ID", lambda p: str(p.get("peer", "")), steady=False),
+        Column("ID", lambda p: str(p.get("peer", "")), stable=False),
         Column("Leader", lambda p: "yes" if p["name"] == meta["leader"] else ""),
         Column("Current", lambda p: "true" if p.get("current") else "false"),
         Column("Online", lambda p: "false" if p.get("offline") else "true"),
-        Column("Active", lambda p: f"{int(p.get('active') or 0) / 1e9:.2f}s", steady=False),
-        Column("Lag", lambda p: f"{int(p.get('lag') or 0):,}", steady=False),
+        Column("Active", lambda p: f"{int(p.get('active') or 0) / 1e9:.2f}s", stable=False),
+        Column("Lag", lambda p: f"{int(p.get('lag') or 0):,}", stable=False),
     ]
-    return Part.of(
+    return ReportTable.from_items(
         "RAFT Meta Group Information",
-        shown(columns, full),
+        visible_columns(columns, full),
         sorted(peers, key=lambda p: str(p["name"])),
     )
 
 
-def _assets(reply: Answer) -> Iterator[tuple[str, dict[str, Any], list[dict[str, Any]]]]:
+def _iter_streams(reply: ServerReply) -> Iterator[tuple[str, dict[str, Any], list[dict[str, Any]]]]:
     """Yield (account name, stream detail, consumer details) for each stream in a JSZ reply."""
     for account in reply.facts.get("account_details") or []:
         for stream in account.get("stream_detail") or []:
             yield str(account.get("name", "")), stream, list(stream.get("consumer_detail") or [])
 
 
-def _led(replies: Sequence[Answer]) -> list[Part]:
+def _leader_tables(replies: Sequence[ServerReply]) -> list[ReportTable]:
     """Return two tables: the number of streams, and of consumers, that each server leads."""
     stream_counts = dict.fromkeys((a.name for a in replies), 0)
     consumer_counts = dict.fromkeys((a.name for a in replies), 0)
     for reply in replies:
-        for _, stream, consumers in _assets(reply):
+        for _, stream, consumers in _iter_streams(reply):
             stream_counts[reply.name] += (stream.get("cluster") or {}).get("leader") == reply.name
             consumer_counts[reply.name] += sum(
                 (c.get("cluster") or {}).get("leader") == reply.name for c in consumers
             )
     clusters = {a.name: a.cluster for a in replies}
     return [
-        Part(
+        ReportTable(
             title,
             ["Server", "Cluster", "Leaders"],
             [[name, clusters[name], f"{n:,}"] for name, n in counts.items()],
@@ -256,8 +264,8 @@ def _led(replies: Sequence[Answer]) -> list[Part]:
     "downgrade",
     example="%nats server report downgrade 1",
     records="",
-    why=f"{ALL} The API level that each stream needs is in its metadata.",
-    wire=lambda _: polled("JSZ"),
+    why=f"{POLL_EXPLANATION} The API level that each stream needs is in its metadata.",
+    wire=lambda _: explain_poll("JSZ"),
 )
 @click.argument("api", type=NUMBER)
 @switch("--json", help="show the facts as JSON")
@@ -267,18 +275,18 @@ async def downgrade(context: Context, api: int, all: bool, archive: Path | None,
     """Find the streams and consumers that need a newer API level than `api`, and so a newer server."""
     servers = Servers(context)
     replies = await servers.ask(
-        "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MOST}
+        "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MAX_ACCOUNTS}
     )
     levels: dict[tuple[str, str, str], int] = {}
     for reply in replies:
-        for account, stream, consumers in _assets(reply):
+        for account, stream, consumers in _iter_streams(reply):
             levels[account, str(stream["name"]), ""] = required_level(stream)
             for consumer in consumers:
                 levels[account, str(stream["name"]), str(consumer["name"])] = required_level(consumer)
     assets = [(key, n) for key, n in sorted(levels.items(), reverse=reverse) if all or n > api]
     report = Report(
         [
-            Part(
+            ReportTable(
                 f"What needs more than API level {api}" if not all else "API levels",
                 ["Account", "Stream", "Consumer", "API Level"],
                 [[*key, str(n)] for key, n in assets],
@@ -287,5 +295,5 @@ async def downgrade(context: Context, api: int, all: bool, archive: Path | None,
         [{"account": a, "stream": s, "consumer": c, "level": n} for (a, s, c), n in assets],
         f"Nothing needs more than API level {api}" if levels else "There is no stream",
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report

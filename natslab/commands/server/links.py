@@ -11,17 +11,17 @@ import click
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
-from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
+from natslab.commands.common.report import Column, Report, ReportTable, full_flag, sort_items, visible_columns
 from natslab.commands.common.results import one_line
-from natslab.commands.server.ask import LIMIT, Answer, limiting, polled
-from natslab.commands.server.report import REPORT, asked
+from natslab.commands.server.ask import LIMIT, ServerReply, explain_poll, server_flags
+from natslab.commands.server.report import REPORT, select_servers
 
 
 @dataclass
 class _Link:
     """A route, gateway or leafnode connection; `details` is what `server` reports about it."""
 
-    server: Answer
+    server: ServerReply
     details: dict[str, Any]
     name: str  # the remote server's name
     kind: str = ""  # gateways only: Inbound or Outbound
@@ -51,27 +51,29 @@ class _Link:
         return {"server": self.server.name, "to": self.name, **self.details}
 
 
-def _traffic(head: str, key: str, *sorts: str, bytes: bool = False) -> Column:
+def _traffic_column(head: str, key: str, *sorts: str, bytes: bool = False) -> Column:
     """Return a column that shows a link's counter `key` as a count or byte size; it varies between runs.
 
     `sorts` are the --sort values that select it.
     """
     show = format_size if bytes else "{:,}".format
-    return Column(head, lambda r: show(r.number(key)), steady=False, keys=sorts, rank=lambda r: r.number(key))
+    return Column(
+        head, lambda r: show(r.number(key)), stable=False, keys=sorts, sort_key=lambda r: r.number(key)
+    )
 
 
-_ROUTE = [
+_ROUTE_COLUMNS = [
     Column("Server", lambda r: r.server.name, keys=("server",)),
     Column("Cluster", lambda r: r.server.cluster, keys=("cluster",)),
     Column("Name", lambda r: r.name, keys=("name",)),
     Column("Account", lambda r: r.account, keys=("account",)),
-    Column("Address", lambda r: r.address, steady=False),
-    Column("ID", lambda r: f"rid:{r.text('rid')}", steady=False),
-    Column("Uptime", lambda r: r.text("uptime"), steady=False),
-    Column("RTT", lambda r: r.text("rtt"), steady=False),
-    _traffic("Subs", "subscriptions", "subs"),
-    _traffic("Bytes In", "in_bytes", "in-bytes", bytes=True),
-    _traffic("Bytes Out", "out_bytes", "out-bytes", bytes=True),
+    Column("Address", lambda r: r.address, stable=False),
+    Column("ID", lambda r: f"rid:{r.text('rid')}", stable=False),
+    Column("Uptime", lambda r: r.text("uptime"), stable=False),
+    Column("RTT", lambda r: r.text("rtt"), stable=False),
+    _traffic_column("Subs", "subscriptions", "subs"),
+    _traffic_column("Bytes In", "in_bytes", "in-bytes", bytes=True),
+    _traffic_column("Bytes Out", "out_bytes", "out-bytes", bytes=True),
 ]
 
 
@@ -80,57 +82,57 @@ _ROUTE = [
     "route",
     example="%nats server report routes",
     records="",
-    wire=lambda _: polled("ROUTEZ"),
+    wire=lambda _: explain_poll("ROUTEZ"),
 )
 @LIMIT
 @flag(
     "--sort", type=click.Choice(["server", "cluster", "name", "account", "subs", "in-bytes", "out-bytes"]),
     help="sort by this",
 )  # fmt: skip
-@limiting
-@full
-async def routes(
+@server_flags
+@full_flag
+async def report_routes(
     context: Context, limit: int | None, sort: str | None, reverse: bool, full: bool, **flags: Any
 ) -> Report:
     """Show which server is connected with which inside a cluster; each pair is there from both ends."""
-    servers = asked(context, limit, flags)
+    servers = select_servers(context, limit, flags)
     replies = await servers.ask("ROUTEZ")
     links = [
         _Link(a, r, str(r.get("remote_name") or r.get("remote_id", "")))
         for a in replies
         for r in a.facts.get("routes") or []
     ]
-    rows = ordered(links, _ROUTE, sort, reverse, lambda r: (r.server.name, r.name, r.account))
+    rows = sort_items(links, _ROUTE_COLUMNS, sort, reverse, lambda r: (r.server.name, r.name, r.account))
     report = Report(
-        [Part.of("Cluster Report", shown(_ROUTE, full, sort), rows)],
+        [ReportTable.from_items("Cluster Report", visible_columns(_ROUTE_COLUMNS, full, sort), rows)],
         [r.json() for r in rows],
         "There are no routes: no server is connected with another of its cluster",
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report
 
 
-_GATEWAY = [
+_GATEWAY_COLUMNS = [
     Column("Server", lambda g: g.server.name, keys=("server",)),
     Column(
         "Name",
         lambda g: g.server.cluster,
         keys=("cluster",),
-        rank=lambda g: (g.server.cluster, g.server.name),
+        sort_key=lambda g: (g.server.cluster, g.server.name),
     ),
-    Column("Port", lambda g: g.text("own_port"), steady=False),
+    Column("Port", lambda g: g.text("own_port"), stable=False),
     Column("Kind", lambda g: g.kind),
     Column("Connection", lambda g: g.cluster),
-    Column("Address", lambda g: g.address, steady=False),
-    Column("ID", lambda g: f"gid:{g.text('cid')}", steady=False),
-    Column("Uptime", lambda g: g.text("uptime"), steady=False),
-    Column("RTT", lambda g: g.text("rtt"), steady=False),
+    Column("Address", lambda g: g.address, stable=False),
+    Column("ID", lambda g: f"gid:{g.text('cid')}", stable=False),
+    Column("Uptime", lambda g: g.text("uptime"), stable=False),
+    Column("RTT", lambda g: g.text("rtt"), stable=False),
     Column(
         "Bytes",
         lambda g: format_size(g.number("in_bytes" if g.kind == "Inbound" else "out_bytes")),
-        steady=False,
+        stable=False,
     ),
-    Column("Accounts", lambda g: f"{g.accounts:,}", steady=False),
+    Column("Accounts", lambda g: f"{g.accounts:,}", stable=False),
 ]
 
 
@@ -140,7 +142,7 @@ _GATEWAY = [
     "gateway",
     example="%nats server report gateways",
     records="",
-    wire=lambda _: polled("GATEWAYZ"),
+    wire=lambda _: explain_poll("GATEWAYZ"),
 )
 @LIMIT
 @flag("--filter-name", help="only gateways to this cluster")
@@ -148,9 +150,9 @@ _GATEWAY = [
     "--sort", type=click.Choice(["server", "cluster"]), default="cluster", show_default=True,
     help="sort by this",
 )  # fmt: skip
-@limiting
-@full
-async def gateways(
+@server_flags
+@full_flag
+async def report_gateways(
     context: Context,
     limit: int | None,
     filter_name: str | None,
@@ -160,24 +162,28 @@ async def gateways(
     **flags: Any,
 ) -> Report:
     """Show the connections between clusters: each server has one out to every other cluster."""
-    servers = asked(context, limit, flags)
+    servers = select_servers(context, limit, flags)
     body = {"name": filter_name, "accounts": True}
     replies = await servers.ask("GATEWAYZ", {k: v for k, v in body.items() if v})
     names = {a.id: a.name for a in replies}
-    links = [g for a in replies for g in _gateways(a, names)]
-    rows = ordered(
-        links, _GATEWAY, sort, reverse, lambda g: (g.server.name, g.kind, g.cluster, g.name, g.text("cid"))
+    links = [g for a in replies for g in _gateway_links(a, names)]
+    rows = sort_items(
+        links,
+        _GATEWAY_COLUMNS,
+        sort,
+        reverse,
+        lambda g: (g.server.name, g.kind, g.cluster, g.name, g.text("cid")),
     )
     report = Report(
-        [Part.of("Super Cluster Report", shown(_GATEWAY, full), rows)],
+        [ReportTable.from_items("Super Cluster Report", visible_columns(_GATEWAY_COLUMNS, full), rows)],
         [{**g.json(), "kind": g.kind, "cluster": g.cluster} for g in rows],
         "There are no gateways: no cluster is connected with another",
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report
 
 
-def _gateways(reply: Answer, names: dict[str, str]) -> Iterator[_Link]:
+def _gateway_links(reply: ServerReply, names: dict[str, str]) -> Iterator[_Link]:
     """Yield each inbound and outbound gateway connection in a GATEWAYZ reply; `names` maps IDs to names."""
     port = reply.facts.get("port", "")
     inbound = reply.facts.get("inbound_gateways") or {}
@@ -191,17 +197,17 @@ def _gateways(reply: Answer, names: dict[str, str]) -> Iterator[_Link]:
                 yield _Link(reply, details, names.get(remote, remote), kind, cluster, accounts)
 
 
-_LEAF = [
+_LEAF_COLUMNS = [
     Column("Server", lambda r: r.server.name, keys=("server",)),
     Column("Name", lambda r: r.name, keys=("name",)),
     Column("Account", lambda r: r.account, keys=("account",)),
-    Column("Address", lambda r: r.address, steady=False),
-    Column("RTT", lambda r: r.text("rtt"), steady=False),
-    _traffic("Msgs In", "in_msgs", "in-msgs"),
-    _traffic("Msgs Out", "out_msgs", "out-msgs"),
-    _traffic("Bytes In", "in_bytes", "in-bytes", bytes=True),
-    _traffic("Bytes Out", "out_bytes", "out-bytes", bytes=True),
-    _traffic("Subs", "subscriptions", "subs"),
+    Column("Address", lambda r: r.address, stable=False),
+    Column("RTT", lambda r: r.text("rtt"), stable=False),
+    _traffic_column("Msgs In", "in_msgs", "in-msgs"),
+    _traffic_column("Msgs Out", "out_msgs", "out-msgs"),
+    _traffic_column("Bytes In", "in_bytes", "in-bytes", bytes=True),
+    _traffic_column("Bytes Out", "out_bytes", "out-bytes", bytes=True),
+    _traffic_column("Subs", "subscriptions", "subs"),
     Column("Compressed", lambda r: "yes" if r.text("compression") not in ("", "off") else "no"),
     Column("Spoke", lambda r: "yes" if r.details.get("is_spoke") else "no"),
 ]
@@ -213,7 +219,7 @@ _LEAF = [
     "leafz",
     example="%nats server report leafnodes",
     records="",
-    wire=lambda _: polled("LEAFZ"),
+    wire=lambda _: explain_poll("LEAFZ"),
 )
 @LIMIT
 @flag("--account", help="only this account")
@@ -222,14 +228,14 @@ _LEAF = [
     type=click.Choice(["server", "name", "account", "subs", "in-bytes", "out-bytes", "in-msgs", "out-msgs"]),
     help="sort by this",
 )
-@limiting
-@full
-async def leafnodes(
+@server_flags
+@full_flag
+async def report_leafnodes(
     context: Context, limit: int | None, account: str | None, sort: str | None, reverse: bool, full: bool,
     **flags: Any,
 ) -> Report:  # fmt: skip
     """Show the leafnodes of each server, and, seen from a leafnode, its hub."""
-    servers = asked(context, limit, flags)
+    servers = select_servers(context, limit, flags)
     replies = await servers.ask("LEAFZ", {"account": account} if account else None)
     names = {a.id: a.name for a in replies}
     links = []
@@ -237,11 +243,11 @@ async def leafnodes(
         for leaf in reply.facts.get("leafs") or []:
             remote = str(leaf.get("name", ""))
             links.append(_Link(reply, leaf, names.get(remote, remote)))
-    rows = ordered(links, _LEAF, sort, reverse, lambda r: (r.server.name, r.name, r.account))
+    rows = sort_items(links, _LEAF_COLUMNS, sort, reverse, lambda r: (r.server.name, r.name, r.account))
     report = Report(
-        [Part.of("Leafnode Report", shown(_LEAF, full, sort), rows)],
+        [ReportTable.from_items("Leafnode Report", visible_columns(_LEAF_COLUMNS, full, sort), rows)],
         [r.json() for r in rows],
         "There are no leafnodes",
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report

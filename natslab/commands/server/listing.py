@@ -14,8 +14,8 @@ from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.info import Facts
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.common.unreachable import absent, states_of
-from natslab.commands.server.ask import ALL, ARCHIVE, Servers, polled
+from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
+from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, Servers, explain_poll
 from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError, ServerError
 
@@ -25,21 +25,21 @@ _SORTS = [
     "name", "cluster", "conns", "conn", "subs", "sub", "routes", "route", "gw", "mem", "cpu", "slow",
     "uptime", "rtt",
 ]  # fmt: skip
-_KEYS = {
+_SORT_FIELDS = {
     "conns": "connections", "conn": "connections", "subs": "subscriptions", "sub": "subscriptions",
     "route": "routes", "gw": "gateways", "slow": "slow_consumers",
 }  # fmt: skip
 
 
-async def _varz(context: Context, expect: int = 0) -> list[dict[str, Any]]:
+async def _server_records(context: Context, expect: int = 0) -> list[dict[str, Any]]:
     """Request VARZ and return a summary dict per server, sorted by name, with the full report as "varz".
 
     A lab server that does not reply gets a dict with only "name" and "state".
     """
-    states = states_of(context)
-    unreachable = absent(context)
+    states = lab_server_states(context)
+    unreachable = unreachable_servers(context)
     replies = [] if states and len(unreachable) == len(states) else await Servers(context, expect).ask("VARZ")
-    unreachable = absent(context)  # again, now that the connected server is known
+    unreachable = unreachable_servers(context)  # again, now that the connected server is known
     records = []
     for reply in replies:
         data = reply.facts
@@ -77,8 +77,8 @@ async def _varz(context: Context, expect: int = 0) -> list[dict[str, Any]]:
     "ls",
     example="%nats server list",
     records="",
-    why=ALL,
-    wire=lambda _: polled("VARZ"),
+    why=POLL_EXPLANATION,
+    wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("expect", type=NUMBER, required=False)
 @switch("--json", "-j", help="show everything as JSON")
@@ -90,21 +90,24 @@ async def list_servers(
     context: Context, expect: int | None, sort: str, reverse: bool, compact: bool, archive: Path | None
 ) -> Rows:
     """List the servers; --json has connections, memory and so on too."""
-    records = await _varz(context, expect or 0)
-    key = _KEYS.get(sort, sort)
-    records.sort(key=lambda r: (_rank(r.get(key)), str(r["name"])), reverse=reverse)
+    records = await _server_records(context, expect or 0)
+    key = _SORT_FIELDS.get(sort, sort)
+    records.sort(key=lambda r: (_sort_key(r.get(key)), str(r["name"])), reverse=reverse)
     rows = [
         [
             r["name"],
             r.get("cluster", ""),
-            _yes(r["jetstream"]) if "jetstream" in r else "-",
+            _yes_no(r["jetstream"]) if "jetstream" in r else "-",
             r["state"],
             *(str(r.get(k, "-")) for k in ("routes", "gateways", "slow_consumers")),
         ]
         for r in records
     ]
     result = Rows("", ["Name", "Cluster", "JS", "State", "Routes", "GWs", "Slow"], rows, records)
-    result.at_length = [head for head, _ in _LONG], [[cell(r) for _, cell in _LONG] for r in records]
+    result.at_length = (
+        [head for head, _ in _TERMINAL_COLUMNS],
+        [[cell(r) for _, cell in _TERMINAL_COLUMNS] for r in records],
+    )
     if context.json:
         replies = await Servers(context, expect).ask("STATSZ")
         result.for_programs = [{"server": reply.server, "statsz": reply.facts} for reply in replies]
@@ -113,17 +116,17 @@ async def list_servers(
     return result
 
 
-def _ms(record: dict[str, Any]) -> str:
+def _format_rtt(record: dict[str, Any]) -> str:
     """Return a server record's round-trip time as "1.234 ms", or "-" if the server did not reply."""
     return f"{1000 * record['rtt']:.3f} ms" if "rtt" in record else "-"
 
 
 #: The heading and cell function of each column in a terminal, as in the nats CLI.
-_LONG: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
+_TERMINAL_COLUMNS: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
     ("Name", lambda r: str(r["name"])),
     ("Cluster", lambda r: str(r.get("cluster", ""))),
     ("Version", lambda r: str(r.get("version", "-"))),
-    ("JS", lambda r: _yes(r["jetstream"]) if "jetstream" in r else "-"),
+    ("JS", lambda r: _yes_no(r["jetstream"]) if "jetstream" in r else "-"),
     ("Conns", lambda r: str(r.get("connections", "-"))),
     ("Subs", lambda r: str(r.get("subscriptions", "-"))),
     ("Routes", lambda r: str(r.get("routes", "-"))),
@@ -133,11 +136,11 @@ _LONG: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
     ("Cores", lambda r: str(r.get("cores", "-"))),
     ("Slow", lambda r: str(r.get("slow_consumers", "-"))),
     ("Uptime", lambda r: str(r.get("uptime", r["state"]))),
-    ("RTT", _ms),
+    ("RTT", _format_rtt),
 ]
 
 
-def _rank(value: Any) -> tuple[int, float, str]:
+def _sort_key(value: Any) -> tuple[int, float, str]:
     """Return a sort key that puts numbers, by value, before all other values, by their text."""
     if isinstance(value, (int, float)):
         return 0, float(value), ""
@@ -148,15 +151,15 @@ def _rank(value: Any) -> tuple[int, float, str]:
     "ping",
     example="%nats server ping",
     records="",
-    why=ALL,
-    wire=lambda _: polled("VARZ"),
+    why=POLL_EXPLANATION,
+    wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("expect", type=NUMBER, required=False)
 @switch("--graph", help="accepted; there is no graph in a notebook")
 @switch("--id", help="show the servers' ids")
 async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> Rows:
     """Ask every server for a sign of life; the times are in the result."""
-    records = await _varz(context, expect or 0)
+    records = await _server_records(context, expect or 0)
     columns = ["Name", "Answer", *(["Id"] if id else [])]
     rows = [
         [r["name"], "yes" if "rtt" in r else f"no ({r['state']})", *([r.get("id", "")] if id else [])]
@@ -166,7 +169,7 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
         {"name": r["name"], "state": r["state"], "rtt": r.get("rtt"), "id": r.get("id", "")} for r in records
     ]
     result = Rows("", columns, rows, entries)
-    timed = [[*row, _ms(record)] for row, record in zip(rows, records, strict=True)]
+    timed = [[*row, _format_rtt(record)] for row, record in zip(rows, records, strict=True)]
     result.at_length = [*columns, "RTT"], timed
     if graph:
         result.notes.append(
@@ -183,13 +186,13 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
     example="%nats server info n1",
     records="",
     why="A request to the servers in the system account; the answer of the one named is shown.",
-    wire=lambda _: polled("VARZ"),
+    wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("server", required=False)
 @ARCHIVE
 async def info(context: Context, server: str | None, archive: Path | None) -> Facts:
     """Show what one server says about itself; --json has everything."""
-    states = states_of(context)
+    states = lab_server_states(context)
     if states:
         if server and server not in states and len(server) < 40:
             context.lab.server(server)  # raises an error that lists the valid names
@@ -200,16 +203,16 @@ async def info(context: Context, server: str | None, archive: Path | None) -> Fa
     if server in states:
         # ask it directly, so that a cut link does not matter
         context.common = {**context.common, "on": server}
-    records = [r for r in await _varz(context) if "varz" in r]
+    records = [r for r in await _server_records(context) if "varz" in r]
     wanted = server or context.on
     record = next((r for r in records if not wanted or wanted in (r["name"], r["id"])), None)
     if record is None:
         names = [str(r["name"]) for r in records]
         raise CommandError(f"There is no server called {wanted!r}.", available_hint(names))
-    return _info(record)
+    return _make_info(record)
 
 
-def _info(record: dict[str, Any]) -> Facts:
+def _make_info(record: dict[str, Any]) -> Facts:
     """Return the command result that shows a server's version, state, limits and JetStream settings."""
     varz = record["varz"]
     js = (varz.get("jetstream") or {}).get("config") or {}
@@ -218,8 +221,8 @@ def _info(record: dict[str, Any]) -> Facts:
             ("Version", str(record["version"])),
             ("State", str(record["state"])),
             *([("Cluster", str(record["cluster"]))] if record["cluster"] else []),
-            ("Auth required", _yes(varz.get("auth_required"))),
-            ("TLS required", _yes(varz.get("tls_required"))),
+            ("Auth required", _yes_no(varz.get("auth_required"))),
+            ("TLS required", _yes_no(varz.get("tls_required"))),
         ],
         "Limits": [
             ("Max connections", f"{varz.get('max_connections', 0):,}"),
@@ -237,7 +240,7 @@ def _info(record: dict[str, Any]) -> Facts:
     return Facts(sections, {**{k: v for k, v in record.items() if k != "varz"}, "varz": varz})
 
 
-def _yes(value: Any) -> str:
+def _yes_no(value: Any) -> str:
     """Return "yes" if the value is truthy, else "no"."""
     return "yes" if value else "no"
 
@@ -253,7 +256,7 @@ def _yes(value: Any) -> str:
 @click.argument("source", required=False)
 @click.argument("dest", required=False)
 @click.argument("subject", required=False)
-def mappings(context: Context, source: str | None, dest: str | None, subject: str | None) -> Text:
+def try_mapping(context: Context, source: str | None, dest: str | None, subject: str | None) -> Text:
     """Try a subject mapping, here: no server is asked and nothing is changed."""
     if not source or not dest:
         raise CommandError(

@@ -30,7 +30,7 @@ _FUNCTIONS = {
 
 #: Computes one destination token from the subject's tokens. Tokens are bytes because the server may cut
 #: inside a multi-byte character.
-Piece = Callable[[list[bytes]], bytes]
+TokenMaker = Callable[[list[bytes]], bytes]
 
 
 class Mapping:
@@ -43,15 +43,15 @@ class Mapping:
         _check_pattern(source)
         self.source = source.split(".")
         self.dest = dest
-        self._stars = [i for i, token in enumerate(self.source) if token == "*"]
-        self._rest = self.source[-1] == ">"
+        self._wildcards = [i for i, token in enumerate(self.source) if token == "*"]
+        self._has_tail = self.source[-1] == ">"
         tokens = dest.split(".")
         _check_pattern(".".join("x" if _is_call(token) else token for token in tokens))
-        if tokens[-1] == ">" and not self._rest:
+        if tokens[-1] == ">" and not self._has_tail:
             raise CommandError(f"{dest} ends in > and {source} does not.", "Both end in >, or none.")
-        if self._rest and tokens[-1] != ">":
+        if self._has_tail and tokens[-1] != ">":
             raise CommandError(f"{source} ends in > and {dest} does not.", "Both end in >, or none.")
-        self._pieces = [self._piece(token) for token in tokens if token != ">"]
+        self._makers = [self._compile_token(token) for token in tokens if token != ">"]
 
     def apply(self, subject: str) -> str | None:
         """Return the subject that `subject` is mapped to, or None if the source pattern does not match it.
@@ -62,10 +62,10 @@ class Mapping:
         if not covers(".".join(self.source), subject):
             return None
         tokens = subject.encode().split(b".")
-        tail = tokens[len(self.source) - 1 :] if self._rest else []
-        return b".".join([*(make(tokens) for make in self._pieces), *tail]).decode(errors="replace")
+        tail = tokens[len(self.source) - 1 :] if self._has_tail else []
+        return b".".join([*(make(tokens) for make in self._makers), *tail]).decode(errors="replace")
 
-    def _piece(self, token: str) -> Piece:
+    def _compile_token(self, token: str) -> TokenMaker:
         """Return the function that computes one destination token: a literal, `$N` or `{{function(…)}}`.
 
         Raises CommandError for `*` or an unknown function.
@@ -76,19 +76,19 @@ class Mapping:
                 "Say which of the source's: {{wildcard(1)}}",
             )
         if token[0] == "$" and _INTEGER.fullmatch(token[1:]) and abs(int(token[1:])) < 2**63:
-            return self._function("wildcard", [token[1:]])
+            return self._compile_call("wildcard", [token[1:]])
         if not _is_call(token):
             return lambda _tokens: token.encode()
         for name, pattern in _FUNCTIONS.items():
             if call := pattern.search(token):
-                return self._function(name, re.split(r",\s*", call[1], flags=re.ASCII))
+                return self._compile_call(name, re.split(r",\s*", call[1], flags=re.ASCII))
         raise CommandError(
             f"{token} is no mapping function.",
             "There are wildcard, partition, random, split, splitFromLeft, splitFromRight, sliceFromLeft, "
             "sliceFromRight, left and right.",
         )
 
-    def _function(self, name: str, arguments: list[str]) -> Piece:
+    def _compile_call(self, name: str, arguments: list[str]) -> TokenMaker:
         """Return the function that computes a token for the mapping function `name` with these arguments.
 
         Raises CommandError for invalid arguments.
@@ -97,8 +97,8 @@ class Mapping:
         if len(arguments) != count:
             raise CommandError(f"{name} takes {'one argument' if count == 1 else 'two arguments'}.", _HINT)
         if name in ("partition", "random"):
-            return self._bucket(name, arguments)
-        index = self._index(_integer(name, arguments[0]))
+            return self._compile_bucket(name, arguments)
+        index = self._token_index(_parse_int(name, arguments[0]))
         if name == "wildcard":
             return lambda tokens: tokens[index]
         if name == "split":
@@ -108,34 +108,36 @@ class Mapping:
                     f"split cannot split at {separator!r}.", "Use a separator that is neither space nor dot."
                 )
             return lambda tokens: _split(tokens[index], separator)
-        size = _integer(name, arguments[1], -_INT32, _INT32)
+        size = _parse_int(name, arguments[1], -_INT32, _INT32)
         return lambda tokens: (
-            _CUTS[name](tokens[index], size) if 0 < size < len(tokens[index]) else tokens[index]
+            _CUT_FUNCTIONS[name](tokens[index], size) if 0 < size < len(tokens[index]) else tokens[index]
         )
 
-    def _bucket(self, name: str, arguments: list[str]) -> Piece:
+    def _compile_bucket(self, name: str, arguments: list[str]) -> TokenMaker:
         """Return the function that computes the bucket number for a `partition` or `random` call."""
-        buckets = _integer(name, arguments[0], end=_INT32) % 2**32 or 1
+        buckets = _parse_int(name, arguments[0], end=_INT32) % 2**32 or 1
         if name == "random":
             return lambda _tokens: b"%d" % random.randrange(min(buckets, 2**32 - buckets))
-        numbers = [_integer(name, argument) for argument in arguments[1:]]
-        indexes = [self._index(number) for number in numbers] if self._stars or self._rest else []
+        numbers = [_parse_int(name, argument) for argument in arguments[1:]]
+        indexes = (
+            [self._token_index(number) for number in numbers] if self._wildcards or self._has_tail else []
+        )
         return lambda tokens: (
             b"%d" % (_fnv1a(b"".join(tokens[i] for i in indexes) if indexes else b".".join(tokens)) % buckets)
         )
 
-    def _index(self, number: int) -> int:
+    def _token_index(self, number: int) -> int:
         """Return the index in a subject of the source's `*` wildcard `number`, counted from 1.
 
         For a number below 1 the index is 0, as in the server. Raises CommandError if there is no such
         wildcard.
         """
-        if number > len(self._stars) or not (self._stars or self._rest):
+        if number > len(self._wildcards) or not (self._wildcards or self._has_tail):
             raise CommandError(
-                f"{self.dest} uses the wildcard number {number}, and the source has {len(self._stars)}.",
+                f"{self.dest} uses the wildcard number {number}, and the source has {len(self._wildcards)}.",
                 "Wildcards are counted from 1; only * counts.",
             )
-        return self._stars[number - 1] if number > 0 else 0
+        return self._wildcards[number - 1] if number > 0 else 0
 
 
 def _check_pattern(pattern: str) -> None:
@@ -148,7 +150,7 @@ def _is_call(token: str) -> bool:
     return len(token) > 4 and token.startswith("{{") and token.endswith("}}")
 
 
-def _integer(function: str, text: str, start: int = -(2**63), end: int = 2**63) -> int:
+def _parse_int(function: str, text: str, start: int = -(2**63), end: int = 2**63) -> int:
     """Parse an integer argument of `function`. Raises CommandError unless it is in range(start, end)."""
     digits = text.strip(" ")
     if not _INTEGER.fullmatch(digits) or not start <= int(digits) < end:
@@ -180,7 +182,7 @@ def _slice(text: bytes, size: int, first: int) -> bytes:
 
 
 #: These apply only if 0 < size < len(text); any other size leaves the token unchanged.
-_CUTS: dict[str, Callable[[bytes, int], bytes]] = {
+_CUT_FUNCTIONS: dict[str, Callable[[bytes, int], bytes]] = {
     "splitfromleft": lambda text, size: text[:size] + b"." + text[size:],
     "splitfromright": lambda text, size: text[:-size] + b"." + text[-size:],
     "slicefromleft": lambda text, size: _slice(text, size, size),

@@ -10,11 +10,27 @@ import click
 
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
-from natslab.commands.common.expression import condition
+from natslab.commands.common.expression import compile_condition
 from natslab.commands.common.flags import JSON, NUMBER, flag, switch
-from natslab.commands.common.report import Column, Part, Report, bar, full, largest, ordered, shown
-from natslab.commands.common.results import counted, one_line
-from natslab.commands.server.ask import ALL, LIMIT, Answer, Servers, limiting, polled
+from natslab.commands.common.report import (
+    Column,
+    Report,
+    ReportTable,
+    full_flag,
+    largest,
+    sort_items,
+    text_bar,
+    visible_columns,
+)
+from natslab.commands.common.results import one_line, pluralize
+from natslab.commands.server.ask import (
+    LIMIT,
+    POLL_EXPLANATION,
+    ServerReply,
+    Servers,
+    explain_poll,
+    server_flags,
+)
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 
@@ -22,17 +38,17 @@ REPORT = SERVER.group(
     "report",
     "rep",
     help="Reports about all servers, side by side.",
-    why=ALL,
+    why=POLL_EXPLANATION,
     group_flags=switch("--reverse", "-R", help="the other way round"),
 )
 
 _TOP = flag("--top", type=NUMBER, default=1000, show_default=True, help="only the so many largest")
 _ALL = switch("--all", "-a", help="also natslab's own connections, which record what happens")
-_MOST = 16_384  # connections per reply
-OURS = "natslab "  # starts the name of each of natslab's own connections
+_MAX_CONNECTIONS = 16_384  # connections per reply
+INTERNAL_PREFIX = "natslab "  # starts the name of each of natslab's own connections
 
 
-def asked(context: Context, limit: int | None, flags: dict[str, Any]) -> Servers:
+def select_servers(context: Context, limit: int | None, flags: dict[str, Any]) -> Servers:
     """Return the Servers selected by a report's --host, --cluster and --tags, expecting `limit` replies."""
     return Servers(context, limit, flags.get("host"), flags.get("cluster"), flags.get("tags", ()))
 
@@ -44,7 +60,7 @@ def asked(context: Context, limit: int | None, flags: dict[str, Any]) -> Servers
     "health",
     example="%nats server report health",
     records="",
-    wire=lambda _: polled("HEALTHZ"),
+    wire=lambda _: explain_poll("HEALTHZ"),
 )
 @LIMIT
 @switch("--js-enabled", "-J", help="JetStream must be on")
@@ -52,36 +68,38 @@ def asked(context: Context, limit: int | None, flags: dict[str, Any]) -> Servers
 @flag("--account", help="only this account")
 @flag("--stream", help="only this stream")
 @flag("--consumer", help="only this consumer")
-@limiting
-async def health(
+@server_flags
+async def report_health(
     context: Context, limit: int | None, reverse: bool, js_enabled: bool, server_only: bool,
     account: str | None,
     stream: str | None, consumer: str | None, **flags: Any,
 ) -> Report:  # fmt: skip
     """Ask every server whether it is well, and what is not."""
-    servers = asked(context, limit, flags)
-    account = account or await usual_account(servers, stream)
-    replies = await servers.raw("HEALTHZ", health_body(js_enabled, server_only, account, stream, consumer))
+    servers = select_servers(context, limit, flags)
+    account = account or await default_account(servers, stream)
+    replies = await servers.request_raw(
+        "HEALTHZ", health_body(js_enabled, server_only, account, stream, consumer)
+    )
     rows: list[list[str]] = []
-    for reply in ordered(replies, [], None, reverse, lambda a: a.name):
+    for reply in sort_items(replies, [], None, reverse, lambda a: a.name):
         status = f"{reply.facts.get('status', 'error')} ({reply.facts.get('status_code', '?')})"
         rows.append([reply.name, reply.cluster, str(reply.server.get("domain", "")), status, "", reply.error])
         errors = reply.facts.get("errors") or []
         rows += [["", "", "", "", str(e.get("type", "")), str(e.get("error", ""))] for e in errors]
     columns = ["Server", "Cluster", "Domain", "Status", "Type", "Error"]
-    report = Report([Part("Health Report", columns, rows)], [a.json() for a in replies])
-    report.notes += servers.silent(replies)
+    report = Report([ReportTable("Health Report", columns, rows)], [a.json() for a in replies])
+    report.notes += servers.missing_notes(replies)
     return report
 
 
-async def usual_account(servers: Servers, stream: str | None) -> str | None:
+async def default_account(servers: Servers, stream: str | None) -> str | None:
     """Return the account to look for `stream` in: the learner's "A" if a server has it, else "$G".
 
     Returns None, without a request, if no stream is given.
     """
     if not stream:
         return None
-    accounts = [a.facts.get("accounts") or [] for a in await servers.raw("ACCOUNTZ")]
+    accounts = [a.facts.get("accounts") or [] for a in await servers.request_raw("ACCOUNTZ")]
     return "A" if any("A" in names for names in accounts) else "$G"
 
 
@@ -116,7 +134,7 @@ def health_body(
 class _Connection:
     """One entry of a CONNZ reply; `details` is what `server` reports about the connection."""
 
-    def __init__(self, server: Answer, details: dict[str, Any]) -> None:
+    def __init__(self, server: ServerReply, details: dict[str, Any]) -> None:
         self.server = server
         self.details = details
 
@@ -150,35 +168,35 @@ class _Connection:
         }
 
 
-def _count(head: str, key: str, sort: str, bytes: bool = False) -> Column:
+def _counter_column(head: str, key: str, sort: str, bytes: bool = False) -> Column:
     """Return a column that shows a row's counter `key` as a count or byte size; it varies between runs.
 
     `sort` is the --sort value that selects it.
     """
     show = format_size if bytes else "{:,}".format
     return Column(
-        head, lambda c: show(c.number(key)), steady=False, keys=(sort,), rank=lambda c: c.number(key)
+        head, lambda c: show(c.number(key)), stable=False, keys=(sort,), sort_key=lambda c: c.number(key)
     )
 
 
-_CONNECTION = [
-    Column("CID", lambda c: c.cid, steady=False, keys=("cid",), rank=lambda c: c.number("cid")),
+_CONNECTION_COLUMNS = [
+    Column("CID", lambda c: c.cid, stable=False, keys=("cid",), sort_key=lambda c: c.number("cid")),
     Column("Name", lambda c: one_line(c.name, 40)),
     Column("Server", lambda c: c.server.name),
     Column("Cluster", lambda c: c.server.cluster),
-    Column("IP", lambda c: f"{c.details.get('ip', '')}:{c.details.get('port', '')}", steady=False),
+    Column("IP", lambda c: f"{c.details.get('ip', '')}:{c.details.get('port', '')}", stable=False),
     Column("Account", lambda c: one_line(str(c.details.get("account", "")), 46)),
     Column(
-        "Uptime", lambda c: str(c.details.get("uptime", "")), steady=False, keys=("uptime",),
-        rank=lambda c: _newest_first(str(c.details.get("start", ""))),
+        "Uptime", lambda c: str(c.details.get("uptime", "")), stable=False, keys=("uptime",),
+        sort_key=lambda c: _newest_first(str(c.details.get("start", ""))),
     ),
-    _count("In Msgs", "in_msgs", "in-msgs"),
-    _count("Out Msgs", "out_msgs", "out-msgs"),
-    _count("In Bytes", "in_bytes", "in-bytes", bytes=True),
-    _count("Out Bytes", "out_bytes", "out-bytes", bytes=True),
-    _count("Subs", "subscriptions", "subs"),
+    _counter_column("In Msgs", "in_msgs", "in-msgs"),
+    _counter_column("Out Msgs", "out_msgs", "out-msgs"),
+    _counter_column("In Bytes", "in_bytes", "in-bytes", bytes=True),
+    _counter_column("Out Bytes", "out_bytes", "out-bytes", bytes=True),
+    _counter_column("Subs", "subscriptions", "subs"),
 ]  # fmt: skip
-_REASON = Column("Reason", lambda c: str(c.details.get("reason", "")))
+_REASON_COLUMN = Column("Reason", lambda c: str(c.details.get("reason", "")))
 
 
 def _newest_first(stamp: str) -> tuple[int, ...]:
@@ -196,7 +214,7 @@ SORTS = ["in-bytes", "out-bytes", "in-msgs", "out-msgs", "uptime", "cid", "subs"
     "conns",
     example="%nats server report connections --top 5",
     records="",
-    wire=lambda _: polled("CONNZ"),
+    wire=lambda _: explain_poll("CONNZ"),
 )
 @LIMIT
 @flag("--account", help="only this account")
@@ -210,11 +228,11 @@ SORTS = ["in-bytes", "out-bytes", "in-msgs", "out-msgs", "uptime", "cid", "subs"
 )  # fmt: skip
 @flag("--closed-reason", help="only those that were closed for a reason that matches this expression")
 @flag("--filter", help="only those for which this is so: 'conn.in_msgs > 10 && server.name == \"n1\"'")
-@limiting
-@full
+@server_flags
+@full_flag
 @_ALL
 @JSON
-async def connections(
+async def report_connections(
     context: Context, limit: int | None, sort: str, top: int, state: str, closed_reason: str | None,
     filter: str | None, reverse: bool, full: bool, all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
@@ -223,20 +241,22 @@ async def connections(
         raise CommandError(
             "--filter and --closed-reason exclude each other.", "In a filter: conn.reason matches 'kicked'"
         )
-    predicate = condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None
-    servers = asked(context, limit, flags)
-    replies, conns, notes = await connections_of(servers, flags, all, state, closed_reason)
+    predicate = (
+        compile_condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None
+    )
+    servers = select_servers(context, limit, flags)
+    replies, conns, notes = await fetch_connections(servers, flags, all, state, closed_reason)
     if predicate is not None:
         conns = [c for c in conns if predicate(c.scope())]
-    sort_given = "sort" in context.given
+    sort_given = "sort" in context.explicit
     report = connection_report(conns, sort, top, reverse, full, state != "open", sort_given)
-    report.notes += [*notes, *servers.silent(replies)]
+    report.notes += [*notes, *servers.missing_notes(replies)]
     return report
 
 
-async def connections_of(
+async def fetch_connections(
     servers: Servers, flags: dict[str, Any], all: bool, state: str = "open", reason: str | None = None
-) -> tuple[list[Answer], list[_Connection], list[str]]:
+) -> tuple[list[ServerReply], list[_Connection], list[str]]:
     """Request CONNZ and return (replies, matching connections, notes).
 
     `flags` filters by account, username and subject; `reason` is a regex for the close reason. In a lab,
@@ -246,7 +266,7 @@ async def connections_of(
     body = {
         "auth": True,
         "subscriptions": True,
-        "limit": _MOST,
+        "limit": _MAX_CONNECTIONS,
         "state": ["open", "closed", "all"].index(state),
         "acc": flags.get("account"),
         "user": flags.get("username"),
@@ -262,9 +282,9 @@ async def connections_of(
                 f"--closed-reason is no regular expression: {e}.", "For example: --closed-reason kicked"
             ) from None
         conns = [c for c in conns if pattern.search(str(c.details.get("reason", "")))]
-    if all or servers.line.elsewhere:
+    if all or servers.context.is_external:
         return replies, conns, []
-    internal = [c for c in conns if c.name.startswith(OURS)]
+    internal = [c for c in conns if c.name.startswith(INTERNAL_PREFIX)]
     notes = ["natslab's own connections are not shown; --all shows them."] if internal else []
     # A connection that has not authenticated yet may be natslab's too, or a stray client.
     anonymous = [c for c in conns if state == "open" and not c.details.get("account")]
@@ -284,11 +304,16 @@ def connection_report(
 
     `reasons` adds a column with the close reason. Without `sort_given` or `full`, rows are listed by name.
     """
-    rows = ordered(conns, _CONNECTION, sort, reverse, lambda c: (c.name, c.server.name, c.number("cid")))
+    rows = sort_items(
+        conns, _CONNECTION_COLUMNS, sort, reverse, lambda c: (c.name, c.server.name, c.number("cid"))
+    )
     rows = largest(rows, top, reverse)
     if not sort_given and not full:  # sort by the visible columns
         rows = sorted(rows, key=lambda c: (c.name, c.server.name, c.number("cid")), reverse=reverse)
-    columns = [*shown(_CONNECTION, full, sort if sort_given else None), *([_REASON] if reasons else [])]
+    columns = [
+        *visible_columns(_CONNECTION_COLUMNS, full, sort if sort_given else None),
+        *([_REASON_COLUMN] if reasons else []),
+    ]
     title = f"Top {len(rows):,} Connections out of {len(conns):,} by {sort}"
     counts: dict[tuple[str, str], int] = {}
     for conn in conns:
@@ -297,15 +322,15 @@ def connection_report(
     per_server = [[name, cluster, f"{n:,}"] for (name, cluster), n in sorted(counts.items())]
     return Report(
         [
-            Part.of(title, columns, rows),
-            Part("Connections per server", ["Server", "Cluster", "Connections"], per_server),
+            ReportTable.from_items(title, columns, rows),
+            ReportTable("Connections per server", ["Server", "Cluster", "Connections"], per_server),
         ],
         [c.json() for c in rows],
         "There is no connection of that kind",
     )
 
 
-class _Account:
+class _AccountTotals:
     """The connections of one account, with sums of their counters."""
 
     def __init__(self, name: str) -> None:
@@ -339,16 +364,19 @@ class _Account:
         }
 
 
-_ACCOUNT = [
+_ACCOUNT_COLUMNS = [
     Column("Account", lambda a: one_line(a.name, 46)),
     Column(
-        "Connections", lambda a: f"{len(a.connections):,}", keys=("conns",), rank=lambda a: len(a.connections)
+        "Connections",
+        lambda a: f"{len(a.connections):,}",
+        keys=("conns",),
+        sort_key=lambda a: len(a.connections),
     ),
-    _count("In Msgs", "in_msgs", "in-msgs"),
-    _count("Out Msgs", "out_msgs", "out-msgs"),
-    _count("In Bytes", "in_bytes", "in-bytes", bytes=True),
-    _count("Out Bytes", "out_bytes", "out-bytes", bytes=True),
-    _count("Subs", "subscriptions", "subs"),
+    _counter_column("In Msgs", "in_msgs", "in-msgs"),
+    _counter_column("Out Msgs", "out_msgs", "out-msgs"),
+    _counter_column("In Bytes", "in_bytes", "in-bytes", bytes=True),
+    _counter_column("Out Bytes", "out_bytes", "out-bytes", bytes=True),
+    _counter_column("Subs", "subscriptions", "subs"),
 ]
 
 
@@ -357,7 +385,7 @@ _ACCOUNT = [
     "acct",
     example="%nats server report accounts",
     records="",
-    wire=lambda _: polled("CONNZ"),
+    wire=lambda _: explain_poll("CONNZ"),
 )
 @click.argument("account", required=False)
 @LIMIT
@@ -366,18 +394,18 @@ _ACCOUNT = [
     default="subs", show_default=True, help="sort by this",
 )  # fmt: skip
 @_TOP
-@limiting
-@full
+@server_flags
+@full_flag
 @_ALL
 @JSON
-async def accounts(
+async def report_accounts(
     context: Context, account: str | None, limit: int | None, sort: str, top: int, reverse: bool, full: bool,
     all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
     """Show what the connections of each account do; of one account each connection."""
-    servers = asked(context, limit, flags)
-    replies, conns, notes = await connections_of(servers, {"account": account}, all)
-    sort_given = "sort" in context.given
+    servers = select_servers(context, limit, flags)
+    replies, conns, notes = await fetch_connections(servers, {"account": account}, all)
+    sort_given = "sort" in context.explicit
     if account is not None:
         if not conns:
             raise CommandError(
@@ -385,23 +413,25 @@ async def accounts(
                 "Which there are: %nats server report accounts",
             )
         report = connection_report(conns, sort, top, reverse, full, False, sort_given)
-        report.notes += [*notes, *servers.silent(replies)]
+        report.notes += [*notes, *servers.missing_notes(replies)]
         return report
-    totals: dict[str, _Account] = {}
+    totals: dict[str, _AccountTotals] = {}
     for conn in conns:
         name = str(conn.details.get("account", ""))
-        totals.setdefault(name, _Account(name)).connections.append(conn)
-    rows = largest(ordered(totals.values(), _ACCOUNT, sort, reverse, lambda a: a.name), top, reverse)
+        totals.setdefault(name, _AccountTotals(name)).connections.append(conn)
+    rows = largest(
+        sort_items(totals.values(), _ACCOUNT_COLUMNS, sort, reverse, lambda a: a.name), top, reverse
+    )
     if not sort_given and not full:
         rows.sort(key=lambda a: a.name, reverse=reverse)
-    columns = shown(_ACCOUNT, full, sort if sort_given else None)
+    columns = visible_columns(_ACCOUNT_COLUMNS, full, sort if sort_given else None)
     report = Report(
-        [Part.of(f"{counted(len(rows), 'Account')} Overview", columns, rows)],
+        [ReportTable.from_items(f"{pluralize(len(rows), 'Account')} Overview", columns, rows)],
         [a.json() for a in rows],
         "No account has a connection",
     )
     report.for_programs = [a.cli_json() for a in rows]
-    report.notes += [*notes, *servers.silent(replies)]
+    report.notes += [*notes, *servers.missing_notes(replies)]
     return report
 
 
@@ -414,13 +444,15 @@ class Usage(Report):
     def __init__(self, title: str, usage: dict[str, float], show: Any) -> None:
         self.usage = usage
         peak = max(usage.values(), default=0)
-        rows = [[name, f"{bar(n, peak)} {show(n)}"] for name, n in usage.items()]
-        super().__init__([Part(title, ["Server", "Usage"], rows)], usage)
+        rows = [[name, f"{text_bar(n, peak)} {show(n)}"] for name, n in usage.items()]
+        super().__init__([ReportTable(title, ["Server", "Usage"], rows)], usage)
 
 
-async def _usage(context: Context, limit: int | None, flags: dict[str, Any], key: str, reverse: bool) -> Any:
+async def _usage_report(
+    context: Context, limit: int | None, flags: dict[str, Any], key: str, reverse: bool
+) -> Any:
     """Request STATSZ and return a Usage report of each server's memory (`key` "mem") or CPU ("cpu")."""
-    servers = asked(context, limit, flags)
+    servers = select_servers(context, limit, flags)
     replies = await servers.ask("STATSZ")
     usage = {a.name: float(a.facts.get(key) or 0) for a in replies}
     usage = dict(sorted(usage.items(), reverse=reverse))
@@ -429,7 +461,7 @@ async def _usage(context: Context, limit: int | None, flags: dict[str, Any], key
         if key == "mem"
         else Usage("CPU Usage", usage, lambda n: f"{n:g} %")
     )
-    report.notes += servers.silent(replies)
+    report.notes += servers.missing_notes(replies)
     return report
 
 
@@ -437,14 +469,14 @@ async def _usage(context: Context, limit: int | None, flags: dict[str, Any], key
     "cpu",
     example="%nats server report cpu",
     records="",
-    wire=lambda _: polled("STATSZ"),
+    wire=lambda _: explain_poll("STATSZ"),
 )
 @LIMIT
-@limiting
+@server_flags
 @JSON
-async def cpu(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
+async def report_cpu(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
     """Show how much of a processor each server uses; it differs from run to run."""
-    report: Usage = await _usage(context, limit, flags, "cpu", reverse)
+    report: Usage = await _usage_report(context, limit, flags, "cpu", reverse)
     return report
 
 
@@ -452,12 +484,12 @@ async def cpu(context: Context, limit: int | None, reverse: bool, **flags: Any) 
     "mem",
     example="%nats server report mem",
     records="",
-    wire=lambda _: polled("STATSZ"),
+    wire=lambda _: explain_poll("STATSZ"),
 )
 @LIMIT
-@limiting
+@server_flags
 @JSON
-async def mem(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
+async def report_memory(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
     """Show how much memory each server uses; it differs from run to run."""
-    report: Usage = await _usage(context, limit, flags, "mem", reverse)
+    report: Usage = await _usage_report(context, limit, flags, "mem", reverse)
     return report

@@ -16,33 +16,33 @@ from natslab._util.escaping import json_text
 from natslab._util.files import load_json
 from natslab._util.text import available_hint, join_names
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, switch, together
-from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.flags import FILE, NUMBER, Number, combine_flags, flag, multi_flag, switch
+from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Result, Text, one_line
-from natslab.commands.server.ask import ALL, ARCHIVE, Answer, Servers, polled
+from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
-from natslab.commands.server.report import health_body, usual_account
+from natslab.commands.server.report import default_account, health_body
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.servers.process.disk import write
 
 _CID = Number(1)
 _WAIT = click.argument("wait", required=False, type=NUMBER)
 #: The flags of all `server request` commands.
-_which = together(
+_group_flags = combine_flags(
     flag("--limit", type=NUMBER, default=2048, show_default=True, help="at most so many entries"),
     flag("--offset", type=NUMBER, default=0, show_default=True, help="leave out the first so many"),
     flag("--name", help="only the server of this name"),
     flag("--host", help="only servers on this host"),
     flag("--cluster", help="only servers of this cluster"),
-    many("--tags", help="only servers with this tag"),
+    multi_flag("--tags", help="only servers with this tag"),
 )
 
 REQUEST = SERVER.group(
     "request",
     "req",
     help="What servers say on their monitoring, in their own JSON; --json shows it.",
-    why=ALL,
-    group_flags=_which,
+    why=POLL_EXPLANATION,
+    group_flags=_group_flags,
 )
 
 
@@ -53,11 +53,13 @@ class Answers(Result):
     varies between runs, so a notebook shows only which servers replied, unless --json is given.
     """
 
-    def __init__(self, endpoint: str, replies: Sequence[Answer], extra_lines: Sequence[str] = ()) -> None:
+    def __init__(
+        self, endpoint: str, replies: Sequence[ServerReply], extra_lines: Sequence[str] = ()
+    ) -> None:
         super().__init__()
         self.what = endpoint
         self.answers = list(replies)
-        self._facts = list(extra_lines)
+        self._extra_lines = list(extra_lines)
 
     @property
     def names(self) -> list[str]:
@@ -69,7 +71,7 @@ class Answers(Result):
         names = join_names([one_line(n, 40) for n in self.names])
         n = len(self.answers)
         summary = f"{n:,} server{'s' if n != 1 else ''} answered {self.what}: {names}"
-        return "\n".join([summary, *self._facts])
+        return "\n".join([summary, *self._extra_lines])
 
     def json(self) -> Any:
         """Return a list with each server's reply as a dict."""
@@ -79,13 +81,13 @@ class Answers(Result):
         """Return each server's reply as one line of JSON."""
         return "\n".join(json_text(a.json(), indent=None) for a in self.answers)
 
-    def __iter__(self) -> Iterator[Answer]:
+    def __iter__(self) -> Iterator[ServerReply]:
         return iter(self.answers)
 
     def __len__(self) -> int:
         return len(self.answers)
 
-    def __getitem__(self, key: int | str) -> Answer:
+    def __getitem__(self, key: int | str) -> ServerReply:
         """Return a reply by index, server name or server ID. Raises KeyError for an unknown name or ID."""
         if isinstance(key, int):
             return self.answers[key]
@@ -95,7 +97,7 @@ class Answers(Result):
         raise KeyError(key)
 
 
-async def _asked(
+async def _request_endpoint(
     context: Context, endpoint: str, body: Mapping[str, Any], flags: Mapping[str, Any], wait: int | None
 ) -> Answers:
     """Request a monitoring endpoint from the servers that the flags select, and return their replies.
@@ -107,7 +109,7 @@ async def _asked(
         servers.filter["host"] = flags["host"]
     replies = await servers.ask(endpoint, {k: v for k, v in body.items() if v not in (None, False, "")})
     result = Answers(endpoint.lower(), replies)
-    result.notes += servers.silent(replies)
+    result.notes += servers.missing_notes(replies)
     return result
 
 
@@ -117,14 +119,14 @@ async def _asked(
     "acct",
     example="%nats server request accounts",
     records="",
-    wire=lambda _: polled("ACCOUNTZ"),
+    wire=lambda _: explain_poll("ACCOUNTZ"),
 )
 @_WAIT
 @flag("--account", help="everything about this account")
 @ARCHIVE
-async def accounts(context: Context, wait: int | None, account: str | None, **flags: Any) -> Answers:
+async def request_accounts(context: Context, wait: int | None, account: str | None, **flags: Any) -> Answers:
     """Ask which accounts there are, or about one."""
-    return await _asked(context, "ACCOUNTZ", {"account": account}, flags, wait)
+    return await _request_endpoint(context, "ACCOUNTZ", {"account": account}, flags, wait)
 
 
 _CONNECTION_SORTS = [
@@ -136,7 +138,7 @@ _CONNECTION_SORTS = [
 @REQUEST.verb(
     "connections", "conn", "connz", records="",
     example="%nats server request connections --filter-state closed",
-    wire=lambda _: polled("CONNZ"),
+    wire=lambda _: explain_poll("CONNZ"),
 )  # fmt: skip
 @_WAIT
 @flag(
@@ -154,7 +156,7 @@ _CONNECTION_SORTS = [
 @flag("--filter-subject", help="only those that subscribe to what matches this subject; needs the account")
 @switch("--filter-empty", help="only servers that have some")
 @ARCHIVE
-async def connections(
+async def request_connections(
     context: Context, wait: int | None, sort: str, subscriptions: bool, filter_cid: int | None,
     filter_state: str,
     filter_user: str | None, filter_account: str | None, filter_subject: str | None, filter_empty: bool,
@@ -174,7 +176,7 @@ async def connections(
         "filter_subject": filter_subject,
         "state": ["open", "closed", "all"].index(filter_state),
     }
-    result = await _asked(context, "CONNZ", body, flags, wait)
+    result = await _request_endpoint(context, "CONNZ", body, flags, wait)
     if filter_empty:
         result.answers = [a for a in result.answers if a.facts.get("connections")]
     return result
@@ -187,7 +189,7 @@ async def connections(
     "gatewayz",
     example="%nats server request gateways",
     records="",
-    wire=lambda _: polled("GATEWAYZ"),
+    wire=lambda _: explain_poll("GATEWAYZ"),
 )
 @_WAIT
 @click.argument("filter-name", required=False)
@@ -195,7 +197,7 @@ async def connections(
 @switch("--accounts", help="with what each account has there")
 @switch("--subscriptions", default=True, help="with subscriptions, where accounts are shown")
 @ARCHIVE
-async def gateways(
+async def request_gateways(
     context: Context, wait: int | None, filter_name: str | None, filter_account: str | None, accounts: bool,
     subscriptions: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
@@ -208,7 +210,7 @@ async def gateways(
         "subscriptions": subscriptions and detail,
         "subscriptions_detail": subscriptions and detail,
     }
-    return await _asked(context, "GATEWAYZ", body, flags, wait)
+    return await _request_endpoint(context, "GATEWAYZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -217,14 +219,14 @@ async def gateways(
     "ipqueuesz",
     example="%nats server request ipqueue",
     records="",
-    wire=lambda _: polled("IPQUEUESZ"),
+    wire=lambda _: explain_poll("IPQUEUESZ"),
 )
 @switch("--all", default=True, help="also queues in which nothing waits")
 @flag("--filter", help="only queues with this in their name")
 @ARCHIVE
-async def ipqueue(context: Context, all: bool, filter: str | None, **flags: Any) -> Answers:
+async def request_ipqueue(context: Context, all: bool, filter: str | None, **flags: Any) -> Answers:
     """Ask for the queues inside the server."""
-    return await _asked(context, "IPQUEUESZ", {"all": all, "filter": filter}, flags, None)
+    return await _request_endpoint(context, "IPQUEUESZ", {"all": all, "filter": filter}, flags, None)
 
 
 @REQUEST.verb(
@@ -232,7 +234,7 @@ async def ipqueue(context: Context, all: bool, filter: str | None, **flags: Any)
     "healthz",
     example="%nats server request jetstream-health",
     records="",
-    wire=lambda _: polled("HEALTHZ"),
+    wire=lambda _: explain_poll("HEALTHZ"),
 )
 @_WAIT
 @switch("--js-enabled", "-J", help="JetStream must be on")
@@ -242,15 +244,15 @@ async def ipqueue(context: Context, all: bool, filter: str | None, **flags: Any)
 @flag("--consumer", help="only this consumer")
 @switch("--details", default=True, help="with everything that is wrong")
 @ARCHIVE
-async def healthz(
+async def request_health(
     context: Context, wait: int | None, js_enabled: bool, server_only: bool, account: str | None,
     stream: str | None, consumer: str | None, details: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask whether the servers are well."""
     servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
-    account = account or await usual_account(servers, stream)
+    account = account or await default_account(servers, stream)
     body = health_body(js_enabled, server_only, account, stream, consumer, details)
-    return await _asked(context, "HEALTHZ", body, flags, wait)
+    return await _request_endpoint(context, "HEALTHZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -259,7 +261,7 @@ async def healthz(
     "js",
     example="%nats server request jetstream --streams",
     records="",
-    wire=lambda _: polled("JSZ"),
+    wire=lambda _: explain_poll("JSZ"),
 )
 @_WAIT
 @flag("--account", help="only this account")
@@ -272,7 +274,7 @@ async def healthz(
 @switch("--stream-leader", help="each stream only from the server that leads it")
 @switch("--all", help="accounts, streams, consumers and configurations")
 @ARCHIVE
-async def jetstream(
+async def request_jetstream(
     context: Context, wait: int | None, account: str | None, accounts: bool, streams: bool, consumer: bool,
     config: bool, raft: bool, leader: bool, stream_leader: bool, all: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
@@ -290,7 +292,7 @@ async def jetstream(
         "limit": flags["limit"],
     }
     try:
-        return await _asked(context, "JSZ", body, flags, wait or (1 if leader else None))
+        return await _request_endpoint(context, "JSZ", body, flags, wait or (1 if leader else None))
     except Timeout:
         if not leader:
             raise
@@ -307,8 +309,8 @@ async def jetstream(
     records="fault",
     why="The server ends the connection with that id; the client may connect again.",
     wire=lambda context: [
-        *polled("CONNZ"),
-        *requested("$SYS.REQ.SERVER.….KICK", {"cid": context.values["client"]}),
+        *explain_poll("CONNZ"),
+        *request_lines("$SYS.REQ.SERVER.….KICK", {"cid": context.values["client"]}),
     ],
 )
 @click.argument("client", type=_CID)
@@ -324,14 +326,16 @@ async def kick(context: Context, client: int, server: str, **flags: Any) -> Text
         )
     conn = next(iter(reply.facts.get("connections") or []), None)
     name = str((conn or {}).get("name") or "")
-    await tell(context, reply.id, "KICK", {"cid": client}, reply.name)
+    await send_admin_request(context, reply.id, "KICK", {"cid": client}, reply.name)
     suffix = f" ({one_line(name, 40)})" if name else ""
     return Text(
         f"{reply.name} disconnected the client {client}{suffix}", server=reply.name, cid=client, name=name
     )
 
 
-async def tell(context: Context, id: str, action: str, body: Mapping[str, Any], name: str) -> dict[str, Any]:
+async def send_admin_request(
+    context: Context, id: str, action: str, body: Mapping[str, Any], name: str
+) -> dict[str, Any]:
     """Send `$SYS.REQ.SERVER.<id>.<action>`, such as KICK or RELOAD, and return the parsed response.
 
     Raises ClientError, which calls the server `name`, if it has no responder or the server refuses.
@@ -339,7 +343,7 @@ async def tell(context: Context, id: str, action: str, body: Mapping[str, Any], 
     subject = f"$SYS.REQ.SERVER.{id}.{action}"
     data = json.dumps(body).encode() if body else b""
     async with context.system() as system:
-        if context.trace_on:
+        if context.tracing:
             context.trace.append(f">>> {subject}: {data.decode() or '(nothing)'}")
         try:
             reply = await system.request(subject, data, timeout=context.timeout)
@@ -347,7 +351,7 @@ async def tell(context: Context, id: str, action: str, body: Mapping[str, Any], 
             raise ClientError(
                 f"{name} does not answer.", "%nats server list shows which servers do."
             ) from None
-        if context.trace_on:
+        if context.tracing:
             context.trace.append(f"<<< {one_line(reply.data)}")
     response: dict[str, Any] = load_json(reply.data)
     if error := response.get("error"):
@@ -362,14 +366,14 @@ async def tell(context: Context, id: str, action: str, body: Mapping[str, Any], 
     "leafz",
     example="%nats server request leafnodes",
     records="",
-    wire=lambda _: polled("LEAFZ"),
+    wire=lambda _: explain_poll("LEAFZ"),
 )
 @_WAIT
 @switch("--subscriptions", help="with subscriptions")
 @ARCHIVE
-async def leafnodes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
+async def request_leafnodes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
     """Ask for the leafnodes."""
-    return await _asked(context, "LEAFZ", {"subscriptions": subscriptions}, flags, wait)
+    return await _request_endpoint(context, "LEAFZ", {"subscriptions": subscriptions}, flags, wait)
 
 
 _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block", "cpu")
@@ -379,20 +383,20 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block", "c
     "profile",
     example="%nats server request profile heap /tmp",
     records="",
-    wire=lambda _: polled("PROFILEZ"),
+    wire=lambda _: explain_poll("PROFILEZ"),
 )
 @click.argument("profile")
 @click.argument("dir", required=False, type=FILE, default=".")
 @flag("--level", type=NUMBER, help="how much detail, for the servers' own profiler")
 @ARCHIVE
-async def profile(context: Context, profile: str, dir: Path, level: int | None, **flags: Any) -> Text:
+async def request_profile(context: Context, profile: str, dir: Path, level: int | None, **flags: Any) -> Text:
     """Write what the servers' own profiler says to a folder, one file for each server.
 
     There are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
     """
     if profile not in _PROFILES:
         raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available_hint(_PROFILES))
-    replies = await _asked(context, "PROFILEZ", {"name": profile, "debug": level}, flags, None)
+    replies = await _request_endpoint(context, "PROFILEZ", {"name": profile, "debug": level}, flags, None)
     stamp = time.strftime("%Y%m%d-%H%M%S")
     files = {}
     for reply in replies:
@@ -417,14 +421,14 @@ async def profile(context: Context, profile: str, dir: Path, level: int | None, 
     "raftz",
     example="%nats server request raft --account A",
     records="",
-    wire=lambda _: polled("RAFTZ"),
+    wire=lambda _: explain_poll("RAFTZ"),
 )
 @flag("--account", help="groups of this account; otherwise the meta group")
 @flag("--group", help="only this group")
 @ARCHIVE
-async def raft(context: Context, account: str | None, group: str | None, **flags: Any) -> Answers:
+async def request_raft(context: Context, account: str | None, group: str | None, **flags: Any) -> Answers:
     """Ask each server how it sees its RAFT groups: state, term, leader, log."""
-    return await _asked(context, "RAFTZ", {"account": account, "group": group}, flags, None)
+    return await _request_endpoint(context, "RAFTZ", {"account": account, "group": group}, flags, None)
 
 
 @REQUEST.verb(
@@ -433,15 +437,15 @@ async def raft(context: Context, account: str | None, group: str | None, **flags
     "routez",
     example="%nats server request routes",
     records="",
-    wire=lambda _: polled("ROUTEZ"),
+    wire=lambda _: explain_poll("ROUTEZ"),
 )
 @_WAIT
 @switch("--subscriptions", help="with subscriptions")
 @ARCHIVE
-async def routes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
+async def request_routes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
     """Ask for the connections inside the cluster."""
     body = {"subscriptions": subscriptions, "subscriptions_detail": subscriptions}
-    return await _asked(context, "ROUTEZ", body, flags, wait)
+    return await _request_endpoint(context, "ROUTEZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -450,14 +454,14 @@ async def routes(context: Context, wait: int | None, subscriptions: bool, **flag
     "subsz",
     example="%nats server request subscriptions",
     records="",
-    wire=lambda _: polled("SUBSZ"),
+    wire=lambda _: explain_poll("SUBSZ"),
 )
 @_WAIT
 @switch("--detail", help="with each subscription")
 @flag("--filter-account", help="only this account")
 @flag("--filter-subject", help="only those that match this subject; implies --detail")
 @ARCHIVE
-async def subscriptions(
+async def request_subscriptions(
     context: Context, wait: int | None, detail: bool, filter_account: str | None, filter_subject: str | None,
     **flags: Any,
 ) -> Answers:  # fmt: skip
@@ -469,7 +473,7 @@ async def subscriptions(
         "account": filter_account,
         "test": filter_subject,
     }
-    return await _asked(context, "SUBSZ", body, flags, wait)
+    return await _request_endpoint(context, "SUBSZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -478,10 +482,10 @@ async def subscriptions(
     "varz",
     example="%nats server request variables",
     records="",
-    wire=lambda _: polled("VARZ"),
+    wire=lambda _: explain_poll("VARZ"),
 )
 @_WAIT
 @ARCHIVE
-async def variables(context: Context, wait: int | None, **flags: Any) -> Answers:
+async def request_variables(context: Context, wait: int | None, **flags: Any) -> Answers:
     """Ask each server how it is configured and what it has done so far."""
-    return await _asked(context, "VARZ", {}, flags, wait)
+    return await _request_endpoint(context, "VARZ", {}, flags, wait)

@@ -18,8 +18,8 @@ from natslab.commands.common.flags import FILE, Number, flag, switch
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.watching import Watching
-from natslab.commands.server.ask import Servers, polled
-from natslab.commands.server.report import OURS
+from natslab.commands.server.ask import Servers, explain_poll
+from natslab.commands.server.report import INTERNAL_PREFIX
 from natslab.errors import CommandError
 from natslab.servers.process.disk import write
 
@@ -33,69 +33,71 @@ _COLUMNS = {
     "MSGS_TO": "out_msgs", "MSGS_FROM": "in_msgs", "BYTES_TO": "out_bytes", "BYTES_FROM": "in_bytes",
     "LANG": "lang", "VERSION": "version", "UPTIME": "uptime", "RTT": "rtt",
 }  # fmt: skip
-_IN_BYTES = ("PENDING", "BYTES_TO", "BYTES_FROM")
+_BYTE_COLUMNS = ("PENDING", "BYTES_TO", "BYTES_FROM")
 _RATES = ("in_msgs", "out_msgs", "in_bytes", "out_bytes")
 
 
-class _Server:
+class _ServerMonitor:
     """Polls one server, and keeps its previous counters to compute rates."""
 
     def __init__(self, context: Context, name: str, flags: Mapping[str, Any]) -> None:
         self._servers = Servers(context, host=name)
         self._flags = flags
-        self._before: tuple[float, Mapping[str, Any]] | None = None
+        self._previous: tuple[float, Mapping[str, Any]] | None = None
 
-    async def look(self) -> Rows:
+    async def poll(self) -> Rows:
         """Request VARZ and CONNZ, and return a table of the connections, titled with the server's load."""
         flags = self._flags
         (server,) = (await self._servers.ask("VARZ"))[:1]
         body = {"limit": flags["conns"], "sort": flags["sort"], "subscriptions": flags["subs"]}
         (connz,) = (await self._servers.ask("CONNZ", body))[:1]
-        connections = [c for c in connz.facts.get("connections") or [] if not self._ours(c)]
+        connections = [c for c in connz.facts.get("connections") or [] if not self._is_internal(c)]
         headings = [*_COLUMNS, *(["SUBSCRIPTIONS"] if flags["subs"] else [])]
-        rows = [[self._cell(heading, conn) for heading in headings] for conn in connections]
+        rows = [[self._format_cell(heading, conn) for heading in headings] for conn in connections]
         title = (
             f"{server.name}, version {server.server.get('ver', '')}, up {server.facts.get('uptime', '')}\n"
         )
         return Rows(
-            title + self._load(server.facts),
+            title + self._format_load(server.facts),
             headings,
             rows,
             {"server": server.facts, "connections": connections},
         )
 
-    def _ours(self, connection: Mapping[str, Any]) -> bool:
+    def _is_internal(self, connection: Mapping[str, Any]) -> bool:
         """Return whether the connection is one of natslab's own; always False on an external server."""
-        return not self._servers.line.elsewhere and str(connection.get("name", "")).startswith(OURS)
+        return not self._servers.context.is_external and str(connection.get("name", "")).startswith(
+            INTERNAL_PREFIX
+        )
 
-    def _load(self, varz: Mapping[str, Any]) -> str:
+    def _format_load(self, varz: Mapping[str, Any]) -> str:
         """Return three lines on CPU, memory and traffic rates, and keep `varz` for the next call's rates."""
         now = time.monotonic()
-        then, before = self._before or (now, varz)
-        self._before = now, varz
+        then, before = self._previous or (now, varz)
+        self._previous = now, varz
         elapsed = max(now - then, 1e-9)
         rates = {key: (varz.get(key, 0) - before.get(key, 0)) / elapsed for key in _RATES}
         return (
-            f"CPU {varz.get('cpu', 0):g} %, memory {self._bytes(varz.get('mem', 0))}, "
+            f"CPU {varz.get('cpu', 0):g} %, memory {self._format_bytes(varz.get('mem', 0))}, "
             f"slow consumers {varz.get('slow_consumers', 0):,}\n"
             f"In: {varz.get('in_msgs', 0):,} messages, {rates['in_msgs']:,.0f} a second, "
-            f"{self._bytes(rates['in_bytes'])} a second\n"
+            f"{self._format_bytes(rates['in_bytes'])} a second\n"
             f"Out: {varz.get('out_msgs', 0):,} messages, {rates['out_msgs']:,.0f} a second, "
-            f"{self._bytes(rates['out_bytes'])} a second"
+            f"{self._format_bytes(rates['out_bytes'])} a second"
         )
 
-    def _bytes(self, number: float) -> str:
+    def _format_bytes(self, number: float) -> str:
         """Format a byte count with a unit, or as a plain number with --raw."""
         return f"{number:.0f}" if self._flags["raw"] else format_size(round(number))
 
-    def _cell(self, heading: str, conn: Mapping[str, Any]) -> str:
+    def _format_cell(self, heading: str, conn: Mapping[str, Any]) -> str:
         """Return the text of a connection's cell in the column `heading`."""
         if heading == "HOST":
             return f"{conn.get('ip', '')}:{conn.get('port', '')}"
         if heading == "SUBSCRIPTIONS":
             return one_line(", ".join(conn.get("subscriptions_list") or []), 60)
         value = conn.get(_COLUMNS[heading], "")
-        return self._bytes(value) if heading in _IN_BYTES else one_line(str(value), 40)
+        return self._format_bytes(value) if heading in _BYTE_COLUMNS else one_line(str(value), 40)
 
 
 @NATS.verb(
@@ -103,7 +105,7 @@ class _Server:
     example="%nats top n1",
     records="",
     why="The server is asked every second for its load and its connections, over the system account.",
-    wire=lambda _: [*polled("VARZ"), *polled("CONNZ")],
+    wire=lambda _: [*explain_poll("VARZ"), *explain_poll("CONNZ")],
 )
 @click.argument("name")
 @flag("--conns", "-n", type=Number(1), default="1024", show_default=True, help="only so many connections")
@@ -122,7 +124,7 @@ async def top(
     **flags: Any,
 ) -> Watching | Rows:  # fmt: skip
     """Watch the connections of a server, and its load."""
-    poll: Callable[[], Any] = _Server(context, name, flags).look
+    poll: Callable[[], Any] = _ServerMonitor(context, name, flags).poll
     if output is None:
         return await Watching(context, "top", poll, interval, max(0, max_refresh)).go()
     result: Rows = await poll()

@@ -14,16 +14,16 @@ from nats.aio.msg import Msg
 from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, NUMBER, flag, switch
-from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.job import sync
 from natslab.commands.jobs.watching import Watching
-from natslab.commands.server.ask import Servers, ask_all, polled
+from natslab.commands.server.ask import Servers, explain_poll, request_all
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 
-_EVERY = 1.0  # seconds
-_MOST = 10_000  # arrival times kept per kind of request
+_INTERVAL = 1.0  # seconds
+_MAX_TIMESTAMPS = 10_000  # arrival times kept per kind of request
 
 WATCH = SERVER.group(
     "watch",
@@ -66,12 +66,12 @@ _ACCOUNTS: Sequence[_Column] = (
     ("Received", "received.msgs", "recvm"),
     ("Received Bytes", "received.bytes", "recvb"),
 )
-_IN_BYTES = ("Memory", "File", "Sent Bytes", "Received Bytes")
+_BYTE_COLUMNS = ("Memory", "File", "Sent Bytes", "Received Bytes")
 
 _NUMBER = flag("--number", "-n", type=NUMBER, default="0", help="only so many; 0 is all")
 
 
-def _sorts(columns: Sequence[_Column], default: str, *extra: str) -> Callable[[Any], Any]:
+def _sort_flag(columns: Sequence[_Column], default: str, *extra: str) -> Callable[[Any], Any]:
     """Return a --sort option decorator that accepts the columns' sort names and those in `extra`."""
     names = sorted([*(name for _, _, name in columns if name), *extra])
     return flag("--sort", type=click.Choice(names), default=default, show_default=True, help="sort by this")
@@ -83,20 +83,20 @@ def _sorts(columns: Sequence[_Column], default: str, *extra: str) -> Callable[[A
     "jsz",
     example="%nats server watch jetstream",
     records="",
-    wire=lambda _: polled("STATSZ"),
+    wire=lambda _: explain_poll("STATSZ"),
 )
-@_sorts(_JETSTREAM, "assets")
+@_sort_flag(_JETSTREAM, "assets")
 @_NUMBER
-async def jetstream(context: Context, sort: str, number: int) -> Watching:
+async def watch_jetstream(context: Context, sort: str, number: int) -> Watching:
     """Watch what JetStream holds and does on each server."""
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of the servers that have JetStream."""
         replies = await Servers(context).ask("STATSZ")
         stats = {a.name: a.facts for a in replies if a.facts.get("jetstream")}
-        return _table("Server", stats, _JETSTREAM, sort, number)
+        return _make_table("Server", stats, _JETSTREAM, sort, number)
 
-    return await Watching(context, "watch", poll, _EVERY).go()
+    return await Watching(context, "watch", poll, _INTERVAL).go()
 
 
 @WATCH.verb(
@@ -105,20 +105,20 @@ async def jetstream(context: Context, sort: str, number: int) -> Watching:
     "srv",
     example="%nats server watch servers",
     records="",
-    wire=lambda _: polled("STATSZ"),
+    wire=lambda _: explain_poll("STATSZ"),
 )
-@_sorts(_SERVERS, "conns", "name")
+@_sort_flag(_SERVERS, "conns", "name")
 @_NUMBER
-async def servers(context: Context, sort: str, number: int) -> Watching:
+async def watch_servers(context: Context, sort: str, number: int) -> Watching:
     """Watch the connections, the traffic and the load of each server."""
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of each server's connections, load and traffic."""
         replies = await Servers(context).ask("STATSZ")
-        stats = {a.name: {k: _number_of(v) for k, v in a.facts.items()} for a in replies}
-        return _table("Server", stats, _SERVERS, sort, number)
+        stats = {a.name: {k: _count_if_list(v) for k, v in a.facts.items()} for a in replies}
+        return _make_table("Server", stats, _SERVERS, sort, number)
 
-    return await Watching(context, "watch", poll, _EVERY).go()
+    return await Watching(context, "watch", poll, _INTERVAL).go()
 
 
 @WATCH.verb(
@@ -127,43 +127,45 @@ async def servers(context: Context, sort: str, number: int) -> Watching:
     "acct",
     example="%nats server watch accounts",
     records="",
-    wire=lambda _: requested("$SYS.REQ.ACCOUNT.PING.STATZ"),
+    wire=lambda _: request_lines("$SYS.REQ.ACCOUNT.PING.STATZ"),
 )
-@_sorts(_ACCOUNTS, "conns")
+@_sort_flag(_ACCOUNTS, "conns")
 @_NUMBER
-async def accounts(context: Context, sort: str, number: int) -> Watching:
+async def watch_accounts(context: Context, sort: str, number: int) -> Watching:
     """Watch what each account does on all servers together."""
 
     async def poll() -> Rows:
         """Request STATZ and return a table of each account's statistics, summed over all servers."""
         async with context.system() as system:
-            replies = await ask_all(context, system, "STATZ", {}, 0, context.timeout, "ACCOUNT")
+            replies = await request_all(context, system, "STATZ", {}, 0, context.timeout, "ACCOUNT")
         totals: dict[str, dict[str, Any]] = {}
         for reply in replies:
             for stats in reply.facts.get("account_statz") or []:
-                _add(
+                _add_counters(
                     totals.setdefault(str(stats.get("name") or stats.get("acc")), {}), {**stats, "servers": 1}
                 )
-        return _table("Account", totals, _ACCOUNTS, sort, number)
+        return _make_table("Account", totals, _ACCOUNTS, sort, number)
 
-    return await Watching(context, "watch", poll, _EVERY).go()
+    return await Watching(context, "watch", poll, _INTERVAL).go()
 
 
-def _add(total: dict[str, Any], stats: Mapping[str, Any]) -> None:
+def _add_counters(total: dict[str, Any], stats: Mapping[str, Any]) -> None:
     """Add the numbers in `stats` to those in `total`, in place, recursing into nested dicts."""
     for key, value in stats.items():
         if isinstance(value, dict):
-            _add(total.setdefault(key, {}), value)
+            _add_counters(total.setdefault(key, {}), value)
         elif isinstance(value, (int, float)):
             total[key] = total.get(key, 0) + value
 
 
-def _number_of(value: Any) -> Any:
+def _count_if_list(value: Any) -> Any:
     """Return the length of a list, such as the routes or gateways, and any other value unchanged."""
     return len(value) if isinstance(value, list) else value
 
 
-def _table(head: str, stats: Mapping[str, Any], columns: Sequence[_Column], sort: str, number: int) -> Rows:
+def _make_table(
+    head: str, stats: Mapping[str, Any], columns: Sequence[_Column], sort: str, number: int
+) -> Rows:
     """Return a table with a row per name in `stats`, limited to the first `number` rows (0: all).
 
     Rows are sorted by the `sort` column, largest first, or else by name. `head` titles the name column.
@@ -171,71 +173,78 @@ def _table(head: str, stats: Mapping[str, Any], columns: Sequence[_Column], sort
     sort_path = next((path for _, path, name in columns if name == sort), "")
     names = sorted(stats)
     if sort_path:
-        names.sort(key=lambda name: -_at(stats[name], sort_path))
+        names.sort(key=lambda name: -_number_at(stats[name], sort_path))
     names = names[: number or None]
     rows = [
-        [one_line(name, 40), *(_cell(title, _at(stats[name], path)) for title, path, _ in columns)]
+        [
+            one_line(name, 40),
+            *(_format_cell(title, _number_at(stats[name], path)) for title, path, _ in columns),
+        ]
         for name in names
     ]
     return Rows("", [head, *(title for title, _, _ in columns)], rows, {name: stats[name] for name in names})
 
 
-def _at(data: Any, path: str) -> float:
+def _number_at(data: Any, path: str) -> float:
     """Return the number at a dotted path such as `sent.msgs` in nested dicts; 0 if it is missing."""
     for key in path.split("."):
         data = (data or {}).get(key)
     return data or 0
 
 
-def _cell(title: str, value: float) -> str:
+def _format_cell(title: str, value: float) -> str:
     """Format a value as a byte size or a number, depending on the column's title."""
     return (
-        format_size(int(value)) if title in _IN_BYTES else f"{value:,g}" if value % 1 else f"{int(value):,}"
+        format_size(int(value))
+        if title in _BYTE_COLUMNS
+        else f"{value:,g}"
+        if value % 1
+        else f"{int(value):,}"
     )
 
 
 API = WATCH.group("api", help="Requests to the JetStream API.")
 
 
-class _Requests(Watching):
+class _ApiRequestWatch(Watching):
     """A background watch that counts JetStream API requests by (request type, account, asset)."""
 
     def __init__(self, context: Context, flags: dict[str, Any], account: re.Pattern[str]) -> None:
-        super().__init__(context, "watch", self._counted, _EVERY)
+        super().__init__(context, "watch", self._make_table, _INTERVAL)
         self.counts: dict[tuple[str, str, str], int] = {}
         self._times: dict[tuple[str, str, str], deque[float]] = {}
         self._flags = flags
         self._account = account
         self._undo: list[Any] = []
 
-    async def listen(self) -> _Requests:
+    async def listen(self) -> _ApiRequestWatch:
         """Subscribe to `$JS.API.>`, start refreshing the table in the background and return `self`."""
-        context = self._place
+        context = self._context
         client = (
-            await context.open(context.name("watch"))
-            if context.elsewhere
+            await context.connect(context.client_name("watch"))
+            if context.is_external
             else await context.lab.fleet.system()
         )
-        self._client = client if context.elsewhere else None
-        self._undo.append(await client.subscribe("$JS.API.>", cb=self._heard))
+        self._client = client if context.is_external else None
+        self._undo.append(await client.subscribe("$JS.API.>", cb=self._on_request))
         await sync(client)
         await self.go()
         return self
 
-    async def _heard(self, msg: Msg) -> None:
+    async def _on_request(self, msg: Msg) -> None:
         """Count one API request and record its time, unless the --account filter excludes it."""
         tokens = msg.subject.split(".")[2:]
-        type_length = 3 if tokens[1:2] and tokens[1] in _LONGER else 2
+        type_length = 3 if tokens[1:2] and tokens[1] in _THREE_TOKEN_TYPES else 2
         asset = tokens[type_length : type_length + (2 if self._flags["record_consumer"] else 1)]
-        match = _ACCOUNT_OF.search((msg.headers or {}).get("Nats-Request-Info", ""))
-        account = self._place.accounts.name(match[1]) if match else ""
+        match = _ACCOUNT_FIELD.search((msg.headers or {}).get("Nats-Request-Info", ""))
+        account = self._context.account_names.name(match[1]) if match else ""
         if not self._account.search(account):
             return
         key = ".".join(tokens[:type_length]), account, " > ".join(asset)
         self.counts[key] = self.counts.get(key, 0) + 1
-        self._times.setdefault(key, deque(maxlen=_MOST)).append(time.monotonic())
+        self._times.setdefault(key, deque(maxlen=_MAX_TIMESTAMPS)).append(time.monotonic())
 
-    async def _counted(self) -> Rows:
+    async def _make_table(self) -> Rows:
         """Return a table of the --top request kinds, sorted by their count within the --rate window."""
         since = time.monotonic() - self._flags["rate"]
         recent = {key: sum(at > since for at in times) for key, times in self._times.items()}
@@ -258,9 +267,9 @@ class _Requests(Watching):
         await super().finish(why)
 
 
-_ACCOUNT_OF = re.compile(r'"acc"\s*:\s*"([^"]*)"')
+_ACCOUNT_FIELD = re.compile(r'"acc"\s*:\s*"([^"]*)"')
 # as in STREAM.MSG.GET; other request types have two tokens
-_LONGER = ("MSG", "DURABLE", "LEADER", "PEER")
+_THREE_TOKEN_TYPES = ("MSG", "DURABLE", "LEADER", "PEER")
 
 
 @API.verb(
@@ -277,7 +286,7 @@ _LONGER = ("MSG", "DURABLE", "LEADER", "PEER")
 @switch("--record-consumer", default=True, help="tell consumers apart")
 @switch("--compact", default=True, help="accepted; names are short here")
 @switch("--reverse", "-R", help="the other way round")
-async def requests(context: Context, account: str | None, **flags: Any) -> _Requests:
+async def watch_requests(context: Context, account: str | None, **flags: Any) -> _ApiRequestWatch:
     """Watch which requests the JetStream API gets."""
     try:
         pattern = re.compile(account or "")
@@ -285,4 +294,4 @@ async def requests(context: Context, account: str | None, **flags: Any) -> _Requ
         raise CommandError(
             f"--account is no regular expression: {e}.", "A name matches itself: --account A"
         ) from None
-    return await _Requests(context, flags, pattern).listen()
+    return await _ApiRequestWatch(context, flags, pattern).listen()

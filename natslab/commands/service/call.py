@@ -22,7 +22,7 @@ from natslab.errors import CommandError
     example="%nats service request calc add '[1,2]'",
     takes_body=True,
     why="The service says on which subject its endpoint listens; then it is a request as any other.",
-    wire=lambda context: discovery.asked("INFO", context),
+    wire=lambda context: discovery.explain_discovery("INFO", context),
 )
 @click.argument("service")
 @click.argument("endpoint")
@@ -39,7 +39,7 @@ from natslab.errors import CommandError
 )  # fmt: skip
 async def call(context: Context, service: str, endpoint: str, payload: str | None, **flags: Any) -> Reply:
     """Ask an endpoint of a service, and show the answer."""
-    info = (await discovery.ask(context, "INFO", service, most=1))[0]
+    info = (await discovery.discover(context, "INFO", service, most=1))[0]
     subjects = {str(e.get("name")): str(e.get("subject")) for e in info.get("endpoints") or []}
     if endpoint not in subjects:
         raise CommandError(

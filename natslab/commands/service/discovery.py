@@ -10,50 +10,50 @@ from natslab._util.files import load_json
 from natslab._util.text import command
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.protocol_lines import INBOX, requested
+from natslab.commands.common.protocol_lines import INBOX, request_lines
 from natslab.commands.common.results import one_line
-from natslab.commands.core.messaging import answers
+from natslab.commands.core.messaging import request_replies
 from natslab.errors import CommandError, NoResponders
 from natslab.tape.event import Snap
 
-_ALL = 1_000_000  # effectively unlimited
+_MAX_INSTANCES = 1_000_000  # effectively unlimited
 _COUNTERS = ("subject", "queue_group", "num_requests", "num_errors", "processing_time")
 _GAP = 0.3  # seconds of silence after a response that end the wait
 
-WHY = (
+EXPLANATION = (
     "Each instance of a service subscribes to $SRV.PING, $SRV.INFO and $SRV.STATS, to the same with its "
     "name, and to the same with its name and id. These are ordinary requests: the server knows nothing of "
     "services."
 )
 
 
-def subject(operation: str, name: str = "", id: str = "") -> str:
+def discovery_subject(operation: str, name: str = "", id: str = "") -> str:
     """Return `$SRV.<operation>[.<name>[.<id>]]`, which addresses all services, one, or one instance."""
     return ".".join(part for part in ("$SRV", operation, name, id) if part)
 
 
-def asked(operation: str, context: Context) -> list[str]:
+def explain_discovery(operation: str, context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, of a PING, INFO or STATS request to services."""
     name, id = context.values.get("service") or "", context.values.get("id") or ""
-    return [f"SUB {INBOX} 1", *requested(subject(operation, name, id))]
+    return [f"SUB {INBOX} 1", *request_lines(discovery_subject(operation, name, id))]
 
 
-async def ask(
-    context: Context, what: str, name: str = "", id: str = "", most: int = _ALL
+async def discover(
+    context: Context, operation: str, name: str = "", id: str = "", most: int = _MAX_INSTANCES
 ) -> list[dict[str, Any]]:
     """Send the request `what` (PING, INFO or STATS); return up to `most` responses by name, version and ID.
 
     Each response gets its round-trip time in seconds as `rtt`. In a watched lab, STATS responses are also
     appended to the tape. Raises CommandError if no service responds.
     """
-    target = subject(what, name, id)
+    target = discovery_subject(operation, name, id)
     check_subject(target)
-    kind = f"io.nats.micro.v1.{what.lower()}_response"
+    kind = f"io.nats.micro.v1.{operation.lower()}_response"
     responses = []
     try:
         async with context.client() as client:
-            async for message, took in answers(context, client, target, b"", {}, most, _GAP, False):
-                if context.trace_on:
+            async for message, took in request_replies(context, client, target, b"", {}, most, _GAP, False):
+                if context.tracing:
                     context.trace.append(f"<<< {one_line(message.data)}")
                 try:
                     response = load_json(message.data)
@@ -65,16 +65,16 @@ async def ask(
     except (nats.errors.NoRespondersError, NoResponders, nats.errors.TimeoutError, TimeoutError):
         pass
     if not responses:
-        raise _nobody(name, id)
-    if what == "STATS" and not context.elsewhere and context.lab.watched:
+        raise _not_found_error(name, id)
+    if operation == "STATS" and not context.is_external and context.lab.watched:
         for instance in responses:
-            _record(context, instance)
+            _record_stats(context, instance)
     return sorted(
         responses, key=lambda instance: [str(instance.get(field)) for field in ("name", "version", "id")]
     )
 
 
-def _record(context: Context, stats: dict[str, Any]) -> None:
+def _record_stats(context: Context, stats: dict[str, Any]) -> None:
     """Append an instance's endpoint counters, without its custom data, to the lab's tape.
 
     The lab does not poll services itself.
@@ -99,7 +99,7 @@ def _record(context: Context, stats: dict[str, Any]) -> None:
     )
 
 
-def _nobody(name: str, id: str) -> CommandError:
+def _not_found_error(name: str, id: str) -> CommandError:
     """Return the error saying that the instance `id`, the service `name`, or any service was not found."""
     if id:
         return CommandError(

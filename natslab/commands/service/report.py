@@ -12,25 +12,25 @@ from natslab._util.text import command, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import JSON, flag
 from natslab.commands.common.info import Facts
-from natslab.commands.common.results import Rows, one_line, rows_text
+from natslab.commands.common.results import Rows, format_table, one_line
 from natslab.commands.service import SERVICE, discovery
 from natslab.errors import CommandError
 
 _NAME = click.argument("service")
 _ID = click.argument("id", required=False)
-_Shown = tuple[list[str], list[list[str]]]
+_Table = tuple[list[str], list[list[str]]]
 
 
 class Report(Rows):
     """A table of services that is the same on every run; a terminal shows `full`, with IDs and times."""
 
-    def __init__(self, title: str, stable: _Shown, full: _Shown, data: Any) -> None:
+    def __init__(self, title: str, stable: _Table, full: _Table, data: Any) -> None:
         super().__init__(title, *stable, data)
         self.full = full
 
     def terminal(self) -> str:
         """Return the title and the full table, as the nats CLI prints it."""
-        return f"{self.title}\n\n{rows_text(*self.full)}"
+        return f"{self.title}\n\n{format_table(*self.full)}"
 
 
 @SERVICE.verb(
@@ -39,14 +39,14 @@ class Report(Rows):
     "l",
     example="%nats service ls",
     records="",
-    why=discovery.WHY,
-    wire=lambda context: discovery.asked("INFO", context),
+    why=discovery.EXPLANATION,
+    wire=lambda context: discovery.explain_discovery("INFO", context),
 )
 @click.argument("service", required=False)
 @JSON
-async def services(context: Context, service: str | None) -> Report:
+async def list_services(context: Context, service: str | None) -> Report:
     """List the services, or the instances of one."""
-    instances = await discovery.ask(context, "INFO", service or "")
+    instances = await discovery.discover(context, "INFO", service or "")
     counts: dict[tuple[str, str, str], int] = {}
     for instance in instances:
         key = str(instance["name"]), str(instance.get("version", "")), str(instance.get("description") or "")
@@ -60,8 +60,8 @@ async def services(context: Context, service: str | None) -> Report:
     return Report(
         title,
         (["Name", "Version", "Instances", "Description"], rows),
-        (["Name", "Version", "ID", "Description"], _once(full)),
-        _bare(instances),
+        (["Name", "Version", "ID", "Description"], _blank_repeats(full)),
+        _without_rtt(instances),
     )
 
 
@@ -70,8 +70,11 @@ async def services(context: Context, service: str | None) -> Report:
     "i",
     example="%nats service info calc",
     records="",
-    why=discovery.WHY,
-    wire=lambda context: [*discovery.asked("INFO", context), *discovery.asked("STATS", context)],
+    why=discovery.EXPLANATION,
+    wire=lambda context: [
+        *discovery.explain_discovery("INFO", context),
+        *discovery.explain_discovery("STATS", context),
+    ],
 )
 @_NAME
 @_ID
@@ -79,10 +82,12 @@ async def services(context: Context, service: str | None) -> Report:
 @JSON
 async def info(context: Context, service: str, id: str | None, endpoint: str | None) -> Facts:
     """Show what a service is, its endpoints, and what they have done."""
-    name_matches = _matching(endpoint)
-    instances = _bare(await discovery.ask(context, "INFO", service, id or ""))
+    name_matches = _compile_search(endpoint)
+    instances = _without_rtt(await discovery.discover(context, "INFO", service, id or ""))
     first = instances[0]
-    (stats,) = _bare(await discovery.ask(context, "STATS", service, str(first.get("id", "")), most=1))
+    (stats,) = _without_rtt(
+        await discovery.discover(context, "STATS", service, str(first.get("id", "")), most=1)
+    )
     for response in (first, stats):
         response["endpoints"] = [
             e for e in response.get("endpoints") or [] if name_matches(str(e.get("name", "")))
@@ -92,7 +97,7 @@ async def info(context: Context, service: str, id: str | None, endpoint: str | N
             ("Service", str(first["name"])),
             ("Description", str(first.get("description") or "")),
             ("Version", str(first.get("version", ""))),
-            *_metadata(first),
+            *_metadata_pairs(first),
         ]
     }
     by_name = {e.get("name"): e for e in stats["endpoints"]}
@@ -101,12 +106,12 @@ async def info(context: Context, service: str, id: str | None, endpoint: str | N
         sections[f"Endpoint {one_line(str(entry.get('name', '')), 60)}"] = [
             ("Subject", str(entry.get("subject", ""))),
             ("Queue Group", str(entry.get("queue_group", ""))),
-            *_metadata(entry),
+            *_metadata_pairs(entry),
             ("Requests", str(counters.get("num_requests", 0))),
             ("Errors", str(counters.get("num_errors", 0))),
             *([("Last Error", str(counters["last_error"]))] if counters.get("last_error") else []),
         ]
-    result = _Info(sections, {"info": first, "stats": stats})
+    result = _ServiceInfo(sections, {"info": first, "stats": stats})
     if len(instances) > 1:
         result.notes.append(
             f"one of {len(instances)} instances; all together: {command('%nats service stats', service)}"
@@ -114,15 +119,15 @@ async def info(context: Context, service: str, id: str | None, endpoint: str | N
     return result
 
 
-class _Info(Facts):
+class _ServiceInfo(Facts):
     """The details of one service instance; a terminal also shows its ID and its timings."""
 
     def terminal(self) -> str:
         """Return the text followed by the instance's ID, start time and processing time per endpoint."""
         stats = self.facts["stats"]
         lines = [
-            f"{one_line(str(e.get('name', '')), 60)}: {_took(e.get('processing_time') or 0)} in all, "
-            f"{_took(e.get('average_processing_time') or 0)} on average"
+            f"{one_line(str(e.get('name', '')), 60)}: {_format_ms(e.get('processing_time') or 0)} in all, "
+            f"{_format_ms(e.get('average_processing_time') or 0)} on average"
             for e in stats["endpoints"]
         ]
         started = str(stats.get("started", ""))[:19].replace("T", " ")
@@ -134,22 +139,22 @@ class _Info(Facts):
     "stats",
     example="%nats service stats calc",
     records="",
-    why=discovery.WHY,
-    wire=lambda context: discovery.asked("STATS", context),
+    why=discovery.EXPLANATION,
+    wire=lambda context: discovery.explain_discovery("STATS", context),
 )
 @_NAME
 @_ID
 @JSON
 async def stats(context: Context, service: str, id: str | None) -> Report:
     """Count requests and errors of each endpoint; in a terminal by instance, with the time they took."""
-    instances = await discovery.ask(context, "STATS", service, id or "")
+    instances = await discovery.discover(context, "STATS", service, id or "")
     sums: dict[tuple[str, str], list[int]] = {}
     full, total = [], [0, 0, 0]
     for instance in instances:
         for e in instance.get("endpoints") or []:
             counters = [int(e.get(k) or 0) for k in ("num_requests", "num_errors", "processing_time")]
             total = [a + b for a, b in zip(total, counters, strict=True)]
-            mean = _took(int(e.get("average_processing_time") or 0))
+            mean = _format_ms(int(e.get("average_processing_time") or 0))
             name, group = str(e.get("name", "")), str(e.get("queue_group", ""))
             full.append(
                 [
@@ -158,14 +163,14 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
                     str(counters[0]),
                     group,
                     str(counters[1]),
-                    _took(counters[2]),
+                    _format_ms(counters[2]),
                     mean,
                 ]
             )
             previous = sums.setdefault((name, group), [0, 0, 0])
             sums[name, group] = [previous[0] + 1, previous[1] + counters[0], previous[2] + counters[1]]
-    mean = _took(total[2] // max(1, total[0]))
-    full = [*_once(full), ["", "", str(total[0]), "", str(total[1]), _took(total[2]), mean]]
+    mean = _format_ms(total[2] // max(1, total[0]))
+    full = [*_blank_repeats(full), ["", "", str(total[0]), "", str(total[1]), _format_ms(total[2]), mean]]
     columns = ["ID", "Endpoint", "Requests", "Queue Group", "Errors", "Processing Time", "Average Time"]
     return Report(
         f"{one_line(service, 60)} Service Statistics",
@@ -174,7 +179,7 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
             [[name, group, *map(str, counts)] for (name, group), counts in sums.items()],
         ),
         (columns, full),
-        _bare(instances),
+        _without_rtt(instances),
     )
 
 
@@ -182,18 +187,18 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
     "ping",
     example="%nats service ping",
     records="",
-    why=discovery.WHY,
-    wire=lambda context: discovery.asked("PING", context),
+    why=discovery.EXPLANATION,
+    wire=lambda context: discovery.explain_discovery("PING", context),
 )
 @click.argument("service", required=False)
 async def ping(context: Context, service: str | None) -> Report:
     """Ask the services whether they are there; in a terminal with the round trip of each."""
-    instances = await discovery.ask(context, "PING", service or "")
+    instances = await discovery.discover(context, "PING", service or "")
     counts: dict[str, int] = {}
     for instance in instances:
         counts[str(instance["name"])] = counts.get(str(instance["name"]), 0) + 1
     full = [
-        [str(instance["name"]), str(instance.get("id", "")), _took(round(instance["rtt"] * 1e9))]
+        [str(instance["name"]), str(instance.get("id", "")), _format_ms(round(instance["rtt"] * 1e9))]
         for instance in sorted(instances, key=lambda instance: float(instance["rtt"]))
     ]
     return Report(
@@ -204,7 +209,7 @@ async def ping(context: Context, service: str | None) -> Report:
     )
 
 
-def _matching(pattern: str | None) -> Callable[[str], object]:
+def _compile_search(pattern: str | None) -> Callable[[str], object]:
     """Return the `search` method of the compiled regex; None matches everything. Raises CommandError."""
     try:
         return re.compile(pattern or "").search
@@ -215,12 +220,12 @@ def _matching(pattern: str | None) -> Callable[[str], object]:
         ) from None
 
 
-def _took(ns: int) -> str:
+def _format_ms(ns: int) -> str:
     """Format a duration in nanoseconds as milliseconds, such as "1.234 ms"."""
     return f"{ns / 1e6:.3f} ms"
 
 
-def _metadata(info: dict[str, Any]) -> list[tuple[str, str]]:
+def _metadata_pairs(info: dict[str, Any]) -> list[tuple[str, str]]:
     """Return a list with one ("Metadata", text) pair for a service or endpoint; [] if it has none.
 
     Keys that start with `_nats.` are left out.
@@ -230,11 +235,11 @@ def _metadata(info: dict[str, Any]) -> list[tuple[str, str]]:
     return [("Metadata", text)] if text else []
 
 
-def _bare(responses: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+def _without_rtt(responses: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
     """Return copies of the service responses without the `rtt` key that discovery added."""
     return [{k: v for k, v in response.items() if k != "rtt"} for response in responses]
 
 
-def _once(rows: Sequence[list[str]]) -> list[list[str]]:
+def _blank_repeats(rows: Sequence[list[str]]) -> list[list[str]]:
     """Return the rows with the first cell blanked wherever it equals that of the row above."""
     return [["", *row[1:]] if i and rows[i - 1][0] == row[0] else row for i, row in enumerate(rows)]

@@ -16,7 +16,7 @@ from nats.micro.service import Service
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.results import Message, one_line
-from natslab.commands.core.message import HEADER, header_of
+from natslab.commands.core.message import HEADER, parse_header
 from natslab.commands.jobs.job import Answer, Replies, Worker
 from natslab.commands.jobs.reply_handler import Handler
 from natslab.commands.service import SERVICE, discovery
@@ -29,11 +29,11 @@ _NAME = re.compile(r"[A-Za-z0-9_-]{1,100}")
     "serve",
     example="%nats service serve demo",
     takes_body=True,
-    why=discovery.WHY,
+    why=discovery.EXPLANATION,
     wire=lambda context: [
         f"SUB {context.values['name']}.{context.values['endpoint']} q 1",
         *(
-            f"SUB {discovery.subject(operation, name)} 2"
+            f"SUB {discovery.discovery_subject(operation, name)} 2"
             for operation in ("PING", "INFO", "STATS")
             for name in ("", context.values["name"])
         ),
@@ -59,11 +59,11 @@ async def serve(context: Context, name: str, endpoint: str, header: tuple[str, .
                 f"{one_line(part, 60)!r} cannot be the name of a service or endpoint.",
                 "Use letters, digits, - and _.",
             )
-    headers = dict(map(header_of, header))
+    headers = dict(map(parse_header, header))
     printed: list[str] = []
     worker: Worker | None = None
     if context.body is not None:
-        handler = Handler(context.body, context.names, printed.append)
+        handler = Handler(context.body, context.variables, printed.append)
         worker = Worker(f"natslab {name}")
 
     async def make_reply(message: Message, _number: int) -> Answer:
@@ -88,24 +88,24 @@ class Served(Replies):
         self, context: Context, name: str, endpoint: str, answer: Callable[[Message, int], Any]
     ) -> None:
         super().__init__(context, f"service {name}", 0, answer, 0.0)
-        self._named = name, endpoint
+        self._names = name, endpoint
 
     async def _subscribe(self, client: Client, subjects: Sequence[str], _group: str) -> None:
         """Start the service on `client` with one endpoint, which listens on the first subject."""
-        name, endpoint = self._named
+        name, endpoint = self._names
         self.service = await add_service(
             client, name=name, version="1.0.0", description=f"A service of natslab ({name}.{endpoint})"
         )
-        await self.service.add_endpoint(name=endpoint, subject=subjects[0], handler=self._asked)
+        await self.service.add_endpoint(name=endpoint, subject=subjects[0], handler=self._handle_request)
         self._subscriptions.append(_Endpoint(self.service, subjects[0]))
 
-    async def _asked(self, request: Request) -> None:
+    async def _handle_request(self, request: Request) -> None:
         """Compute the reply to a request, record both, and respond. Raises ServiceError if the handler
         failed.
         """
         message = Message(request.subject, request.data, dict(request.headers or {}), "", "", time.time())
         error_count = len(self.errors)
-        reply = await self._made(message)
+        reply = await self._build_reply(message)
         self._record(message, reply)
         if len(self.errors) > error_count:
             # nats-py counts it and sends it to the caller

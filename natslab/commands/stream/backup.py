@@ -32,19 +32,19 @@ from natslab.clients.client import untraced
 from natslab.clients.jsapi import Api, JetStreamError, make_api_error
 from natslab.clients.jserrors import explain
 from natslab.commands.common.config_schema import STREAM as FIELDS
-from natslab.commands.common.config_schema import read_file
+from natslab.commands.common.config_schema import read_config_file
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, NUMBER, SIZE, flag, many, switch
+from natslab.commands.common.flags import FILE, NUMBER, SIZE, flag, multi_flag, switch
 from natslab.commands.common.info import Info, Pairs, StreamInfo
 from natslab.commands.common.names import check_name
-from natslab.commands.common.protocol_lines import INBOX, ask
+from natslab.commands.common.protocol_lines import INBOX, api_request_lines
 from natslab.commands.common.results import Result
-from natslab.commands.stream.config_flags import place
-from natslab.commands.stream.manage import STREAM, found, info_of, named
+from natslab.commands.stream.config_flags import apply_placement
+from natslab.commands.stream.manage import STREAM, fetch_stream_info, find_stream, stream_argument
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.servers.process.disk import folder, refused
 
-_INNER = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
+_WRAPPED_ERROR = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 
 META, DATA = "backup.json", "stream.tar.s2"
 _CHUNK = 128 * 1024  # bytes; the server accepts any size up to its max_payload
@@ -72,12 +72,12 @@ class Backup(Info):
         return {"": pairs}
 
 
-def _backup_wire(context: Context) -> list[str]:
+def _explain_backup(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that request a snapshot and acknowledge its chunks."""
     body = {"deliver_subject": INBOX, "no_consumers": not context.values["consumers"]}
     return [
         f"SUB {INBOX} 1",
-        *ask(f"STREAM.SNAPSHOT.{named(context)}", body),
+        *api_request_lines(f"STREAM.SNAPSHOT.{stream_argument(context)}", body),
         "(for each chunk) PUB <its reply subject> 0",
     ]
 
@@ -91,7 +91,7 @@ def _backup_wire(context: Context) -> list[str]:
         "The server sends the stream with its consumers as one compressed file, in chunks to an inbox; each "
         "chunk is answered, so that it sends no faster than we write."
     ),
-    wire=_backup_wire,
+    wire=_explain_backup,
 )
 @click.argument("stream")
 @click.argument("target", type=FILE)
@@ -112,27 +112,27 @@ async def backup(
         **({"window_size": window_size} if window_size else {}),
     }
     async with context.jetstream() as api:
-        return await written(api, stream, target, body)
+        return await backup_stream(api, stream, target, body)
 
 
-async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
+async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
     """Write a snapshot of the stream to the folder `target` and return a summary of it.
 
     `body` holds the options of the snapshot request. An older backup of the same stream is replaced.
     """
-    info = await info_of(api, stream)
-    _usable(target, info.name)
+    info = await fetch_stream_info(api, stream)
+    _check_target(target, info.name)
     folder(target.parent)
     try:
         with _backup_folder(target) as destination, writing_together() as batch:
             with batch.open(destination / DATA) as file:
-                response = await _receive(api, info.name, body, file)
+                response = await _receive_snapshot(api, info.name, body, file)
                 total = file.tell()
             meta = {k: response[k] for k in ("config", "state")}
             description = json.dumps(meta, indent=2) + "\n"
             batch.write(destination / META, description)
             total += len(description)
-            _usable(target, info.name)  # it may have changed during the transfer
+            _check_target(target, info.name)  # it may have changed during the transfer
     except OSError as e:
         raise refused(target, e.errno or errno.EIO) from None
     return Backup(
@@ -155,11 +155,13 @@ def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
     return contextlib.nullcontext(target) if target.is_dir() else creating_folder(target, 0o700)
 
 
-def _usable(target: Path, stream: str) -> None:
+def _check_target(target: Path, stream: str) -> None:
     """Raise CommandError unless `target` is absent, an empty folder or a backup of this stream."""
     try:
         occupied = target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
-        existing = head_of(target)["config"].get("name") if occupied and (target / META).exists() else ""
+        existing = (
+            read_backup_meta(target)["config"].get("name") if occupied and (target / META).exists() else ""
+        )
     except OSError as e:
         raise refused(target, e.errno or errno.EIO) from None
     if occupied and existing != stream:
@@ -169,7 +171,9 @@ def _usable(target: Path, stream: str) -> None:
         )
 
 
-async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[bytes]) -> dict[str, Any]:
+async def _receive_snapshot(
+    api: Api, stream: str, body: Mapping[str, Any], file: IO[bytes]
+) -> dict[str, Any]:
     """Request a snapshot, write it to `file` and return the server's response with config and state.
 
     Each chunk is acknowledged; an empty one carries the final status. Raises Timeout or ClientError.
@@ -194,7 +198,7 @@ async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[byte
                         "Nothing was written. %natslab status shows the server; --timeout waits longer.",
                     ) from None
                 if not chunk.data:
-                    _check_end(stream, chunk)
+                    _check_final_status(stream, chunk)
                     return response
                 file.write(chunk.data)
                 if chunk.reply:
@@ -204,7 +208,7 @@ async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[byte
                 await subscription.unsubscribe()
 
 
-def _check_end(stream: str, last: Msg) -> None:
+def _check_final_status(stream: str, last: Msg) -> None:
     """Raise ClientError if the snapshot's final, empty message has an error status."""
     headers = last.headers or {}
     status = str(headers.get("Status", "204")).strip()
@@ -223,7 +227,7 @@ def _check_end(stream: str, last: Msg) -> None:
         "an empty one ends it. Then the stream is there as it was."
     ),
     wire=lambda _: [
-        *ask("STREAM.RESTORE.…", {"config": "…", "state": "…"}),
+        *api_request_lines("STREAM.RESTORE.…", {"config": "…", "state": "…"}),
         "(for each chunk) PUB <the subject in the answer> _INBOX.… <bytes>",
     ],
 )
@@ -231,7 +235,7 @@ def _check_end(stream: str, last: Msg) -> None:
 @switch("--progress", default=True, help="accepted: nothing moves in a cell")
 @flag("--config", type=FILE, help="restore with this configuration, a YAML or JSON file")
 @flag("--cluster", help="in this cluster")
-@many("--tag", help="on servers with this tag")
+@multi_flag("--tag", help="on servers with this tag")
 @flag("--replicas", type=NUMBER, help="with so many replicas")
 async def restore(
     context: Context, file: Path, progress: bool, config: Path | None, cluster: str | None,
@@ -239,33 +243,33 @@ async def restore(
     replicas: int | None,
 ) -> Result:  # fmt: skip
     """Make a stream out of a backup, with the messages and consumers in it."""
-    changes = read_file(config, FIELDS, "stream") if config else {}
+    changes = read_config_file(config, FIELDS, "stream") if config else {}
     if replicas:
         changes["num_replicas"] = replicas
     async with context.jetstream() as api:
-        return await restored(api, file, changes, cluster, tag)
+        return await restore_stream(api, file, changes, cluster, tag)
 
 
-async def restored(
+async def restore_stream(
     api: Api, file: Path, changes: Mapping[str, Any], cluster: str | None, tag: tuple[str, ...]
 ) -> StreamInfo:
     """Restore the stream backed up in the folder `file` and return its info.
 
     `changes`, `cluster` and `tag` override its configuration. Raises CommandError if the stream exists.
     """
-    meta = head_of(file)
+    meta = read_backup_meta(file)
     config = {**meta["config"], **changes}
-    place(config, {"cluster": cluster, "tag": tag})
+    apply_placement(config, {"cluster": cluster, "tag": tag})
     name = check_name(str(config.get("name", "")), "stream")
-    if await found(api, name) is not None:
+    if await find_stream(api, name) is not None:
         raise CommandError(
             f"Stream {name} is there already, and a backup is restored only where none is.",
             f"Remove it first: %js stream rm {quoted(name)} -f. The backup stays as it is.",
         )
     try:
-        response = await _send(api, name, {"config": config, "state": meta["state"]}, file / DATA)
+        response = await _upload_snapshot(api, name, {"config": config, "state": meta["state"]}, file / DATA)
     except ClientError as e:
-        if isinstance(e, JetStreamError) and (inner := _INNER.search(e.description)) is not None:
+        if isinstance(e, JetStreamError) and (inner := _WRAPPED_ERROR.search(e.description)) is not None:
             # The server wraps the stream creation error, whose code comes at the end.
             e.code = int(inner[2])
             e.what, e.hint = explain(e.code, f"STREAM.RESTORE.{name}", config, inner[1])
@@ -280,7 +284,7 @@ async def restored(
     return result
 
 
-def head_of(path: Path) -> dict[str, Any]:
+def read_backup_meta(path: Path) -> dict[str, Any]:
     """Return the parsed `backup.json` of a backup folder. Raises CommandError if the backup is broken."""
     hint = "A backup is a folder that %js stream backup wrote."
     try:
@@ -302,7 +306,7 @@ def head_of(path: Path) -> dict[str, Any]:
     return meta
 
 
-async def _send(api: Api, stream: str, body: dict[str, Any], path: Path) -> dict[str, Any]:
+async def _upload_snapshot(api: Api, stream: str, body: dict[str, Any], path: Path) -> dict[str, Any]:
     """Request a restore, upload the snapshot file in chunks and return the server's final response."""
     response = await api.call(f"STREAM.RESTORE.{stream}", body)
     subject = response["deliver_subject"]

@@ -11,41 +11,41 @@ from natslab._util.text import available_hint, command, join_names
 from natslab.clients.jsapi import JetStreamError
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, flag, switch
-from natslab.commands.common.leader_balance import Balanced, balanced
+from natslab.commands.common.leader_balance import Balanced, balance_leaders
 from natslab.commands.common.leadership import (
-    Lead,
+    Leadership,
     Led,
-    cluster_at,
-    clustered,
-    let_another_lead,
-    look_at,
-    prefer,
-    until,
+    fetch_cluster_info,
+    is_clustered,
+    make_probe,
+    poll_leadership,
+    step_down_body,
+    transfer_leadership,
 )
 from natslab.commands.common.names import pick_stream
-from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.stream.manage import STREAM, info_of, named
-from natslab.commands.stream.report import filtering, matching
+from natslab.commands.stream.manage import STREAM, fetch_stream_info, stream_argument
+from natslab.commands.stream.report import filter_flags, find_streams
 from natslab.errors import CommandError
 
 CLUSTER = STREAM.group("cluster", "c", help="Who leads a stream, and on which servers its replicas are.")
 
-_RAFT = "The stream's replicas agree by RAFT, and one of them leads"
+_RAFT_EXPLANATION = "The stream's replicas agree by RAFT, and one of them leads"
 _NO_REMAP = 10075  # "peer remap failed"
-_SETTLE = 15.0  # seconds for a new replica to catch up with a stream in a lab
+_CATCH_UP_TIMEOUT = 15.0  # seconds for a new replica to catch up with a stream in a lab
 
 
 @CLUSTER.verb(
     "step-down", "stepdown", "sd", "elect", "down", "d",
     example="%js stream cluster step-down ORDERS --preferred n2",
     why=(
-        f"{_RAFT}: it takes the messages and gives them their numbers. The request asks it to let another "
+        f"{_RAFT_EXPLANATION}: it takes the messages and gives them their numbers. The request asks it to let another "
         "lead; the others vote, and what is stored stays."
     ),
     wire=lambda context: [
-        *ask(f"STREAM.LEADER.STEPDOWN.{named(context)}", prefer(context.values["preferred"])),
-        *ask(f"STREAM.INFO.{named(context)}"),
+        *api_request_lines(f"STREAM.LEADER.STEPDOWN.{stream_argument(context)}", step_down_body(context.values["preferred"])),
+        *api_request_lines(f"STREAM.INFO.{stream_argument(context)}"),
     ],
 )  # fmt: skip
 @click.argument("stream", required=False)
@@ -56,15 +56,15 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
         info = await api.call(f"STREAM.INFO.{name}")
-        return await let_another_lead(
+        return await transfer_leadership(
             api,
             f"STREAM.LEADER.STEPDOWN.{name}",
-            look_at(api, f"STREAM.INFO.{name}"),
+            make_probe(api, f"STREAM.INFO.{name}"),
             f"stream {name}",
             preferred,
             f"More replicas: {command('%js stream edit', name, flags='--replicas 3')}",
-            clustered(info),
-            context.election,
+            is_clustered(info),
+            context.election_timeout,
         )
 
 
@@ -72,32 +72,32 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
     "balance",
     example="%js stream cluster balance",
     why=(
-        f"{_RAFT}. Who leads which is asked, and leaders of servers that lead more than others are asked to "
+        f"{_RAFT_EXPLANATION}. Who leads which is asked, and leaders of servers that lead more than others are asked to "
         "let a named server lead."
     ),
     wire=lambda _: [
-        *ask("STREAM.LIST", {"offset": 0}),
+        *api_request_lines("STREAM.LIST", {"offset": 0}),
         "(for each that is to be led by another)",
-        *ask("STREAM.LEADER.STEPDOWN.…", prefer("…")),
+        *api_request_lines("STREAM.LEADER.STEPDOWN.…", step_down_body("…")),
     ],
 )
-@filtering
+@filter_flags
 @switch("--invert", help="the others")
 @flag("--expression", help="for which this is so: 'state.messages > 10'")
 async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
     """Spread the leaders of streams over the servers that have their replicas."""
     async with context.jetstream() as api:
-        streams, _ = await matching(api, flags, invert)
+        streams, _ = await find_streams(api, flags, invert)
         if not streams:
             raise CommandError("No stream matches.", "Which there are: %js stream report")
         names = [s["config"]["name"] for s in streams]
 
         async def move(name: str, target: str) -> None:
             """Ask the leader of stream `name` to step down in favour of server `target`."""
-            await api.call(f"STREAM.LEADER.STEPDOWN.{name}", prefer(target))
+            await api.call(f"STREAM.LEADER.STEPDOWN.{name}", step_down_body(target))
 
-        probes = {n: look_at(api, f"STREAM.INFO.{n}") for n in names}
-        return await balanced("stream", probes, move, context.election)
+        probes = {n: make_probe(api, f"STREAM.INFO.{n}") for n in names}
+        return await balance_leaders("stream", probes, move, context.election_timeout)
 
 
 @CLUSTER.verb(
@@ -105,10 +105,12 @@ async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
     "pr",
     example="%js stream cluster peer-remove ORDERS n3",
     why=(
-        f"{_RAFT}. The meta group is asked to take one of them away and to choose another server, whose "
+        f"{_RAFT_EXPLANATION}. The meta group is asked to take one of them away and to choose another server, whose "
         "replica then gets all messages from the leader."
     ),
-    wire=lambda context: ask(f"STREAM.PEER.REMOVE.{named(context)}", {"peer": context.values["peer"] or "…"}),
+    wire=lambda context: api_request_lines(
+        f"STREAM.PEER.REMOVE.{stream_argument(context)}", {"peer": context.values["peer"] or "…"}
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("peer", required=False)
@@ -119,30 +121,30 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
     A stream with one replica loses its messages: that needs -f.
     """
     async with context.jetstream() as api:
-        before = await info_of(api, stream, context.all)
+        before = await fetch_stream_info(api, stream, context.all)
         name = before.name
-        lead = Lead.of(before.facts.get("cluster") or {})
+        lead = Leadership.from_cluster(before.facts.get("cluster") or {})
         if lead.cluster or peer is None:
-            _check(name, lead, peer, before.state.messages, force)
+            _check_removal(name, lead, peer, before.state.messages, force)
         started = time.monotonic()
         cluster: dict[str, Any] = {}
         try:
             await api.call(f"STREAM.PEER.REMOVE.{name}", {"peer": peer})
         except JetStreamError as e:
-            raise _nowhere(e, name, lead, str(peer)) from None
+            raise _remap_error(e, name, lead, str(peer)) from None
 
-        async def fetch_lead(wait: float) -> Lead:
+        async def fetch_lead(wait: float) -> Leadership:
             """Fetch the stream's cluster info into the enclosing `cluster` and return its leadership."""
             nonlocal cluster
-            cluster = await cluster_at(api, f"STREAM.INFO.{name}", wait)
-            return Lead.of(cluster)
+            cluster = await fetch_cluster_info(api, f"STREAM.INFO.{name}", wait)
+            return Leadership.from_cluster(cluster)
 
-        after = await until(
+        after = await poll_leadership(
             fetch_lead,
-            lambda now: peer not in now.peers and len(now.peers) == len(lead.peers) and _whole(cluster),
-            _SETTLE,
+            lambda now: peer not in now.peers and len(now.peers) == len(lead.peers) and _is_settled(cluster),
+            _CATCH_UP_TIMEOUT,
         )
-    latest = after or Lead.of(cluster)
+    latest = after or Leadership.from_cluster(cluster)
     new = [p for p in latest.peers if p not in lead.peers]
     summary = f"The replica of stream {name} on {peer} was removed"
     if new and after is not None:
@@ -155,7 +157,7 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
     return result
 
 
-def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStreamError:
+def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) -> JetStreamError:
     """Return a clearer error if `error` means that no server can take over the replica, else `error`."""
     if error.code != _NO_REMAP:
         return error
@@ -171,7 +173,7 @@ def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStre
     )
 
 
-def _check(name: str, lead: Lead, peer: str | None, messages: int, force: bool) -> None:
+def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int, force: bool) -> None:
     """Raise CommandError if `peer` has no replica, or has the only copy of messages and `force` is unset."""
     if peer is None:
         raise CommandError("From which server?", available_hint(lead.peers))
@@ -188,7 +190,7 @@ def _check(name: str, lead: Lead, peer: str | None, messages: int, force: bool) 
         )
 
 
-def _whole(cluster: dict[str, Any]) -> bool:
+def _is_settled(cluster: dict[str, Any]) -> bool:
     """Return whether the group has a leader, no pending move, and only replicas that are current."""
     replicas = cluster.get("replicas") or []
     if not cluster.get("leader") or cluster.get("desired"):

@@ -9,7 +9,13 @@ from typing import Any, TypeVar
 import click
 
 from natslab.clients.subject import check_subject
-from natslab.commands.common.config_schema import SOURCE, STREAM, agree, read_config, read_file
+from natslab.commands.common.config_schema import (
+    SOURCE,
+    STREAM,
+    check_no_conflict,
+    parse_config,
+    read_config_file,
+)
 from natslab.commands.common.flags import (
     FILE,
     MESSAGE_SIZE,
@@ -18,8 +24,8 @@ from natslab.commands.common.flags import (
     SIZE,
     Number,
     flag,
-    many,
-    several,
+    multi_flag,
+    split_commas,
     switch,
 )
 from natslab.errors import CommandError
@@ -27,10 +33,10 @@ from natslab.errors import CommandError
 F = TypeVar("F", bound=Callable[..., Any])
 
 _LIMIT = Number(-1)
-_WINDOW = 120 * 10**9  # the server's default, in nanoseconds
+_DUPLICATE_WINDOW = 120 * 10**9  # the server's default, in nanoseconds
 
 
-def _said(name: str, *names: str, help: str) -> Callable[[F], F]:
+def _tristate(name: str, *names: str, help: str) -> Callable[[F], F]:
     """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(
         f"{name}/--no-{name.removeprefix('--')}", *names, default=None, help=help, show_default=False
@@ -40,15 +46,20 @@ def _said(name: str, *names: str, help: str) -> Callable[[F], F]:
 #: Each flag in the order of the CLI's help, with letters for the commands that accept it: a(dd and copy),
 #: e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
-    ("ae", many("--subjects", help="subjects to take; several flags, or with commas or blanks between them")),
+    (
+        "ae",
+        multi_flag(
+            "--subjects", help="subjects to take; several flags, or with commas or blanks between them"
+        ),
+    ),
     ("ae", flag("--description", help="what it is for")),
     ("a", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="where messages are kept")),
     ("ae", flag("--compression", type=click.Choice(["none", "s2"]), help="of the files")),
     ("ae", flag("--replicas", type=NUMBER, help="copies on so many servers")),
-    ("ae", many("--tag", help="on servers with this tag")),
-    ("ae", many("--tags", hidden=True, help="the same as --tag")),
+    ("ae", multi_flag("--tag", help="on servers with this tag")),
+    ("ae", multi_flag("--tags", hidden=True, help="the same as --tag")),
     ("ae", flag("--cluster", help="in this cluster")),
-    ("ae", _said("--ack", help="answer who publishes")),
+    ("ae", _tristate("--ack", help="answer who publishes")),
     (
         "ae",
         flag(
@@ -58,7 +69,7 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
         ),
     ),
     ("ae", flag("--discard", type=click.Choice(["new", "old"]), help="what goes when a limit is reached")),
-    ("ae", _said("--discard-per-subject", help="refuse new ones for each subject by itself")),
+    ("ae", _tristate("--discard-per-subject", help="refuse new ones for each subject by itself")),
     ("a", flag("--first-sequence", type=NUMBER, help="number of the first message")),
     ("ae", flag("--max-age", type=NANOS, help="remove messages that are so old")),
     ("ae", flag("--max-bytes", type=SIZE, help="keep so many bytes")),
@@ -69,25 +80,25 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("ae", flag("--dupe-window", type=NANOS, help="so long a Nats-Msg-Id is remembered")),
     ("ae", flag("--mirror", help="be a copy of this stream")),
     ("e", switch("--no-mirror", help="be a copy no longer")),
-    ("ae", many("--source", "origins", help="copy from this stream too")),
-    ("ae", _said("--allow-batch", help="take atomic batches")),
-    ("ae", _said("--allow-fast", help="take fast batches")),
-    ("ae", _said("--allow-counter", help="be a counter")),
-    ("ae", _said("--allow-rollup", help="take messages that replace all before them")),
-    ("ae", _said("--deny-delete", help="let nobody remove a message")),
-    ("ae", _said("--deny-purge", help="let nobody purge")),
-    ("ae", _said("--allow-direct", help="let any replica answer gets")),
-    ("ae", _said("--allow-mirror-direct", help="let a mirror answer gets")),
-    ("ae", _said("--allow-msg-ttl", help="let a message say how long it is kept")),
-    ("ae", _said("--allow-schedules", help="take messages that are to be sent later")),
+    ("ae", multi_flag("--source", "origins", help="copy from this stream too")),
+    ("ae", _tristate("--allow-batch", help="take atomic batches")),
+    ("ae", _tristate("--allow-fast", help="take fast batches")),
+    ("ae", _tristate("--allow-counter", help="be a counter")),
+    ("ae", _tristate("--allow-rollup", help="take messages that replace all before them")),
+    ("ae", _tristate("--deny-delete", help="let nobody remove a message")),
+    ("ae", _tristate("--deny-purge", help="let nobody purge")),
+    ("ae", _tristate("--allow-direct", help="let any replica answer gets")),
+    ("ae", _tristate("--allow-mirror-direct", help="let a mirror answer gets")),
+    ("ae", _tristate("--allow-msg-ttl", help="let a message say how long it is kept")),
+    ("ae", _tristate("--allow-schedules", help="take messages that are to be sent later")),
     ("ae", flag("--subject-del-markers-ttl", type=NANOS, help="so long a marker tells what went by age")),
     ("ae", flag("--transform-source", help="of these subjects")),
     ("ae", flag("--transform-destination", help="change the subject to this")),
     ("e", switch("--no-transform", help="change no subject")),
-    ("ae", many("--metadata", help="a note, as key:value")),
+    ("ae", multi_flag("--metadata", help="a note, as key:value")),
     ("ae", flag("--republish-source", help="publish again what comes to this subject")),
     ("ae", flag("--republish-destination", help="to this subject")),
-    ("ae", _said("--republish-headers", help="without the payload")),
+    ("ae", _tristate("--republish-headers", help="without the payload")),
     ("e", switch("--no-republish", help="publish nothing again")),
     ("a", flag("--limit-consumer-inactive", type=NANOS, help="consumers go when unused for so long")),
     ("a", flag("--limit-consumer-max-pending", type=_LIMIT, help="unacknowledged messages of a consumer")),
@@ -95,7 +106,7 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
 ]
 
 
-def configuring(verb: str) -> Callable[[F], F]:
+def config_options(verb: str) -> Callable[[F], F]:
     """Return a decorator that adds the stream configuration flags: "a" for add and copy, "e" for edit."""
 
     def declare(run: F) -> F:
@@ -108,7 +119,7 @@ def configuring(verb: str) -> Callable[[F], F]:
 
 
 #: The configuration field of each flag whose value needs no conversion.
-_PLAIN = {
+_FLAG_FIELDS = {
     "description": "description",
     "compression": "compression",
     "replicas": "num_replicas",
@@ -137,13 +148,13 @@ _PLAIN = {
 }
 
 
-def configured(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+def apply_flags(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the stream configuration `base` with the flags that were given applied.
 
     Raises CommandError for contradictory flags.
     """
     config = dict(base)
-    for name, field in _PLAIN.items():
+    for name, field in _FLAG_FIELDS.items():
         if flags.get(name) is not None:
             config[field] = flags[name]
     if flags.get("subjects"):
@@ -161,8 +172,8 @@ def configured(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, A
     if flags.get("ack") is not None:
         config["no_ack"] = not flags["ack"]
     if flags.get("metadata"):
-        config["metadata"] = {**(config.get("metadata") or {}), **metadata_pairs(flags["metadata"])}
-    place(config, flags)
+        config["metadata"] = {**(config.get("metadata") or {}), **parse_metadata(flags["metadata"])}
+    apply_placement(config, flags)
     limits = dict(config.get("consumer_limits") or {})
     for name, field in (
         ("limit_consumer_inactive", "inactive_threshold"),
@@ -172,46 +183,46 @@ def configured(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, A
             limits[field] = flags[name]
     if limits:
         config["consumer_limits"] = limits
-    _origins(config, flags)
-    _moves(config, flags)
+    _apply_sources(config, flags)
+    _apply_transforms(config, flags)
     return config
 
 
-def place(out: dict[str, Any], said: Mapping[str, Any]) -> None:
+def apply_placement(out: dict[str, Any], flags: Mapping[str, Any]) -> None:
     """Update the placement in the stream configuration `out` from the --cluster and --tag flags in `said`.
 
     An empty string removes the cluster or the tags.
     """
     placement = dict(out.get("placement") or {})
-    if texts := (*said.get("tag", ()), *said.get("tags", ())):
-        placement["tags"] = several(texts)
-    if said.get("cluster") is not None:
-        placement["cluster"] = said["cluster"]
+    if texts := (*flags.get("tag", ()), *flags.get("tags", ())):
+        placement["tags"] = split_commas(texts)
+    if flags.get("cluster") is not None:
+        placement["cluster"] = flags["cluster"]
     placement = {field: value for field, value in placement.items() if value}
     if placement or "placement" in out:
         out["placement"] = placement or None
 
 
-def but_metadata(config: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+def drop_replaced_metadata(config: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the configuration, without its metadata if --metadata was given to replace it."""
     return {k: v for k, v in config.items() if k != "metadata" or not flags.get("metadata")}
 
 
-def _origins(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
+def _apply_sources(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
     """Set or remove the mirror and set the sources in `config` from the flags. Raises CommandError."""
     if flags.get("mirror") and flags.get("origins"):
         raise CommandError("A stream is a mirror or has sources, not both.", "Use --mirror or --source.")
     if flags.get("mirror") and flags.get("no_mirror"):
         raise CommandError("--mirror and --no-mirror contradict each other.", "Use one of them.")
     if flags.get("mirror"):
-        [config["mirror"]] = origins([flags["mirror"]])
+        [config["mirror"]] = parse_sources([flags["mirror"]])
     if flags.get("no_mirror"):
         config.pop("mirror", None)
     if flags.get("origins"):
-        config["sources"] = origins(flags["origins"])
+        config["sources"] = parse_sources(flags["origins"])
 
 
-def origins(texts: Iterable[str]) -> list[dict[str, Any]]:
+def parse_sources(texts: Iterable[str]) -> list[dict[str, Any]]:
     """Parse --source or --mirror values, each stream names or a JSON object, into source configurations.
 
     Raises CommandError for invalid JSON or JSON without a name.
@@ -219,15 +230,15 @@ def origins(texts: Iterable[str]) -> list[dict[str, Any]]:
     sources: list[dict[str, Any]] = []
     for text in texts:
         if text.lstrip().startswith("{"):
-            sources.append(read_config(text, SOURCE, "source"))
+            sources.append(parse_config(text, SOURCE, "source"))
             if not sources[-1].get("name"):
                 raise CommandError("The JSON of a source names no stream.", 'Write {"name": "ORDERS", …}')
         else:
-            sources += [{"name": name} for name in several([text])]
+            sources += [{"name": name} for name in split_commas([text])]
     return sources
 
 
-def _moves(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
+def _apply_transforms(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
     """Set or remove the subject transform and republish settings in `config` from the flags.
 
     Raises CommandError for contradictory or incomplete flags.
@@ -255,7 +266,7 @@ def _moves(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
         config["republish"] = {**config["republish"], "headers_only": flags["republish_headers"]}
 
 
-def metadata_pairs(texts: tuple[str, ...]) -> dict[str, str]:
+def parse_metadata(texts: tuple[str, ...]) -> dict[str, str]:
     """Parse --metadata values, each `key:value` or `key=value`, into a dict. Raises CommandError."""
     metadata = {}
     for text in texts:
@@ -267,7 +278,7 @@ def metadata_pairs(texts: tuple[str, ...]) -> dict[str, str]:
     return metadata
 
 
-def given(body: str | None, config: Path | None) -> dict[str, Any]:
+def read_given_config(body: str | None, config: Path | None) -> dict[str, Any]:
     """Return the stream configuration in the cell body or the --config file; {} if there is neither.
 
     Raises CommandError if there are both or it is invalid.
@@ -277,20 +288,20 @@ def given(body: str | None, config: Path | None) -> dict[str, Any]:
             "There is a configuration in the cell body and one in --config.", "Use one of them."
         )
     if body is not None:
-        return read_config(body, STREAM, "stream")
-    return read_file(config, STREAM, "stream") if config is not None else {}
+        return parse_config(body, STREAM, "stream")
+    return read_config_file(config, STREAM, "stream") if config is not None else {}
 
 
-def wanted(stream: str | None, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
+def build_config(stream: str | None, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
     """Return the full configuration for `stream add`, from the name, the cell body and the flags.
 
     The nats CLI's defaults are added unless --config is given. Raises CommandError if the name is missing or
     the names conflict.
     """
-    base = given(body, flags.get("config"))
-    config = configured(base, flags)
+    base = read_given_config(body, flags.get("config"))
+    config = apply_flags(base, flags)
     if body is not None:
-        agree(base, config, STREAM)
+        check_no_conflict(base, config, STREAM)
     if stream is not None and config.get("name", stream) != stream:
         raise CommandError(
             f"The line names the stream {stream} and the configuration {config['name']}.",
@@ -303,11 +314,13 @@ def wanted(stream: str | None, body: str | None, flags: Mapping[str, Any]) -> di
     if flags.get("config") is None:
         config.setdefault("allow_direct", True)
         if config.get("sources"):  # the server has no default for streams with sources
-            config.setdefault("duplicate_window", min(config.get("max_age") or _WINDOW, _WINDOW))
+            config.setdefault(
+                "duplicate_window", min(config.get("max_age") or _DUPLICATE_WINDOW, _DUPLICATE_WINDOW)
+            )
     return {"name": stream if stream is not None else config["name"], **config}
 
 
-def check(config: Mapping[str, Any]) -> None:
+def check_config(config: Mapping[str, Any]) -> None:
     """Raise CommandError for a stream configuration that the server would reject with a vaguer message."""
     for subject in config.get("subjects") or []:
         check_subject(subject, wildcards=True)
@@ -330,7 +343,7 @@ def check(config: Mapping[str, Any]) -> None:
         )
 
 
-def odd_limits(config: Mapping[str, Any]) -> list[str]:
+def limit_warnings(config: Mapping[str, Any]) -> list[str]:
     """Return a warning for each stream limit that a smaller overall limit makes unreachable."""
     notes = []
     msg_size, max_bytes = int(config.get("max_msg_size") or -1), int(config.get("max_bytes") or -1)
@@ -344,7 +357,7 @@ def odd_limits(config: Mapping[str, Any]) -> list[str]:
     return notes
 
 
-FILE_OF_CONFIG = flag(
+CONFIG_FILE = flag(
     "--config",
     type=FILE,
     help="take the configuration from this YAML or JSON file, or from what info --json said",

@@ -15,10 +15,10 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.clients.jsapi import Api
-from natslab.commands.common.results import counted
+from natslab.commands.common.results import pluralize
 
 
-async def subjects_of(api: Api, stream: str, filter: str) -> dict[str, int]:
+async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, int]:
     """Return the number of messages per subject that matches `filter`, fetched in pages of 100,000."""
     counts: dict[str, int] = {}
     while True:
@@ -31,7 +31,7 @@ async def subjects_of(api: Api, stream: str, filter: str) -> dict[str, int]:
             return counts
 
 
-async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
+async def describe_loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
     """Describe which messages would be deleted by updating a stream (info `before`) to `wanted`.
 
     Returns a phrase such as "7 of 8 messages (max_msgs 1)", or "" if none would be.
@@ -44,22 +44,24 @@ async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -
     if wanted.get("discard", "old") == "old":
         max_msgs, max_bytes = int(wanted.get("max_msgs") or -1), int(wanted.get("max_bytes") or -1)
         if 0 < max_msgs < stored:
-            losses.append(f"{stored - max_msgs:,} of {counted(stored, 'message')} (max_msgs {max_msgs})")
+            losses.append(f"{stored - max_msgs:,} of {pluralize(stored, 'message')} (max_msgs {max_msgs})")
         if 0 < max_bytes < state["bytes"]:
             losses.append(
                 f"the oldest messages until at most {format_size(max_bytes)} of {format_size(state['bytes'])} are left"
             )
     per_subject, old = (int(c.get("max_msgs_per_subject") or -1) for c in (wanted, config))
     if per_subject > 0 and (old <= 0 or per_subject < old):
-        counts = await subjects_of(api, config["name"], ">")
+        counts = await fetch_subject_counts(api, config["name"], ">")
         if excess := sum(max(0, n - per_subject) for n in counts.values()):
-            losses.append(f"{excess:,} of {counted(stored, 'message')} (max_msgs_per_subject {per_subject})")
+            losses.append(
+                f"{excess:,} of {pluralize(stored, 'message')} (max_msgs_per_subject {per_subject})"
+            )
     age, old_age = int(wanted.get("max_age") or 0), int(config.get("max_age") or 0)
-    if age > 0 and (not old_age or age < old_age) and _age(state["first_ts"]) > age:
+    if age > 0 and (not old_age or age < old_age) and _nanos_since(state["first_ts"]) > age:
         losses.append(f"every message older than {format_ns(age)} (max_age)")
     return " and ".join(losses)
 
 
-def _age(timestamp: str) -> int:
+def _nanos_since(timestamp: str) -> int:
     """Return the nanoseconds that have passed since an RFC 3339 timestamp."""
     return round((time.time() - unix_time(timestamp)) * 1e9)

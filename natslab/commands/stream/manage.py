@@ -13,9 +13,9 @@ from natslab._util.text import command, format_count, format_size, join_names, q
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.config_schema import STREAM as FIELDS
-from natslab.commands.common.config_schema import agree
+from natslab.commands.common.config_schema import check_no_conflict
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE, FORCE, JSON, NUMBER, flag, need_force, switch
+from natslab.commands.common.flags import FILE, FORCE, JSON, NUMBER, flag, require_force, switch
 from natslab.commands.common.info import (
     STREAM_INFO,
     Change,
@@ -23,37 +23,45 @@ from natslab.commands.common.info import (
     Names,
     StreamInfo,
     StreamState,
-    changes,
-    difference,
+    diff_configs,
+    format_diff,
 )
-from natslab.commands.common.names import among_all, check_name, is_internal, pick_stream, unshown
-from natslab.commands.common.protocol_lines import ask, value_of
-from natslab.commands.common.registry import NATS, impossible
-from natslab.commands.common.replication import NEW, SOON, calm, made_of
-from natslab.commands.common.results import Result, Text, counted, one_line
+from natslab.commands.common.names import (
+    all_streams_flag,
+    check_name,
+    hidden_streams_note,
+    is_internal,
+    pick_stream,
+)
+from natslab.commands.common.protocol_lines import api_request_lines, format_argument
+from natslab.commands.common.registry import NATS, refuse
+from natslab.commands.common.replication import CREATE_WAIT, PUBLISH_WAIT, create_stream, wait_for_replicas
+from natslab.commands.common.results import Result, Text, one_line, pluralize
 from natslab.commands.stream import offline
 from natslab.commands.stream.config_flags import (
-    FILE_OF_CONFIG,
-    but_metadata,
-    check,
-    configured,
-    configuring,
-    given,
-    odd_limits,
-    wanted,
+    CONFIG_FILE,
+    apply_flags,
+    build_config,
+    check_config,
+    config_options,
+    drop_replaced_metadata,
+    limit_warnings,
+    read_given_config,
 )
-from natslab.commands.stream.loss import loss, subjects_of
+from natslab.commands.stream.loss import describe_loss, fetch_subject_counts
 from natslab.errors import CommandError, Timeout
 from natslab.servers.process.disk import write
 
 STREAM = NATS.group(
-    "stream", "str", "st", "ms", "s", help="Streams: what JetStream stores.", shared=among_all
+    "stream", "str", "st", "ms", "s", help="Streams: what JetStream stores.", shared=all_streams_flag
 )
 
 ALL = switch("--all", "-a", help="also the streams of buckets")
 DRY_RUN = switch("--dry-run", help="show the request and do nothing")
 
-_INFO = "The server that leads the stream tells how it is configured and what it holds, in one answer."
+_INFO_EXPLANATION = (
+    "The server that leads the stream tells how it is configured and what it holds, in one answer."
+)
 
 
 class Request(Result):
@@ -66,34 +74,38 @@ class Request(Result):
 
     def text(self) -> str:
         """Return a dry-run notice, the request's subject and its body as JSON."""
-        return f"Nothing was done (dry run). The request would be:\n\n{self.subject}\n{_indented(self.body)}"
+        return (
+            f"Nothing was done (dry run). The request would be:\n\n{self.subject}\n{_format_json(self.body)}"
+        )
 
     def json(self) -> Any:
         """Return a dict with the request's "subject" and its body under "request"."""
         return {"subject": self.subject, "request": self.body}
 
 
-def named(context: Context) -> str:
+def stream_argument(context: Context) -> str:
     """Return the command's stream argument, or a placeholder, for `--explain`."""
-    return value_of(context, "stream")
+    return format_argument(context, "stream")
 
 
-def _indented(body: Mapping[str, Any]) -> str:
+def _format_json(body: Mapping[str, Any]) -> str:
     """Return the request body as indented JSON text."""
     return json_text(body)
 
 
-async def info_of(api: Api, name: str | None, all: bool = False, **options: Any) -> StreamInfo:
+async def fetch_stream_info(api: Api, name: str | None, all: bool = False, **options: Any) -> StreamInfo:
     """Fetch the info of stream `name`, or of the only stream if that is None; raise if there is none.
 
     `all` is passed to `pick_stream`, and `options` form the body of the request.
     """
     stream = await pick_stream(api, name, all)
     subject = f"STREAM.INFO.{stream}"
-    return StreamInfo(await calm(api, subject, await api.call(subject, options or None), SOON))
+    return StreamInfo(
+        await wait_for_replicas(api, subject, await api.call(subject, options or None), PUBLISH_WAIT)
+    )
 
 
-async def found(api: Api, name: str) -> dict[str, Any] | None:
+async def find_stream(api: Api, name: str) -> dict[str, Any] | None:
     """Fetch the raw info of stream `name`, or return None if it does not exist."""
     try:
         return await api.call(f"STREAM.INFO.{name}")
@@ -103,11 +115,11 @@ async def found(api: Api, name: str) -> dict[str, Any] | None:
         raise
 
 
-def _add_wire(context: Context) -> list[str]:
+def _explain_add(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that look up the stream and then create it."""
-    config = wanted(context.values["stream"], context.body, context.values)
+    config = build_config(context.values["stream"], context.body, context.values)
     name = one_line(config["name"])
-    return [*ask(f"STREAM.INFO.{name}"), *ask(f"STREAM.CREATE.{name}", config)]
+    return [*api_request_lines(f"STREAM.INFO.{name}"), *api_request_lines(f"STREAM.CREATE.{name}", config)]
 
 
 @STREAM.verb(
@@ -121,13 +133,13 @@ def _add_wire(context: Context) -> list[str]:
         "published it, and gives each a sequence. The request names the configuration; a stream of that name "
         "that is configured in another way is refused, and a cell body updates it, all or nothing."
     ),
-    wire=_add_wire,
+    wire=_explain_add,
 )
 @click.argument("stream", required=False)
-@FILE_OF_CONFIG
+@CONFIG_FILE
 @switch("--validate", help="only check the configuration")
 @flag("--output", type=FILE, help="write the configuration to this file and do nothing else")
-@configuring("a")
+@config_options("a")
 @JSON
 @switch("--defaults", help="accepted: what is not said is as the CLI's default")
 @switch("--force", "-f", help="change a stream that is there, also when messages go by it")
@@ -142,10 +154,10 @@ async def add(
     configuration from the cell body and changes a stream that is there to be exactly like this: what changed
     is shown; a field that cannot change refuses all of it, and so does one by which messages go, without -f.
     """
-    config = wanted(stream, context.body, flags)
+    config = build_config(stream, context.body, flags)
     name = check_name(config["name"], "stream")
-    check(config)
-    if context.body is None and flags["config"] is None and not _fed(config):
+    check_config(config)
+    if context.body is None and flags["config"] is None and not _has_input(config):
         raise CommandError(
             f"stream add {name} does not say which messages it takes.",
             f"Name subjects: --subjects {quoted(name.lower() + '.>')}; "
@@ -154,55 +166,55 @@ async def add(
     if validate:
         return Text(f"The configuration of stream {name} can be read", valid=True, config=config)
     if output is not None:
-        write(output, _indented(config) + "\n")
+        write(output, _format_json(config) + "\n")
         return Text(f"The configuration of stream {name} was written to {output}", file=str(output))
     if dry_run:
         return Request(f"$JS.API.STREAM.CREATE.{name}", config)
     async with context.jetstream() as api:
-        before = await found(api, name)
+        before = await find_stream(api, name)
         if before is not None and (force or context.body is not None):
-            return await update(api, before, config, force)
-        result = StreamInfo(await made_of(api, config))  # fails if it exists with another configuration
+            return await update_stream(api, before, config, force)
+        result = StreamInfo(await create_stream(api, config))  # fails if it exists with another configuration
         if before is not None:
             return Change(f"Stream {name}", result.facts, {}, FIELDS, STREAM_INFO)
         result.heading = f"Stream {name} was created"
-        await _remark(api, result, bool(config.get("subjects")))
+        await _add_creation_notes(api, result, bool(config.get("subjects")))
         return result
 
 
-def _fed(config: Mapping[str, Any]) -> bool:
+def _has_input(config: Mapping[str, Any]) -> bool:
     """Return whether the configuration has subjects, a mirror or sources."""
     return any(config.get(field) for field in ("subjects", "mirror", "sources"))
 
 
-async def _remark(api: Api, result: StreamInfo, has_subjects: bool) -> None:
+async def _add_creation_notes(api: Api, result: StreamInfo, has_subjects: bool) -> None:
     """Add notes to a new stream's `result` on likely mistakes.
 
     These are unreachable limits, a subject that defaulted to the stream's name, and missing source streams.
     """
     config = result.config
-    result.warn(*odd_limits(result.facts["config"]))
+    result.warn(*limit_warnings(result.facts["config"]))
     if config.subjects == [result.name] and not has_subjects:
         result.notes.append(
             f"it takes messages to the subject {one_line(result.name)} only; --subjects says others."
         )
     sources = [config.mirror] if config.get("mirror") else config.sources
     for source in sources:
-        if not source.get("external") and await found(api, source.name) is None:
+        if not source.get("external") and await find_stream(api, source.name) is None:
             result.warn(f"there is no stream {one_line(source.name)} yet; nothing comes until there is.")
 
 
-async def update(api: Api, before: dict[str, Any], wanted: dict[str, Any], force: bool) -> Change:
+async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any], force: bool) -> Change:
     """Update the stream whose info is `before` to the configuration `wanted`; return the differences.
 
     Nothing is sent if nothing would change. Raises CommandError if messages would be deleted and `force` is
     unset, and JetStreamError, with the requested changes in its hint, if the server refuses.
     """
     name = wanted["name"]
-    requested = changes(before["config"], _server_filled(before["config"], wanted), FIELDS)
+    requested = diff_configs(before["config"], _with_server_defaults(before["config"], wanted), FIELDS)
     if not requested:
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
-    if not force and (lost := await loss(api, before, wanted)):
+    if not force and (lost := await describe_loss(api, before, wanted)):
         raise CommandError(
             f"This would remove {lost} from stream {name} for good.",
             "Nothing was done. To do it, write the line again with -f",
@@ -212,32 +224,32 @@ async def update(api: Api, before: dict[str, Any], wanted: dict[str, Any], force
     except JetStreamError as e:
         if e.code not in (10052, 10055, 10061, 10069):
             raise
-        fields = "; ".join(text.strip() for text in difference(requested, FIELDS))
+        fields = "; ".join(text.strip() for text in format_diff(requested, FIELDS))
         reason = e.description.removeprefix("stream configuration update ").rstrip(".")
         e.what = f"Stream {name} stays as it is, because the server refuses: {reason} (error {e.code})."
         e.hint = f"Asked for: {fields}. Leave out what cannot change, or remove the stream and make it anew."
         e.args = (e.what, e.hint)
         raise
-    diff = changes(before["config"], after["config"], FIELDS)
+    diff = diff_configs(before["config"], after["config"], FIELDS)
     if "num_replicas" in diff:
         replicas = int(after["config"].get("num_replicas") or 1)
-        after = await calm(api, f"STREAM.INFO.{name}", after, NEW, replicas)
+        after = await wait_for_replicas(api, f"STREAM.INFO.{name}", after, CREATE_WAIT, replicas)
     result = Change(f"Stream {name}", after, diff, FIELDS, STREAM_INFO)
     if any(field.startswith("max_") for field in diff):
-        result.warn(*odd_limits(after["config"]))
+        result.warn(*limit_warnings(after["config"]))
     return result
 
 
 #: The server's non-empty defaults for omitted fields; None stands for the current value.
-_FILLED = {"num_replicas": 1, "duplicate_window": None, "max_consumers": -1}
+_SERVER_DEFAULTS = {"num_replicas": 1, "duplicate_window": None, "max_consumers": -1}
 
 
-def _server_filled(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
+def _with_server_defaults(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of `wanted` with the defaults that the server fills in when updating from `before`."""
     config = {**wanted}
-    for field, value in _FILLED.items():
+    for field, value in _SERVER_DEFAULTS.items():
         config.setdefault(field, before.get(field) if value is None else value)
-    if not _fed(config):
+    if not _has_input(config):
         config["subjects"] = [config["name"]]
     return config
 
@@ -249,7 +261,7 @@ def _server_filled(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict
     example="%js stream ls",
     records="",
     why="One request, answered in pages with the info of every stream.",
-    wire=lambda _: ask("STREAM.LIST", {"offset": 0}),
+    wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @flag("--subject", help="only those that take messages to this subject")
 @switch("--names", "-n", help="only the names")
@@ -263,15 +275,15 @@ async def ls(context: Context, subject: str | None, names: bool, all: bool) -> L
     visible = [s for s in streams if all or names or not is_internal(s["config"]["name"])]
     empty = "There is no stream" + (f" that takes {subject}" if subject else "")
     empty = "No stream answers" if unavailable else empty
-    result = Names([s["config"]["name"] for s in visible], empty) if names else table(visible, empty)
+    result = Names([s["config"]["name"] for s in visible], empty) if names else stream_listing(visible, empty)
     hidden = len(streams) - len(visible)
     if hidden:
-        result.notes.append(unshown(hidden))
-    result.warn(*not_there(unavailable))
+        result.notes.append(hidden_streams_note(hidden))
+    result.warn(*leaderless_notes(unavailable))
     return result
 
 
-def table(streams: list[dict[str, Any]], empty: str) -> Listing:
+def stream_listing(streams: list[dict[str, Any]], empty: str) -> Listing:
     """Return the table of `stream ls` for these stream infos; `empty` is shown if there are none."""
     return Listing(
         "",
@@ -304,7 +316,7 @@ async def list_streams(
     return sorted(streams, key=lambda s: str(s["config"]["name"]))
 
 
-def not_there(names: list[str]) -> list[str]:
+def leaderless_notes(names: list[str]) -> list[str]:
     """Return a list with one note that names the streams without a leader; [] if there are none."""
     if not names:
         return []
@@ -318,8 +330,8 @@ def not_there(names: list[str]) -> list[str]:
     "i",
     example="%js stream info ORDERS",
     records="",
-    why=_INFO,
-    wire=lambda context: ask(f"STREAM.INFO.{named(context)}"),
+    why=_INFO_EXPLANATION,
+    wire=lambda context: api_request_lines(f"STREAM.INFO.{stream_argument(context)}"),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -328,7 +340,7 @@ def not_there(names: list[str]) -> list[str]:
 async def info(context: Context, stream: str | None, state: bool, no_select: bool) -> Result:
     """Show how a stream is configured and what it holds."""
     async with context.jetstream() as api:
-        result = await info_of(api, stream, context.all)
+        result = await fetch_stream_info(api, stream, context.all)
     return StreamState(result) if state else result
 
 
@@ -336,8 +348,8 @@ async def info(context: Context, stream: str | None, state: bool, no_select: boo
     "state",
     example="%js stream state ORDERS",
     records="",
-    why=_INFO,
-    wire=lambda context: ask(f"STREAM.INFO.{named(context)}"),
+    why=_INFO_EXPLANATION,
+    wire=lambda context: api_request_lines(f"STREAM.INFO.{stream_argument(context)}"),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -345,7 +357,7 @@ async def info(context: Context, stream: str | None, state: bool, no_select: boo
 async def state(context: Context, stream: str | None, no_select: bool) -> StreamState:
     """Show what a stream holds."""
     async with context.jetstream() as api:
-        result = await info_of(api, stream, context.all)
+        result = await fetch_stream_info(api, stream, context.all)
     return StreamState(result)
 
 
@@ -363,8 +375,8 @@ class SubjectCounts(Listing):
     example="%js stream subjects ORDERS 'orders.eu.>'",
     records="",
     why="With a filter in the request, the info says how many messages each subject has.",
-    wire=lambda context: ask(
-        f"STREAM.INFO.{named(context)}", {"subjects_filter": context.values["filter"] or ">"}
+    wire=lambda context: api_request_lines(
+        f"STREAM.INFO.{stream_argument(context)}", {"subjects_filter": context.values["filter"] or ">"}
     ),
 )
 @click.argument("stream", required=False)
@@ -381,7 +393,7 @@ async def subjects(
 ) -> Listing:
     """List the subjects of a stream's messages, and how many messages each has."""
     async with context.jetstream() as api:
-        counts = await subjects_of(api, await pick_stream(api, stream, context.all), filter)
+        counts = await fetch_subject_counts(api, await pick_stream(api, stream, context.all), filter)
     rows = sorted(counts.items())
     if sort in ("messages", "count"):
         rows.sort(key=lambda row: -row[1])
@@ -399,10 +411,13 @@ async def subjects(
     )
 
 
-def _update_wire(context: Context, changed: Mapping[str, Any]) -> list[str]:
+def _explain_update(context: Context, changed: Mapping[str, Any]) -> list[str]:
     """Return the protocol lines, for `--explain`, that read a stream's info and update `changed` fields."""
-    name = named(context)
-    return [*ask(f"STREAM.INFO.{name}"), *ask(f"STREAM.UPDATE.{name}", {"…": "…", **changed})]
+    name = stream_argument(context)
+    return [
+        *api_request_lines(f"STREAM.INFO.{name}"),
+        *api_request_lines(f"STREAM.UPDATE.{name}", {"…": "…", **changed}),
+    ]
 
 
 @STREAM.verb(
@@ -415,16 +430,16 @@ def _update_wire(context: Context, changed: Mapping[str, Any]) -> list[str]:
         "changed. Some fields cannot change while a stream lives: then nothing does. Smaller limits remove "
         "messages at once."
     ),
-    wire=lambda context: _update_wire(
-        context, configured(given(context.body, context.values["config"]), context.values)
+    wire=lambda context: _explain_update(
+        context, apply_flags(read_given_config(context.body, context.values["config"]), context.values)
     ),
 )
 @click.argument("stream", required=False)
-@FILE_OF_CONFIG
+@CONFIG_FILE
 @FORCE
 @switch("--interactive", "-i", help="not possible: there is no editor behind the magic")
 @switch("--dry-run", help="show what would change and do nothing")
-@configuring("e")
+@config_options("e")
 @JSON
 async def edit(
     context: Context, stream: str | None, config: Path | None, force: bool, interactive: bool, dry_run: bool,
@@ -432,10 +447,10 @@ async def edit(
 ) -> Result:  # fmt: skip
     """Change fields of a stream; the others stay."""
     if interactive:
-        impossible(
+        refuse(
             "There is no editor behind the magic.", "Say what is to change with flags, or in the cell body."
         )
-    fields = given(context.body, config)
+    fields = read_given_config(context.body, config)
     async with context.jetstream() as api:
         name = await pick_stream(api, stream or fields.get("name"), context.all)
         before = await api.call(f"STREAM.INFO.{name}")
@@ -446,13 +461,13 @@ async def edit(
                 "The list of subjects is empty, and the server would take the stream's name instead.",
                 "Name one, or leave the field out: subjects: ['orders.>']",
             )
-        wanted = configured({**but_metadata(before["config"], flags), **fields}, flags)
+        wanted = apply_flags({**drop_replaced_metadata(before["config"], flags), **fields}, flags)
         if context.body is not None:
-            agree(fields, wanted, FIELDS)
-        check(wanted)
+            check_no_conflict(fields, wanted, FIELDS)
+        check_config(wanted)
         if dry_run:
-            diff = changes(before["config"], wanted, FIELDS)
-            lines = "\n".join(difference(diff, FIELDS))
+            diff = diff_configs(before["config"], wanted, FIELDS)
+            lines = "\n".join(format_diff(diff, FIELDS))
             planned = Text(
                 f"Nothing was done (dry run). This would change:\n\n{lines}" if diff
                 else "Nothing was done (dry run), and nothing would change",
@@ -460,7 +475,7 @@ async def edit(
             )  # fmt: skip
             planned.exits(int(bool(diff)))
             return planned
-        return await update(api, before, wanted, force)
+        return await update_stream(api, before, wanted, force)
 
 
 @STREAM.verb(
@@ -469,7 +484,7 @@ async def edit(
     "del",
     example="%js stream rm ORDERS -f",
     why="The server forgets the stream with its messages and consumers. There is no way back.",
-    wire=lambda context: ask(f"STREAM.DELETE.{named(context)}"),
+    wire=lambda context: api_request_lines(f"STREAM.DELETE.{stream_argument(context)}"),
 )
 @click.argument("stream", required=False)
 @FORCE
@@ -478,17 +493,17 @@ async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -
     """Remove a stream with its messages and consumers; with -f also one whose servers are lost."""
     async with context.jetstream() as api:
         try:
-            before = await info_of(api, stream, context.all)
+            before = await fetch_stream_info(api, stream, context.all)
         except (Timeout, JetStreamError) as e:
-            if stream and force and not dry_run and await offline.removed(api, stream, e):
+            if stream and force and not dry_run and await offline.delete_if_offline(api, stream, e):
                 return Text(f"Stream {stream} did not answer, and was removed", stream=stream)
             raise
         name = before.name
         if dry_run:
             return Request(f"$JS.API.STREAM.DELETE.{name}", {})
         n, c = before.state.messages, before.state.consumer_count
-        contents = f"{counted(n, 'message')} and {counted(c, 'consumer')}"
-        need_force(
+        contents = f"{pluralize(n, 'message')} and {pluralize(c, 'consumer')}"
+        require_force(
             force,
             f"rm would remove stream {name} with {contents} for good.",
             command("%js stream rm", name, flags="-f"),
@@ -497,7 +512,7 @@ async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -
     return Text(f"Stream {name} was removed", stream=name, messages=n, consumers=c)
 
 
-def _purged(subject: str | None, seq: int | None, keep: int | None, **_: Any) -> dict[str, Any]:
+def _purge_body(subject: str | None, seq: int | None, keep: int | None, **_: Any) -> dict[str, Any]:
     """Return the body of a purge request with those of filter, seq and keep that are given."""
     body = {"filter": subject, "seq": seq, "keep": keep}
     return {k: v for k, v in body.items() if v is not None}
@@ -510,7 +525,9 @@ def _purged(subject: str | None, seq: int | None, keep: int | None, **_: Any) ->
         "Messages are removed and the stream stays. Its sequence goes on where it was, so that a number is "
         "never given twice."
     ),
-    wire=lambda context: ask(f"STREAM.PURGE.{named(context)}", _purged(**context.values)),
+    wire=lambda context: api_request_lines(
+        f"STREAM.PURGE.{stream_argument(context)}", _purge_body(**context.values)
+    ),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -528,9 +545,9 @@ async def purge(
         raise CommandError("--seq and --keep are two ways to say what stays.", "Use one of them.")
     if subject is not None:
         check_subject(subject, wildcards=True)
-    body = _purged(subject, seq, keep)
+    body = _purge_body(subject, seq, keep)
     async with context.jetstream() as api:
-        before = await info_of(api, stream, context.all)
+        before = await fetch_stream_info(api, stream, context.all)
         name = before.name
         if dry_run:
             return Request(f"$JS.API.STREAM.PURGE.{name}", body)
@@ -542,21 +559,23 @@ async def purge(
                 f", {before.state.messages:,} in all," if not body else "",
             ]
         )
-        need_force(
-            force, f"purge would remove {target}{extent} of stream {name} for good.", f"%js {_again(context)}"
+        require_force(
+            force,
+            f"purge would remove {target}{extent} of stream {name} for good.",
+            f"%js {_with_force_flag(context)}",
         )
         response = await api.call(f"STREAM.PURGE.{name}", body)
-        after = await info_of(api, name)
+        after = await fetch_stream_info(api, name)
     result = StreamState(after)
     result.facts["purged"] = response.get("purged", 0)
     verb = "was" if result.purged == 1 else "were"
-    result.heading = f"{counted(result.purged, 'message')} of stream {name} {verb} removed"
+    result.heading = f"{pluralize(result.purged, 'message')} of stream {name} {verb} removed"
     if subject and not result.purged:
         result.notes.append(f"nothing was there on {one_line(subject)}.")
     return result
 
 
-def _again(context: Context) -> str:
+def _with_force_flag(context: Context) -> str:
     """Return the command as it was typed, without the leading `nats` and with `-f` added."""
     flags, dashes, names = context.text.removeprefix("nats ").strip().partition(" -- ")
     return f"{flags} -f{dashes}{names}"  # only names may follow --
@@ -566,7 +585,9 @@ def _again(context: Context) -> str:
     "rmm",
     example="%js stream rmm ORDERS 7 -f",
     why="One message is removed. Its sequence stays empty: a gap.",
-    wire=lambda context: ask(f"STREAM.MSG.DELETE.{named(context)}", {"seq": context.values["id"]}),
+    wire=lambda context: api_request_lines(
+        f"STREAM.MSG.DELETE.{stream_argument(context)}", {"seq": context.values["id"]}
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("id", required=False, type=NUMBER)
@@ -593,7 +614,7 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
                 e.args = (e.what, e.hint)
             raise
         subject = one_line(message["subject"], 60)
-        need_force(
+        require_force(
             force,
             f"rmm would remove message {id} ({subject}) of stream {name} for good.",
             command("%js stream rmm", name, id, flags="-f"),
@@ -602,11 +623,14 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
     return Text(f"Message {id} of stream {name} was removed", stream=name, seq=id)
 
 
-def _copy_wire(context: Context) -> list[str]:
+def _explain_copy(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that read the source's info and create the copy."""
-    source, destination = value_of(context, "source"), value_of(context, "destination")
-    config = configured({"name": context.values["destination"], "…": "…"}, context.values)
-    return [*ask(f"STREAM.INFO.{source}"), *ask(f"STREAM.CREATE.{destination}", config)]
+    source, destination = format_argument(context, "source"), format_argument(context, "destination")
+    config = apply_flags({"name": context.values["destination"], "…": "…"}, context.values)
+    return [
+        *api_request_lines(f"STREAM.INFO.{source}"),
+        *api_request_lines(f"STREAM.CREATE.{destination}", config),
+    ]
 
 
 @STREAM.verb(
@@ -614,32 +638,32 @@ def _copy_wire(context: Context) -> list[str]:
     "cp",
     example="%js stream copy ORDERS COPY --subjects 'c.>'",
     why="The configuration of one stream makes another; messages are not copied.",
-    wire=_copy_wire,
+    wire=_explain_copy,
 )
 @click.argument("source")
 @click.argument("destination")
-@configuring("a")
+@config_options("a")
 @JSON
 @DRY_RUN
 async def copy(context: Context, source: str, destination: str, dry_run: bool, **flags: Any) -> Result:
     """Make a stream with the configuration of another one; its messages are not copied."""
     check_name(destination, "stream")
     async with context.jetstream() as api:
-        config = (await info_of(api, source)).facts["config"]
+        config = (await fetch_stream_info(api, source)).facts["config"]
         base = {k: v for k, v in config.items() if k != "name"}
         metadata = {k: v for k, v in (base.pop("metadata", None) or {}).items() if not k.startswith("_nats.")}
         base.pop("sealed", None)
         base |= {"name": destination, **({"metadata": metadata} if metadata else {})}
-        wanted = configured(but_metadata(base, flags), flags)
-        check(wanted)
+        wanted = apply_flags(drop_replaced_metadata(base, flags), flags)
+        check_config(wanted)
         if dry_run:
             return Request(f"$JS.API.STREAM.CREATE.{destination}", wanted)
-        if await found(api, destination) is not None:
+        if await find_stream(api, destination) is not None:
             raise CommandError(
                 f"Stream {destination} is there already.",
                 f"Take another name, or change it: %js stream edit {quoted(destination)}",
             )
-        result = StreamInfo(await made_of(api, wanted))
+        result = StreamInfo(await create_stream(api, wanted))
     result.heading = f"Stream {destination} was created"
     return result
 
@@ -648,7 +672,7 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
     "seal",
     example="%js stream seal ORDERS -f",
     why="An update that says sealed: from then on nothing is added, changed or removed.",
-    wire=lambda context: _update_wire(context, {"sealed": True}),
+    wire=lambda context: _explain_update(context, {"sealed": True}),
 )
 @click.argument("stream")
 @FORCE
@@ -656,15 +680,15 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
 async def seal(context: Context, stream: str, force: bool, dry_run: bool) -> Result:
     """Close a stream for ever: nothing is added, changed or removed any more."""
     async with context.jetstream() as api:
-        before = (await info_of(api, stream)).facts
+        before = (await fetch_stream_info(api, stream)).facts
         wanted = {**before["config"], "sealed": True}
         if dry_run:
             return Request(f"$JS.API.STREAM.UPDATE.{stream}", wanted)
-        need_force(
+        require_force(
             force,
             f"seal would close stream {stream} for ever.",
             command("%js stream seal", stream, flags="-f"),
         )
-        change = await update(api, before, wanted, force)
+        change = await update_stream(api, before, wanted, force)
     change.what = f"Stream {stream}"
     return change

@@ -8,11 +8,11 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import NatslabError, Timeout
 
 _OFFLINE = 10118
-_PAUSE = 0.2  # seconds
+_REQUEST_TIMEOUT = 0.2  # seconds
 _TRIES = 25
 
 
-async def removed(api: Api, stream: str, error: NatslabError) -> bool:
+async def delete_if_offline(api: Api, stream: str, error: NatslabError) -> bool:
     """Delete the stream if `error`, from its info request, means it is offline; return whether it was
     deleted.
 
@@ -21,16 +21,16 @@ async def removed(api: Api, stream: str, error: NatslabError) -> bool:
     """
     if isinstance(error, JetStreamError) and error.code != _OFFLINE:
         return False
-    if not await _listed(api, stream):
+    if not await _is_listed(api, stream):
         return False
     for _ in range(_TRIES):
         with contextlib.suppress(Timeout, JetStreamError):
-            await api.call(f"STREAM.DELETE.{stream}", timeout=_PAUSE)
-        if not await _listed(api, stream):
+            await api.call(f"STREAM.DELETE.{stream}", timeout=_REQUEST_TIMEOUT)
+        if not await _is_listed(api, stream):
             return True
     return False
 
 
-async def _listed(api: Api, stream: str) -> bool:
+async def _is_listed(api: Api, stream: str) -> bool:
     """Request the stream names and return whether `stream` is among them."""
     return stream in await api.list_all("STREAM.NAMES", "streams")

@@ -19,10 +19,10 @@ from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, JSON, NUMBER, flag, switch
 from natslab.commands.common.names import pick_stream
-from natslab.commands.common.protocol_lines import ask
-from natslab.commands.common.results import Message, Result, decoded, one_line, plain
+from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.results import Message, Result, decode_payload, escape_text, one_line
 from natslab.commands.jobs.external_program import Program
-from natslab.commands.stream.manage import STREAM, named
+from natslab.commands.stream.manage import STREAM, stream_argument
 from natslab.errors import CommandError
 
 
@@ -37,7 +37,7 @@ class StoredMessage(Message):
     def __init__(self, stored: dict[str, Any]) -> None:
         # The trace header was added by the lab, not by the publisher.
         block, _ = strip_trace(base64.b64decode(stored.get("hdrs") or ""))
-        super().__init__(stored["subject"], base64.b64decode(stored.get("data") or ""), _headers(block))
+        super().__init__(stored["subject"], base64.b64decode(stored.get("data") or ""), _parse_headers(block))
         self.stored = stored
         self.seq = int(stored["seq"])
         self.time = str(stored.get("time", ""))
@@ -51,9 +51,9 @@ class StoredMessage(Message):
         return f"StoredMessage({self.seq}, {self.subject!r}, {self.data!r}{headers})"
 
 
-def _headers(block: bytes) -> dict[str, str]:
+def _parse_headers(block: bytes) -> dict[str, str]:
     """Parse a NATS header block into a dict; of a repeated name, the last value wins."""
-    lines = decoded(block).split("\r\n")[1:]
+    lines = decode_payload(block).split("\r\n")[1:]
     pairs = (line.split(":", 1) for line in lines if ":" in line)
     return {name: value.strip() for name, value in pairs}
 
@@ -78,15 +78,20 @@ class Stored(Result):
         if not self.messages:
             return f"No message of stream {one_line(self.stream)} matches"
         if self.raw:
-            return "\n".join(plain(m.text) for m in self.messages)
-        return "\n\n".join(map(_shown, self.messages))
+            return "\n".join(escape_text(m.text) for m in self.messages)
+        return "\n\n".join(map(_format_message, self.messages))
 
     def table(self) -> tuple[list[str], list[list[str]]] | None:
         """Return the column names and a row per message, or None with --raw."""
         if self.raw:
             return None
         return ["#", "Subject", "Headers", "Payload"], [
-            [str(m.seq), m.subject, ", ".join(f"{k}: {v}" for k, v in m.headers.items()), decoded(m.data)]
+            [
+                str(m.seq),
+                m.subject,
+                ", ".join(f"{k}: {v}" for k, v in m.headers.items()),
+                decode_payload(m.data),
+            ]
             for m in self.messages
         ]
 
@@ -121,21 +126,24 @@ class One(Stored):
         return self.messages[0].stored
 
 
-def _shown(message: StoredMessage) -> str:
+def _format_message(message: StoredMessage) -> str:
     """Return a message's sequence, subject, headers and payload (up to 2000 characters) as text."""
     lines = [f"[{message.seq}] Subject: {one_line(message.subject)}"]
     lines += [f"  {one_line(f'{k}: {v}')}" for k, v in message.headers.items()]
-    body = plain(message.text)
+    body = escape_text(message.text)
     return "\n".join([*lines, "", body if len(body) <= 2000 else body[:2000] + "…"]).rstrip("\n")
 
 
-_MOST = 10_000
+_MAX_MESSAGES = 10_000
 
 
-def _view_wire(context: Context) -> list[str]:
+def _explain_view(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that read the first matching message."""
     first = {"seq": context.values["id"] or 1, "next_by_subj": context.values["subject"] or ">"}
-    return [*ask(f"STREAM.MSG.GET.{named(context)}", first), "(and so on, once for each message)"]
+    return [
+        *api_request_lines(f"STREAM.MSG.GET.{stream_argument(context)}", first),
+        "(and so on, once for each message)",
+    ]
 
 
 @STREAM.verb(
@@ -146,7 +154,7 @@ def _view_wire(context: Context) -> list[str]:
         "Messages are read by their place, one request each, without a consumer: nobody's position changes "
         "and nothing needs an ack. `next_by_subj` finds the next one that matches."
     ),
-    wire=_view_wire,
+    wire=_explain_view,
 )
 @click.argument("stream", required=False)
 @click.argument("size", required=False, type=COUNT, default="10")
@@ -167,8 +175,8 @@ async def view(
         check_subject(subject, wildcards=True)
     if stream is not None and stream.isdecimal() and size == 10:
         size, stream = max(1, int(stream)), None
-    if size > _MOST:
-        raise CommandError(f"{size:,} messages are too many to show.", f"At most {_MOST:,}.")
+    if size > _MAX_MESSAGES:
+        raise CommandError(f"{size:,} messages are too many to show.", f"At most {_MAX_MESSAGES:,}.")
     body: dict[str, Any] = {"next_by_subj": subject or ">"}
     if since is not None:
         # `start_time` finds the first message; later ones are read by sequence.
@@ -178,7 +186,9 @@ async def view(
         body["seq"] = max(1, id or 1)
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
-        source = _matching(api, name, body, match) if match is not None else _each(api, name, body)
+        source = (
+            _iter_matching(api, name, body, match) if match is not None else _iter_messages(api, name, body)
+        )
         messages: list[StoredMessage] = []
         async with contextlib.aclosing(source):
             async for message in source:
@@ -186,21 +196,21 @@ async def view(
                 if len(messages) > size:
                     break
     result = Stored(name, messages[:size], raw=raw)
-    await _translated(result, translate)
+    await _translate_payloads(result, translate)
     result.more = len(messages) > size
     if result.more and not raw:
         result.notes.append(f"there are more; go on with --id {messages[size].seq}")
     return result
 
 
-async def _each(api: Api, stream: str, body: dict[str, Any]) -> AsyncGenerator[StoredMessage]:
+async def _iter_messages(api: Api, stream: str, body: dict[str, Any]) -> AsyncGenerator[StoredMessage]:
     """Yield the stream's messages on the subject in `body`, from its start position, one request each."""
-    while (message := await _next(api, stream, body)) is not None:
+    while (message := await _fetch_message(api, stream, body)) is not None:
         yield message
         body = {"next_by_subj": body["next_by_subj"], "seq": message.seq + 1}
 
 
-async def _matching(
+async def _iter_matching(
     api: Api, stream: str, body: dict[str, Any], pattern: str
 ) -> AsyncGenerator[StoredMessage]:
     """Yield the messages selected by `body` whose payload or a header matches the regex, ignoring case.
@@ -214,12 +224,14 @@ async def _matching(
     info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
     async for candidate in StreamReader(api, info["config"]).iter_messages(body["next_by_subj"], first=start):
-        texts = [decoded(candidate.data), *(f"{k}: {v}" for k, v in candidate.headers.items())]
-        if any(map(regex.search, texts)) and (message := await _next(api, stream, {"seq": candidate.seq})):
+        texts = [decode_payload(candidate.data), *(f"{k}: {v}" for k, v in candidate.headers.items())]
+        if any(map(regex.search, texts)) and (
+            message := await _fetch_message(api, stream, {"seq": candidate.seq})
+        ):
             yield message
 
 
-async def _next(api: Api, stream: str, body: dict[str, Any]) -> StoredMessage | None:
+async def _fetch_message(api: Api, stream: str, body: dict[str, Any]) -> StoredMessage | None:
     """Send STREAM.MSG.GET with `body` and return the message, or None if there is none."""
     try:
         response = await api.call(f"STREAM.MSG.GET.{stream}", body)
@@ -230,11 +242,12 @@ async def _next(api: Api, stream: str, body: dict[str, Any]) -> StoredMessage | 
     return StoredMessage(response["message"])
 
 
-def _get_wire(context: Context) -> list[str]:
+def _explain_get(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that read a message by sequence or last by subject."""
     last = context.values["last_for"]
-    return ask(
-        f"STREAM.MSG.GET.{named(context)}", {"last_by_subj": last} if last else {"seq": context.values["id"]}
+    return api_request_lines(
+        f"STREAM.MSG.GET.{stream_argument(context)}",
+        {"last_by_subj": last} if last else {"seq": context.values["id"]},
     )
 
 
@@ -243,7 +256,7 @@ def _get_wire(context: Context) -> list[str]:
     example="%js stream get ORDERS 5",
     records="",
     why="One message is read by its sequence, or as the newest of a subject. It needs no consumer.",
-    wire=_get_wire,
+    wire=_explain_get,
 )
 @click.argument("stream", required=False)
 @click.argument("id", required=False, type=NUMBER)
@@ -272,14 +285,14 @@ async def get(
             response = await api.call(f"STREAM.MSG.GET.{name}", body)
         except JetStreamError as e:
             if e.code == 10037:
-                await _explained(api, name, e, id, last_for)
+                await _reword_not_found(api, name, e, id, last_for)
             raise
     result = One(name, [StoredMessage(response["message"])])
-    await _translated(result, translate)
+    await _translate_payloads(result, translate)
     return result
 
 
-async def _explained(
+async def _reword_not_found(
     api: Api, stream: str, error: JetStreamError, id: int | None, subject: str | None
 ) -> None:
     """Rewrite `error` in place to say why the message is missing: not yet stored, removed or no match."""
@@ -298,7 +311,7 @@ async def _explained(
     error.args = (error.what, hint)
 
 
-async def _translated(result: Stored, command: str | None) -> None:
+async def _translate_payloads(result: Stored, command: str | None) -> None:
     """Replace each message's payload with the output of `command` run on it; None does nothing."""
     if command is None:
         return

@@ -17,16 +17,24 @@ from natslab._util.times import (
 from natslab.clients.jsapi import Api
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.expression import condition
-from natslab.commands.common.flags import DURATION, FILE, JSON, NUMBER, Number, flag, switch, together
-from natslab.commands.common.info import STREAM_INFO, Info, Listing, Names, Pairs, Reported
-from natslab.commands.common.leadership import Lead
-from natslab.commands.common.names import is_internal, unshown
-from natslab.commands.common.protocol_lines import ask
-from natslab.commands.common.report import bar
-from natslab.commands.common.results import Result, one_line, rows_text
-from natslab.commands.stream.loss import subjects_of
-from natslab.commands.stream.manage import ALL, STREAM, info_of, list_streams, named, not_there, table
+from natslab.commands.common.expression import compile_condition
+from natslab.commands.common.flags import DURATION, FILE, JSON, NUMBER, Number, combine_flags, flag, switch
+from natslab.commands.common.info import STREAM_INFO, DetailedListing, Info, Listing, Names, Pairs
+from natslab.commands.common.leadership import Leadership
+from natslab.commands.common.names import hidden_streams_note, is_internal
+from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.report import text_bar
+from natslab.commands.common.results import Result, format_table, one_line
+from natslab.commands.stream.loss import fetch_subject_counts
+from natslab.commands.stream.manage import (
+    ALL,
+    STREAM,
+    fetch_stream_info,
+    leaderless_notes,
+    list_streams,
+    stream_argument,
+    stream_listing,
+)
 from natslab.servers.process.disk import write
 
 COLUMNS = [
@@ -35,7 +43,7 @@ COLUMNS = [
 ]  # fmt: skip
 
 
-class StreamReport(Reported):
+class StreamReport(DetailedListing):
     """A table with one row per stream.
 
     `copies` holds the rows of the replication table, and `leads` those of the leader counts (with --leaders).
@@ -45,13 +53,13 @@ class StreamReport(Reported):
         super().__init__(
             "Stream Report",
             COLUMNS,
-            [_row(s, raw) for s in streams],
+            [_stream_row(s, raw) for s in streams],
             streams,
             STREAM_INFO,
             empty,
         )
-        self.copies = [row for s in streams for row in _copies(s)]
-        self.leads = _leaders(streams) if leaders else []
+        self.copies = [row for s in streams for row in _replication_rows(s)]
+        self.leads = _leader_rows(streams) if leaders else []
 
     def text(self) -> str:
         """Return the stream table, followed by the replication and leader tables if they have rows."""
@@ -66,32 +74,32 @@ class StreamReport(Reported):
                 "Lag",
                 "Error",
             ]
-            parts.append("Replication Report\n\n" + rows_text(columns, self.copies))
+            parts.append("Replication Report\n\n" + format_table(columns, self.copies))
         if self.leads:
             columns = ["Server", "Leader of Streams"]
-            parts.append("Leaders\n\n" + rows_text(columns, self.leads))
+            parts.append("Leaders\n\n" + format_table(columns, self.leads))
         return "\n\n".join(parts)
 
 
-def _row(info: dict[str, Any], raw: bool) -> list[str]:
+def _stream_row(info: dict[str, Any], raw: bool) -> list[str]:
     """Return the cells of one stream's row in the report; `raw` leaves the numbers unformatted."""
     config, state = info["config"], info["state"]
     lost = (state.get("lost") or {}).get("msgs") or []
     return [
         config["name"],
         config.get("storage", "").capitalize(),
-        _placement(config.get("placement") or {}),
+        _format_placement(config.get("placement") or {}),
         format_count(state["consumer_count"], raw),
         format_count(state["messages"], raw),
         format_count(state["bytes"], raw) if raw else format_size(state["bytes"]),
         format_count(len(lost), raw),
         format_count(state.get("num_deleted", 0), raw),
         (config.get("metadata") or {}).get("_nats.req.level", ""),
-        _replicas(info.get("cluster") or {}),
+        _format_replicas(info.get("cluster") or {}),
     ]
 
 
-def _placement(placement: dict[str, Any]) -> str:
+def _format_placement(placement: dict[str, Any]) -> str:
     """Format a placement as "cluster: C tags: a, b", leaving out empty parts."""
     return " ".join(
         [*([f"cluster: {placement['cluster']}"] if placement.get("cluster") else []),
@@ -99,7 +107,7 @@ def _placement(placement: dict[str, Any]) -> str:
     )  # fmt: skip
 
 
-def _replicas(cluster: dict[str, Any]) -> str:
+def _format_replicas(cluster: dict[str, Any]) -> str:
     """Return a group's sorted server names, with `*` after the leader and `!` after a stale replica."""
     leader = cluster.get("leader", "")
     names = [f"{leader}*"] if leader else []
@@ -108,7 +116,7 @@ def _replicas(cluster: dict[str, Any]) -> str:
     return ", ".join(sorted(names))
 
 
-def _copies(info: dict[str, Any]) -> Iterator[list[str]]:
+def _replication_rows(info: dict[str, Any]) -> Iterator[list[str]]:
     """Yield a row of the replication report for the stream's mirror and for each of its sources."""
     config = info["config"]
     kinds = [("Mirror", [info.get("mirror")], [config.get("mirror")])]
@@ -135,7 +143,7 @@ def _copies(info: dict[str, Any]) -> Iterator[list[str]]:
             ]
 
 
-def _leaders(streams: Iterable[dict[str, Any]]) -> list[list[str]]:
+def _leader_rows(streams: Iterable[dict[str, Any]]) -> list[list[str]]:
     """Return a [server, number of streams it leads] row per server, sorted by name."""
     counts: dict[str, int] = {}
     for info in streams:
@@ -144,7 +152,7 @@ def _leaders(streams: Iterable[dict[str, Any]]) -> list[list[str]]:
     return [[name, f"{n:,}"] for name, n in sorted(counts.items())]
 
 
-_BY: dict[str, Callable[[dict[str, Any]], Any]] = {
+_SORT_KEYS: dict[str, Callable[[dict[str, Any]], Any]] = {
     "consumers": lambda s: -(s["state"]["consumer_count"] or 0),
     "messages": lambda s: -(s["state"]["messages"] or 0),
     "storage": lambda s: s["config"].get("storage", ""),
@@ -156,7 +164,7 @@ _BY: dict[str, Callable[[dict[str, Any]], Any]] = {
     example="%js stream report",
     records="",
     why="One request, answered in pages with the info of every stream; the table is made here.",
-    wire=lambda _: ask("STREAM.LIST", {"offset": 0}),
+    wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @flag("--subject", help="only those that take messages to this subject")
 @flag("--cluster", help="only those in this cluster")
@@ -182,20 +190,20 @@ async def report(
         if (all or not is_internal(s["config"]["name"]))
         and (not cluster or (s.get("cluster") or {}).get("name") == cluster)
     ]
-    for key, order in _BY.items():
+    for key, order in _SORT_KEYS.items():
         if sort_flags.get(key):
             visible.sort(key=order)
     result = StreamReport(visible, raw, leaders, "No stream answers" if unavailable else "There is no stream")
     if len(visible) < len(streams) and not cluster:
-        result.notes.append(unshown(len(streams) - len(visible)))
-    result.warn(*not_there(unavailable))
+        result.notes.append(hidden_streams_note(len(streams) - len(visible)))
+    result.warn(*leaderless_notes(unavailable))
     if dot is not None:
-        write(dot, _dot(result))
+        write(dot, _to_dot(result))
         result.notes.append(f"the graph was written to {dot}.")
     return result
 
 
-def _dot(result: StreamReport) -> str:
+def _to_dot(result: StreamReport) -> str:
     """Return Graphviz source with a node per stream and an edge from each source to its copy."""
 
     def quote(text: str) -> str:
@@ -207,7 +215,7 @@ def _dot(result: StreamReport) -> str:
 
 
 #: The flags that select streams.
-filtering = together(
+filter_flags = combine_flags(
     flag("--server-name", help="with a replica on this server"),
     flag("--cluster", help="in this cluster"),
     switch("--empty", help="without a message"),
@@ -228,9 +236,9 @@ filtering = together(
     example="%js stream find --subject orders.new",
     records="",
     why="One request, answered in pages with the info of every stream; what is asked for is looked up here.",
-    wire=lambda _: ask("STREAM.LIST", {"offset": 0}),
+    wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
-@filtering
+@filter_flags
 @switch("--names", "-n", help="only the names")
 @switch("--invert", help="the others")
 @flag(
@@ -246,16 +254,16 @@ async def find(
     """List the streams for which everything that is asked is so."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
-        matches, filtered = await matching(
+        matches, filtered = await find_streams(
             api, {**flags, "expression": expression, "holds": holds}, invert, api_level, unavailable
         )
     empty = "No stream matches" if filtered else "There is no stream"
-    result = Names([s["config"]["name"] for s in matches], empty) if names else table(matches, empty)
-    result.warn(*not_there(unavailable))
+    result = Names([s["config"]["name"] for s in matches], empty) if names else stream_listing(matches, empty)
+    result.warn(*leaderless_notes(unavailable))
     return result
 
 
-async def matching(
+async def find_streams(
     api: Api,
     flags: dict[str, Any],
     invert: bool,
@@ -272,10 +280,10 @@ async def matching(
     capturing = None
     if flags["subject"]:
         capturing = set(await api.list_all("STREAM.NAMES", "streams", {"subject": flags["subject"]}))
-    tests = list(_tests(flags, capturing))
+    tests = list(_make_predicates(flags, capturing))
     if flags.get("holds"):
         check_subject(flags["holds"], wildcards=True)
-        holding = await _holding(api, flags["holds"], streams)
+        holding = await _streams_holding(api, flags["holds"], streams)
         tests.append(lambda s: s["config"]["name"] in holding)
     if api_level is not None:
         tests.append(
@@ -286,7 +294,7 @@ async def matching(
     return [s for s in streams if all(test(s) for test in tests) != invert], bool(tests)
 
 
-async def _holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set[str]:
+async def _streams_holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set[str]:
     """Return the names of those streams that currently store a message on `subject`."""
     names = [s["config"]["name"] for s in streams if s["state"]["messages"]]
     requests = (api.call(f"STREAM.INFO.{name}", {"subjects_filter": subject}) for name in names)
@@ -295,22 +303,24 @@ async def _holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set
     }
 
 
-def _tests(flags: dict[str, Any], capturing: set[str] | None) -> Iterator[Callable[[dict[str, Any]], bool]]:
+def _make_predicates(
+    flags: dict[str, Any], capturing: set[str] | None
+) -> Iterator[Callable[[dict[str, Any]], bool]]:
     """Yield a predicate on a stream's info for each filter flag that was given.
 
     As in the nats CLI, counts are maxima and durations are minima. `capturing` holds the names of the streams
     that match --subject, or is None.
     """
     if flags["server_name"]:
-        yield lambda s: flags["server_name"] in Lead.of(s.get("cluster") or {}).peers
+        yield lambda s: flags["server_name"] in Leadership.from_cluster(s.get("cluster") or {}).peers
     if flags["cluster"]:
         yield lambda s: (s.get("cluster") or {}).get("name") == flags["cluster"]
     if flags["empty"]:
         yield lambda s: s["state"]["messages"] == 0
     if flags["idle"] is not None:
-        yield lambda s: _age(s, s["state"].get("last_ts")) >= flags["idle"]
+        yield lambda s: _seconds_since(s, s["state"].get("last_ts")) >= flags["idle"]
     if flags["created"] is not None:
-        yield lambda s: _age(s, s.get("created")) >= flags["created"]
+        yield lambda s: _seconds_since(s, s.get("created")) >= flags["created"]
     if flags["consumers"] >= 0:
         yield lambda s: s["state"]["consumer_count"] <= flags["consumers"]
     if capturing is not None:
@@ -324,11 +334,11 @@ def _tests(flags: dict[str, Any], capturing: set[str] | None) -> Iterator[Callab
     if flags["leader"]:
         yield lambda s: (s.get("cluster") or {}).get("leader") == flags["leader"]
     if flags["expression"]:
-        predicate = condition(flags["expression"], ("config", "state", "info", "Info"))
+        predicate = compile_condition(flags["expression"], ("config", "state", "info", "Info"))
         yield lambda s: predicate({"config": s["config"], "state": s["state"], "info": s, "Info": s})
 
 
-def _age(info: dict[str, Any], stamp: str | None) -> float:
+def _seconds_since(info: dict[str, Any], stamp: str | None) -> float:
     """Return the seconds since `stamp` by the server's clock; if it is unset, the stream's age."""
     if not stamp or stamp.startswith("0001-"):
         stamp = info.get("created", "")
@@ -340,7 +350,9 @@ def _age(info: dict[str, Any], stamp: str | None) -> float:
     example="%js stream gaps ORDERS",
     records="",
     why="With deleted_details in the request, the info names the sequences that are empty.",
-    wire=lambda context: ask(f"STREAM.INFO.{named(context)}", {"deleted_details": True}),
+    wire=lambda context: api_request_lines(
+        f"STREAM.INFO.{stream_argument(context)}", {"deleted_details": True}
+    ),
 )
 @click.argument("stream", required=False)
 @switch("--force", "-f", help="accepted: nothing is ever asked")
@@ -349,8 +361,8 @@ def _age(info: dict[str, Any], stamp: str | None) -> float:
 async def gaps(context: Context, stream: str | None, force: bool, progress: bool) -> Listing:
     """List the sequences between the first and the last message that are empty."""
     async with context.jetstream() as api:
-        info = await info_of(api, stream, context.all, deleted_details=True)
-    ranges = list(runs(info.state.deleted))
+        info = await fetch_stream_info(api, stream, context.all, deleted_details=True)
+    ranges = list(consecutive_ranges(info.state.deleted))
     result = Gaps(
         "",
         ["First", "Last", "Messages"],
@@ -372,7 +384,7 @@ class Gaps(Listing):
         return [[gap["first"], gap["last"]] for gap in self.facts]
 
 
-def runs(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
+def consecutive_ranges(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
     """Yield (first, last) for each run of consecutive numbers, in ascending order."""
     first = last = None
     for n in sorted(numbers):
@@ -410,14 +422,14 @@ class Bars(Info):
             ("Consumers", state.consumer_count, config.max_consumers, "{:,}".format),
         ):
             text = (
-                f"{show(used)} of {show(maximum)}  {bar(used, maximum)}"
+                f"{show(used)} of {show(maximum)}  {text_bar(used, maximum)}"
                 if maximum > 0
                 else f"{show(used)}, no limit"
             )
             limits.append((name, text))
         top = sorted(self.subjects.items(), key=lambda item: (-item[1], item[0]))[:10]
         maximum = max((n for _, n in top), default=0)
-        pairs = [(one_line(s, 40), f"{bar(n, maximum)} {n:,}") for s, n in top]
+        pairs = [(one_line(s, 40), f"{text_bar(n, maximum)} {n:,}") for s, n in top]
         return {"Limits": limits, "Messages of each subject": pairs}
 
 
@@ -426,12 +438,16 @@ class Bars(Info):
     example="%js stream graph ORDERS",
     records="",
     why="The info of the stream with its subjects; the bars are drawn here.",
-    wire=lambda context: ask(f"STREAM.INFO.{named(context)}", {"subjects_filter": ">"}),
+    wire=lambda context: api_request_lines(
+        f"STREAM.INFO.{stream_argument(context)}", {"subjects_filter": ">"}
+    ),
 )
 @click.argument("stream", required=False)
 async def graph(context: Context, stream: str | None) -> Result:
     """Show as bars how full a stream is and what its subjects hold; %natslab view stream is live."""
     async with context.jetstream() as api:
-        info = await info_of(api, stream, context.all)
-        subjects = await subjects_of(api, info.name, ">") if info.state.num_subjects <= 10_000 else {}
+        info = await fetch_stream_info(api, stream, context.all)
+        subjects = (
+            await fetch_subject_counts(api, info.name, ">") if info.state.num_subjects <= 10_000 else {}
+        )
     return Bars(info.facts, subjects)

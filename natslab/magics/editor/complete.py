@@ -239,7 +239,7 @@ def _names(command: str, param: str, group: str, given: list[str], source: Kept 
     if param == "name" and command in ("view", "picture"):
         return [(name, "view") for name in views.names()]
     if param == "context" or (command, param, group) in _CONTEXT:
-        return [(name, "context") for name in stored_context.names()]
+        return [(name, "context") for name in stored_context.list_names()]
     if (command, group) == ("use", "natslab"):
         attached = [(DEFAULT_SESSION.attached.name, "attached, not ours")] if DEFAULT_SESSION.attached else []
         return [("lab", "the lab"), *attached] if DEFAULT_SESSION.lab else attached

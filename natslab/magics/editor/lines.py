@@ -12,10 +12,10 @@ from typing import Any
 
 import click
 
-from natslab.commands.catalogue import load
+from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry as trees
 from natslab.commands.common.registry import Group, Verb
-from natslab.commands.common.shell_words import sentence
+from natslab.commands.common.shell_words import proves_claim
 from natslab.errors import CommandError, NatslabError
 from natslab.magics.editor.complete import complete as candidates
 from natslab.magics.editor.complete import line_of
@@ -78,7 +78,7 @@ def lines(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
             yield from _script(rows, first + 1)
             return
         yield first, match.end(), match[3], text, body
-        if sentence(f"{match[3]} {text}") is None:
+        if proves_claim(f"{match[3]} {text}") is None:
             return  # the body of `%%natslab proves` is ordinary cell code
     for i, row in enumerate(rows[:LINES]):
         match = _ANY.match(row)
@@ -106,13 +106,13 @@ def check(cell: str) -> list[dict[str, Any]]:
 
     A command that is merely unfinished has none.
     """
-    load()
+    load_all()
     errors = []
     for number, start, magic, text, body in lines(cell):
         if not text.strip() or len(text) > LONGEST:
             continue
         try:
-            trees.read(f"{magic} {text}", python=False, body=body is not None)
+            trees.parse_command(f"{magic} {text}", python=False, has_body=body is not None)
         except CommandError as e:
             span = _place(text, e.word)
             if span is None:
@@ -175,7 +175,7 @@ def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
 
 def trees_root(magic: str) -> Group:
     """Return the root command group of a magic, with all commands loaded."""
-    load()
+    load_all()
     return trees.ROOTS[magic]
 
 

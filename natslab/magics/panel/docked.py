@@ -44,7 +44,7 @@ class Docked:
         self._view = view
         self._of = of
         self._attached = attached  # the attached NATS's name; "" for the lab
-        self._ended = on_end
+        self._on_end = on_end
         self._lab: Lab | Attached | None = None
         self._frames: Frames | None = None
         self._sent = False
@@ -102,7 +102,7 @@ class Docked:
         self._leave()
         let_go(self._comm)
         self._lab = None
-        self._ended(self)
+        self._on_end(self)
 
     def close(self) -> None:
         """Close the comm from the kernel's side, and clean up."""
