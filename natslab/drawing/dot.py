@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 
 HEAD = "rankdir=LR; node [shape=box, style=rounded]"
 
 
 def quoted(*lines: str) -> str:
     """Return untrusted text as a quoted, escaped DOT string, with one line for each argument."""
-    return '"' + "\\n".join(plain(line).replace("\\", "\\\\").replace('"', '\\"') for line in lines) + '"'
+    return (
+        '"'
+        + "\\n".join(sanitize_text(line).replace("\\", "\\\\").replace('"', '\\"') for line in lines)
+        + '"'
+    )
 
 
 class Graph:

@@ -7,17 +7,17 @@ from typing import Any
 
 from natslab.drawing.pen import Pen, circle, path, rect
 from natslab.drawing.scene import Circle, Mark
-from natslab.drawing.shapes import cross, placed, px
+from natslab.drawing.shapes import cross, px, translate_path
 
 ON = "edge ground round none"  # classes for strokes drawn on top of a filled glyph
 
 
-def legend_sign(glyph: str, key: str, x: float, y: float, classes: str) -> list[Mark]:
+def legend_glyph(glyph: str, key: str, x: float, y: float, classes: str) -> list[Mark]:
     """Return the marks of a glyph named in `scene.Legend`, 14 px wide and centred on (x, y)."""
 
     def shape(d: str, classes: str = classes, width: float = 1, part: str = "g", **extra: Any) -> Mark:
         """Return a path mark for `d`, moved from the origin to the glyph's centre."""
-        return path(f"{key}/{part}", placed(d, x, y), classes, width, **extra)
+        return path(f"{key}/{part}", translate_path(d, x, y), classes, width, **extra)
 
     def disc(r: float, classes: str = classes, width: float = 1) -> Mark:
         """Return a circle mark of radius `r` at the glyph's centre."""
@@ -95,13 +95,13 @@ def message(
     shrinks a finished message, so that it recedes.
     """
     if state in ("acked", "settled"):
-        return _done(key, x, y, r * 0.72 if small else r * 1.05, tick=not small and r >= 6)
+        return _acked_glyph(key, x, y, r * 0.72 if small else r * 1.05, tick=not small and r >= 6)
     if state in ("terminated", "exhausted"):
-        return _dead(key, state, x, y, r * 0.73 if small else r * 0.975)
+        return _dead_glyph(key, state, x, y, r * 0.73 if small else r * 0.975)
     if state in ("nak", "expired"):
-        return _retry(key, state, x, y, r, level)
+        return _retry_glyph(key, state, x, y, r, level)
     if state == "flight":
-        return _flight(key, x, y, r, level)
+        return _in_flight_glyph(key, x, y, r, level)
     if state == "removed":
         return [circle(f"{key}/o", x, y, r * 0.72, "line fill")]
     if state == "unseen":
@@ -109,7 +109,7 @@ def message(
     return [circle(f"{key}/o", x, y, r * 0.75, "edge stored base-ground", 1.75)]
 
 
-def _done(key: str, x: float, y: float, r: float, *, tick: bool) -> list[Mark]:
+def _acked_glyph(key: str, x: float, y: float, r: float, *, tick: bool) -> list[Mark]:
     """Return the marks of an acked message: a filled circle, with a check mark if `tick`."""
     pen = Pen(key)
     pen.circle("o", x, y, r, "done fill")
@@ -120,7 +120,7 @@ def _done(key: str, x: float, y: float, r: float, *, tick: bool) -> list[Mark]:
     return pen.marks
 
 
-def _dead(key: str, state: str, x: float, y: float, half: float) -> list[Mark]:
+def _dead_glyph(key: str, state: str, x: float, y: float, half: float) -> list[Mark]:
     """Return a filled square with a cross if `state` is "terminated", else with an exclamation mark."""
     pen = Pen(key)
     pen.path("o", _square(x, y, half, min(2.5, half / 2)), "dead fill")
@@ -148,7 +148,7 @@ def _triangle(x: float, y: float, r: float) -> str:
     return f"M{px(x)} {px(y - 0.98 * r)}L{px(x + half)} {low}L{px(x - half)} {low}Z"
 
 
-def _retry(key: str, state: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
+def _retry_glyph(key: str, state: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
     """Return the triangle of an expired or nak'd message; its top `level` (remaining delay) is hollow."""
     width = 1.75 if r >= 6 else 1.25
     if state == "expired":
@@ -171,7 +171,7 @@ def _retry(key: str, state: str, x: float, y: float, r: float, level: float | No
     ]
 
 
-def _flight(key: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
+def _in_flight_glyph(key: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
     """Return the marks of an unacked message: a ring filled up to `level`, or as inferred if None."""
     ring = circle(f"{key}/o", x, y, r, "flight edge base-ground", 1.75 if r >= 6 else 1.25)
     if level is None:

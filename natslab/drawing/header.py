@@ -5,12 +5,12 @@ from __future__ import annotations
 from natslab._util.text import pluralize
 from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
-from natslab.drawing.shapes import placed
-from natslab.drawing.text import shorten, text_width, wrapped
+from natslab.drawing.shapes import translate_path
+from natslab.drawing.text import shorten, text_width, wrap_runs
 
-BUTTONS = 142  # reserved for the renderer's buttons in a narrow header
-WIDE_BUTTONS = 260  # and in a wide one
-BADGE = 86  # of the badge for an external system
+BUTTONS_WIDTH = 142  # reserved for the renderer's buttons in a narrow header
+WIDE_BUTTONS_WIDTH = 260  # and in a wide one
+BADGE_WIDTH = 86  # of the badge for an external system
 
 
 def header(scene: Scene) -> list[Mark]:
@@ -19,45 +19,49 @@ def header(scene: Scene) -> list[Mark]:
     x = 24 + text_width(scene.title, "t14 w6") + 14
     dots = scene.servers[:9]
     if scene.foreign:
-        marks.append(_badge(x - 2))  # first, where neither a long name nor a button can cover it
-        x += BADGE + 12
-        if x + 13 * len(dots) + text_width(scene.lab, "t12") > scene.width - BUTTONS:
+        marks.append(_external_badge(x - 2))  # first, where neither a long name nor a button can cover it
+        x += BADGE_WIDTH + 12
+        if x + 13 * len(dots) + text_width(scene.lab, "t12") > scene.width - BUTTONS_WIDTH:
             dots = []
     for name, state in dots:
         title = f"Server {name} is {state}."
-        marks.append(Group(key=f"head/{name}", marks=[_server(f"head/sign/{name}", state, x)], title=title))
+        marks.append(
+            Group(key=f"head/{name}", marks=[_server_icon(f"head/sign/{name}", state, x)], title=title)
+        )
         x += 13
     n = len(scene.servers)
     text = f"{scene.lab} · {pluralize(n, 'server')}" if n else f"{scene.lab} · no server"
-    max_width = scene.width - BUTTONS - x
+    max_width = scene.width - BUTTONS_WIDTH - x
     if scene.foreign and (not n or text_width(text, "t12") > min(max_width, 220)):
         text = shorten(scene.lab, 220, "t12")
     if scene.width != WIDTH:
         text = shorten(text, max_width, "t12")
     marks.append(label("head/lab", x, 28, text, "t12 ink2"))
     x += text_width(text, "t12") + 18
-    crowded = scene.foreign and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS
+    crowded = scene.foreign and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS_WIDTH
     if scene.sources and (scene.width != WIDTH or crowded):
         # Show only the eye icon, with the text as its tooltip.
-        if x + 14 <= scene.width - BUTTONS:
+        if x + 14 <= scene.width - BUTTONS_WIDTH:
             title = f"{scene.sources[:1].upper()}{scene.sources[1:]}."
-            marks.append(Group(key="head/sources", marks=_eye(x), title=title))
+            marks.append(Group(key="head/sources", marks=_eye_icon(x), title=title))
     elif scene.sources:
-        marks += [*_eye(x), label("head/sources", x + 21, 28, scene.sources, "t12 ink3")]
+        marks += [*_eye_icon(x), label("head/sources", x + 21, 28, scene.sources, "t12 ink3")]
     return marks
 
 
-def _badge(x: float) -> Mark:
+def _external_badge(x: float) -> Mark:
     """Return the "not ours" badge with a padlock, whose left edge is at `x`."""
     pen = Pen("head/not ours")
-    pen.rect("pill", x, 13, BADGE, 21, "edge ink none", 10.5, width=1.25)
-    pen.path("shackle", placed("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25)
+    pen.rect("pill", x, 13, BADGE_WIDTH, 21, "edge ink none", 10.5, width=1.25)
+    pen.path(
+        "shackle", translate_path("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25
+    )
     pen.rect("lock", x + 10, 22, 8, 6.5, "fill ink", 1.2)
     pen.label("words", x + 50, 27.5, "not ours", "t11 w6 middle")
     return pen.group("This NATS is attached: no click changes it, and a line that does needs -f.")
 
 
-def _server(key: str, state: str, x: float) -> Mark:
+def _server_icon(key: str, state: str, x: float) -> Mark:
     """Return a server's status icon: a dot if running, a pause sign, a ring if starting, else a cross."""
     if state in ("up", "lame duck"):
         return circle(key, x, 23.5, 4, "fill ink2")
@@ -68,7 +72,7 @@ def _server(key: str, state: str, x: float) -> Mark:
     return path(key, f"M{x - 3.5:g} 20L{x + 3.5:g} 27M{x - 3.5:g} 27L{x + 3.5:g} 20", "edge ink2", 2)
 
 
-def _eye(x: float) -> list[Mark]:
+def _eye_icon(x: float) -> list[Mark]:
     """Return the marks of the eye icon that precedes the data sources, with its left edge at `x`."""
     d = f"M{x:g} 23.8C{x + 3.5:g} 18.2 {x + 10.5:g} 18.2 {x + 14:g} 23.8"
     d += f"C{x + 10.5:g} 29.4 {x + 3.5:g} 29.4 {x:g} 23.8Z"
@@ -78,7 +82,7 @@ def _eye(x: float) -> list[Mark]:
 def headline(scene: Scene) -> list[Mark]:
     """Return the marks for a scene's headline (`sentence`) and note; wrapped if the scene is narrow."""
     if scene.width != WIDTH:
-        return _stacked(scene)
+        return _wrapped_headline(scene)
     marks: list[Mark] = []
     base = 76 if scene.note else 84  # a single line is centred in the space for two
     if scene.sentence:
@@ -90,13 +94,13 @@ def headline(scene: Scene) -> list[Mark]:
     return marks
 
 
-def _stacked(scene: Scene) -> list[Mark]:
+def _wrapped_headline(scene: Scene) -> list[Mark]:
     """Return a narrow scene's headline and note as one group each, wrapped to at most two lines."""
     max_width = scene.width - 48
-    sentence = wrapped(
+    sentence = wrap_runs(
         [(t, f"{'t14 w6' if 'mono' in c else 't15 w5'} {c}".strip()) for t, c in scene.sentence], max_width, 2
     )
-    note = wrapped([(t, f"t12 ink2 {c}".strip()) for t, c in scene.note], max_width, 2)
+    note = wrap_runs([(t, f"t12 ink2 {c}".strip()) for t, c in scene.note], max_width, 2)
     lines = [("sentence", line, 20) for line in sentence if line]
     lines += [("note", line, 17 if i else 21) for i, line in enumerate(note) if line]
     y = HEAD - RISE + 28.0

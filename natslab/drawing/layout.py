@@ -33,14 +33,14 @@ def columns(
     return [min(w, low) for w in preferred], min_gap
 
 
-def around(count: int, centre: float, pitch: float, top: float, bottom: float) -> list[float]:
+def stack_around(count: int, centre: float, pitch: float, top: float, bottom: float) -> list[float]:
     """Return the y of `count` items `pitch` apart, centred on `centre` but shifted into top..bottom."""
     first = centre - pitch * ((count - 1) // 2)
     first = min(first, bottom - pitch * (count - 1))
     return [max(first, top) + pitch * i for i in range(count)]
 
 
-def hits(box: Box, taken: Iterable[Box]) -> bool:
+def overlaps_any(box: Box, taken: Iterable[Box]) -> bool:
     """Return whether `box` overlaps any of the boxes in `taken`."""
     x0, y0, x1, y1 = box
     return any(a < x1 and x0 < c and b < y1 and y0 < d for a, b, c, d in taken)
@@ -56,7 +56,7 @@ def crosses(a: Point, b: Point, box: Box) -> bool:
     return min(ends) < box[3] and box[1] < max(ends)
 
 
-def straight(points: Sequence[Point]) -> list[Point]:
+def simplify_polyline(points: Sequence[Point]) -> list[Point]:
     """Return the points without duplicates and without the inner points of horizontal or vertical runs."""
     out: list[Point] = []
     for p in points:

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from natslab._util.text import format_int
-from natslab.drawing.glyphs import legend_sign
+from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import label, path
 from natslab.drawing.scene import Group, Mark, Scene
 from natslab.drawing.text import runs_width
 
-FOOT, LINE = 44, 24  # pixels for a one-line legend, and for each further line
+LEGEND_HEIGHT, LINE_HEIGHT = 44, 24  # pixels for a one-line legend, and for each further line
 
 
 def legend_marks(scene: Scene) -> list[Mark]:
@@ -26,8 +26,8 @@ def legend_marks(scene: Scene) -> list[Mark]:
             runs.append((f" {format_int(item.count)}", "t12 ink3 num"))
         width = runs_width(runs)
         if x > 24 and x + 20 + width > scene.width - 24:
-            x, y = 24.0, y + LINE
-        glyph = legend_sign(item.glyph, key, x + 7, 22, item.classes)
+            x, y = 24.0, y + LINE_HEIGHT
+        glyph = legend_glyph(item.glyph, key, x + 7, 22, item.classes)
         marks.append(
             Group(key=key, marks=[*glyph, label(f"{key}/t", x + 20, 26.5, runs)], y=y, title=item.title)
         )
@@ -35,6 +35,6 @@ def legend_marks(scene: Scene) -> list[Mark]:
     return marks
 
 
-def foot(legend: Sequence[Mark]) -> float:
+def legend_height(legend: Sequence[Mark]) -> float:
     """Return the height in pixels of the marks from `legend_marks`."""
-    return FOOT + max((m.y for m in legend if isinstance(m, Group)), default=0)
+    return LEGEND_HEIGHT + max((m.y for m in legend if isinstance(m, Group)), default=0)

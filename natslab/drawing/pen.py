@@ -29,15 +29,15 @@ def label(
     text: str | list[Run],
     classes: str = "",
     *,
-    room: float = 0,
+    max_width: float = 0,
     **extra: Any,
 ) -> Text:
     """Return a one-line Text mark at baseline `y`, from a string with its classes or from several runs.
 
     With `max_width`, a string is treated as untrusted: it is sanitised and cut to that many pixels.
     """
-    if room and isinstance(text, str):
-        text = fit(text, room, classes)
+    if max_width and isinstance(text, str):
+        text = fit(text, max_width, classes)
     runs = [(text, classes)] if isinstance(text, str) else text
     return Text(key=key, x=round(x, 2), y=round(y, 2), runs=runs, **extra)
 
@@ -60,7 +60,7 @@ def path(key: str, /, d: str, classes: str, width: float = 1, **extra: Any) -> P
     return Path(key=key, d=d, classes=classes, width=width, **extra)
 
 
-def _method(draw: Callable[Concatenate[str, P], Mark]) -> Callable[Concatenate[Pen, str, P], None]:
+def _as_pen_method(draw: Callable[Concatenate[str, P], Mark]) -> Callable[Concatenate[Pen, str, P], None]:
     """Return a Pen method that calls `draw` with the pen's key as a prefix and appends the mark."""
 
     @wraps(draw)
@@ -77,7 +77,12 @@ class Pen:
         self.key = key
         self.marks: list[Mark] = []
 
-    label, rect, circle, path = _method(label), _method(rect), _method(circle), _method(path)
+    label, rect, circle, path = (
+        _as_pen_method(label),
+        _as_pen_method(rect),
+        _as_pen_method(circle),
+        _as_pen_method(path),
+    )
 
     def add(self, *marks: Mark) -> None:
         """Append existing marks, keeping their keys unchanged."""

@@ -18,12 +18,12 @@ def px(value: float) -> str:
     return "0" if text == "-0" else text
 
 
-def placed(d: str, x: float, y: float) -> str:
+def translate_path(d: str, x: float, y: float) -> str:
     """Return the SVG path `d` moved by (x, y)."""
     offsets = {"x": x, "y": y, "-": 0.0}
     return "".join(
         command + " ".join(f"{v + offsets[axis]:g}" for v, axis in zip(numbers, _AXES[command], strict=True))
-        for command, numbers in _commands(d)
+        for command, numbers in _parse_path(d)
     )
 
 
@@ -68,7 +68,7 @@ def path_points(d: str) -> list[Point]:
     """Return the end point of each command in an SVG path; control points and Z are skipped."""
     points: list[Point] = []
     x = y = 0.0
-    for command, numbers in _commands(d):
+    for command, numbers in _parse_path(d):
         if command == "H":
             x = numbers[-1]
         elif command == "V":
@@ -82,7 +82,7 @@ def path_points(d: str) -> list[Point]:
 
 
 @lru_cache(maxsize=512)
-def _commands(d: str) -> list[tuple[str, list[float]]]:
+def _parse_path(d: str) -> list[tuple[str, list[float]]]:
     """Return an SVG path as a list of (command letter, numbers)."""
     parts = re.findall(r"([MLHVCAZ])([^MLHVCAZ]*)", d)
     return [(command, [float(n) for n in re.findall(r"-?\d+\.?\d*", rest)]) for command, rest in parts]

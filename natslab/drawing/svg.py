@@ -9,7 +9,7 @@ import zlib
 from functools import cache
 
 from natslab.drawing.header import header, headline
-from natslab.drawing.legend import foot, legend_marks
+from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import (
     CLASSES,
     HEAD,
@@ -57,18 +57,18 @@ def to_svg(scene: Scene, *, patterns: bool = False, theme: str = "") -> str:
     """
     entries = legend_marks(scene)
     rise = HEAD - scene.top
-    height = scene.height + (foot(entries) if entries else 12)
+    height = scene.height + (legend_height(entries) if entries else 12)
     names = " ".join(c for c in ("natslab", theme, "patterns" if patterns else "") if c)
     sentence = "".join(t for t, _ in scene.sentence)
     note = "".join(t for t, _ in scene.note)
-    above = "".join(_mark(mark) for mark in header(scene))
+    above = "".join(_render_mark(mark) for mark in header(scene))
     body = [f'<g transform="translate(0 {px(-rise)})">{above}</g>' if rise else above]
-    body += [_mark(mark) for mark in (*headline(scene), *scene.marks)]
+    body += [_render_mark(mark) for mark in (*headline(scene), *scene.marks)]
     for i, flight in enumerate(scene.flights):
         if not any(_covers(later, flight) for later in scene.flights[i + 1 :]):
-            body.append(_still_flight(flight))
+            body.append(_render_flight(flight))
     if entries:
-        inner = "".join(_mark(m) for m in entries)
+        inner = "".join(_render_mark(m) for m in entries)
         body.append(f'<g transform="translate(0 {px(scene.height)})">{inner}</g>')
     drawn = "".join(body)
     # Texture ids must be unique: on a page with many pictures, a hidden one would hide shared textures.
@@ -87,12 +87,12 @@ def to_svg(scene: Scene, *, patterns: bool = False, theme: str = "") -> str:
     )
 
 
-_UNKNOWN = re.compile(r"[\x00-\x08\x0b-\x1f]")  # not allowed in XML, even when escaped
+_INVALID_XML = re.compile(r"[\x00-\x08\x0b-\x1f]")  # not allowed in XML, even when escaped
 
 
 def _esc(text: str) -> str:
     """Return text escaped for XML, with control characters and lone surrogates replaced."""
-    return html.escape(_UNKNOWN.sub("�", text).encode("utf-8", "replace").decode("utf-8"), quote=True)
+    return html.escape(_INVALID_XML.sub("�", text).encode("utf-8", "replace").decode("utf-8"), quote=True)
 
 
 _TEXTURES = {
@@ -112,7 +112,7 @@ def textures(prefix: str) -> str:
     return f"<defs>{out}</defs>"
 
 
-def _attrs(mark: _Mark, extra: dict[str, str]) -> str:
+def _format_attrs(mark: _Mark, extra: dict[str, str]) -> str:
     """Return a mark's class, key, opacity and `extra` as sorted XML attributes, omitting empty ones."""
     attributes = {"class": mark.classes, "data-key": mark.key, **extra}
     if mark.opacity != 1.0:
@@ -120,13 +120,13 @@ def _attrs(mark: _Mark, extra: dict[str, str]) -> str:
     return "".join(f' {k}="{_esc(v)}"' for k, v in sorted(attributes.items()) if v)
 
 
-def _mark(mark: Mark) -> str:
+def _render_mark(mark: Mark) -> str:
     """Return the SVG markup for a mark, including its tooltip and any children."""
     title = f"<title>{_esc(mark.title)}</title>" if mark.title else ""
     if isinstance(mark, Group):
         move = f"translate({px(mark.x)} {px(mark.y)})" if mark.x or mark.y else ""
-        inner = "".join(_mark(m) for m in mark.marks)
-        return f"<g{_attrs(mark, {'transform': move})}>{title}{inner}</g>"
+        inner = "".join(_render_mark(m) for m in mark.marks)
+        return f"<g{_format_attrs(mark, {'transform': move})}>{title}{inner}</g>"
     if isinstance(mark, Text):
         runs = "".join(
             f'<tspan class="{_esc(c)}">{_esc(t)}</tspan>' if c else f"<tspan>{_esc(t)}</tspan>"
@@ -134,23 +134,23 @@ def _mark(mark: Mark) -> str:
         )
         # Anchors belong to the text element; a run's classes say where the line is anchored.
         place = {"x": px(mark.x), "y": px(mark.y), "class": _text_classes(mark), "xml:space": "preserve"}
-        return f"<text{_attrs(mark, place)}>{title}{runs}</text>"
+        return f"<text{_format_attrs(mark, place)}>{title}{runs}</text>"
     stroke = {"stroke-width": px(mark.width) if mark.width != 1 else "", "stroke-dasharray": mark.dash}
     if isinstance(mark, Rect):
         shape = {"x": px(mark.x), "y": px(mark.y), "width": px(mark.w), "height": px(mark.h)}
         if mark.r:
             shape["rx"] = px(mark.r)
         # A zero is a value here, not an absence.
-        return f"<rect{_attrs(mark, {**shape, **stroke})}>{title}</rect>"
+        return f"<rect{_format_attrs(mark, {**shape, **stroke})}>{title}</rect>"
     if isinstance(mark, Circle):
         shape = {"cx": px(mark.x), "cy": px(mark.y), "r": px(mark.r)}
-        return f"<circle{_attrs(mark, {**shape, **stroke})}>{title}</circle>"
+        return f"<circle{_format_attrs(mark, {**shape, **stroke})}>{title}</circle>"
     head = (
         f'<path class="{_esc(mark.classes)}" d="{arrow_head(mark.d)}" stroke-width="{px(mark.width)}"/>'
         if mark.arrow
         else ""
     )
-    return f"<path{_attrs(mark, {'d': mark.d, **stroke})}>{title}</path>{head}"
+    return f"<path{_format_attrs(mark, {'d': mark.d, **stroke})}>{title}</path>{head}"
 
 
 def _text_classes(mark: Text) -> str:
@@ -164,7 +164,7 @@ def _covers(over: Flight, under: Flight) -> bool:
     return (over.x, over.y) == (under.x, under.y) and over.r >= under.r and not under.label
 
 
-def _still_flight(flight: Flight) -> str:
+def _render_flight(flight: Flight) -> str:
     """Return the SVG markup for a flight in a static image: a dot with its sign and label."""
     title = f"<title>{_esc(flight.title)}</title>" if flight.title else ""
     place = f'cx="{px(flight.x)}" cy="{px(flight.y)}" r="{px(flight.r)}"'

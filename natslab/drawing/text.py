@@ -12,7 +12,7 @@ from natslab._util.text import pluralize
 
 Run = tuple[str, str]  # (text, classes)
 SENTENCE, NOTE = 85, 105  # characters that always fit in a headline, and in the note below it
-VALUE = 60
+MAX_PAYLOAD_CHARS = 60
 MONO_EM = 0.61
 #: Widths in hundredths of an em in DejaVu Sans, the widest common face, by the characters that have them.
 _WIDTHS = {
@@ -31,8 +31,8 @@ def text_width(text: str, classes: str) -> float:
     text = text.replace("\u2068", "").replace("\u2069", "")  # bidi isolates have no width
     # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
-        return size * math.fsum(MONO_EM * (2 if _double(c) else 1) for c in text)
-    em = math.fsum(2 * OTHER if _double(c) else _EM.get(c, OTHER) for c in text)
+        return size * math.fsum(MONO_EM * (2 if _is_double_width(c) else 1) for c in text)
+    em = math.fsum(2 * OTHER if _is_double_width(c) else _EM.get(c, OTHER) for c in text)
     return size * em * SLACK * (BOLD if "w6" in names else 1)
 
 
@@ -41,7 +41,7 @@ def runs_width(runs: Iterable[Run]) -> float:
     return math.fsum(text_width(text, classes) for text, classes in runs)
 
 
-def _double(c: str) -> bool:
+def _is_double_width(c: str) -> bool:
     """Return whether a character is twice as wide as usual, as East Asian ones are."""
     return c > "\u10ff" and (c == "�" or unicodedata.east_asian_width(c) in "WF")
 
@@ -56,7 +56,7 @@ def shorten(text: str, width: float, classes: str) -> str:
     return kept + "…"
 
 
-def plain(text: str) -> str:
+def sanitize_text(text: str) -> str:
     """Return untrusted text with unprintable characters replaced by �, and at most two accents per letter."""
     if text.isascii() and text.isprintable():
         return text  # the common case
@@ -69,18 +69,20 @@ def plain(text: str) -> str:
     return "".join(out)
 
 
-def text_of(payload: bytes, size: int) -> str:
+def preview_payload(payload: bytes, size: int) -> str:
     """Return up to 60 characters of a payload as one sanitised line, or e.g. "12 bytes" if it is binary.
 
     `size` is the full size in bytes, of which `payload` may be only the beginning.
     """
-    raw = payload[: 4 * VALUE]
+    raw = payload[: 4 * MAX_PAYLOAD_CHARS]
     text = raw.decode("utf-8", "ignore" if len(payload) > len(raw) or size > len(payload) else "replace")
     unprintable = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
     if unprintable * 5 > len(text):
         return pluralize(size, "byte")
-    text = plain(re.sub(r"\s+", " ", text.strip()))
-    return text if len(text) <= VALUE and size <= len(raw) else text[: VALUE - 1] + "…"
+    text = sanitize_text(re.sub(r"\s+", " ", text.strip()))
+    return (
+        text if len(text) <= MAX_PAYLOAD_CHARS and size <= len(raw) else text[: MAX_PAYLOAD_CHARS - 1] + "…"
+    )
 
 
 def isolate(text: str) -> str:
@@ -92,7 +94,7 @@ def isolate(text: str) -> str:
 
 def short_name(text: str, max_chars: int = 18) -> str:
     """Return untrusted text sanitised, and cut with an ellipsis to at most `max_chars` characters."""
-    clean = plain(text)
+    clean = sanitize_text(text)
     return isolate(clean if len(clean) <= max_chars else clean[: max_chars - 1] + "…")
 
 
@@ -101,7 +103,7 @@ def fit(text: str, max_width: float, classes: str, tail: int = 0) -> str:
 
     The last `tail` characters are kept after the ellipsis, if both ends fit.
     """
-    text = plain(text)
+    text = sanitize_text(text)
     if text_width(text, classes) > max_width:
         size = max(2, int(max_width / text_width("i", classes)) - 1)
         tail = min(tail, size // 2)
@@ -117,17 +119,17 @@ def fit(text: str, max_width: float, classes: str, tail: int = 0) -> str:
     return isolate(text)
 
 
-def fitting(*sentences: str) -> str:
+def first_fitting(*sentences: str) -> str:
     """Return the first sentence whose measured width fits the headline, or else the last one."""
     return next((s for s in sentences if text_width(s, "t16 w5") <= 850), sentences[-1])
 
 
-def brief(*sentences: str) -> str:
+def first_short(*sentences: str) -> str:
     """Return the first sentence of at most SENTENCE characters, or else the last one."""
     return next((s for s in sentences if len(s) <= SENTENCE), sentences[-1])
 
 
-def note_of(pieces: Iterable[str]) -> str:
+def join_note(pieces: Iterable[str]) -> str:
     """Return the sentences that fit in NOTE characters, joined; the first non-empty one is always kept."""
     note = ""
     for piece in filter(None, pieces):
@@ -141,7 +143,7 @@ def ago(seconds: float) -> str:
     return f"{max(0.0, seconds):.1f} s ago" if seconds < 120 else f"{seconds / 60:.0f} min ago"
 
 
-def wrapped(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]]:
+def wrap_runs(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]]:
     """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis."""
     words = [(word, c) for text, c in runs for word in re.findall(r"\s*\S+|\s+$", text)]
     lines: list[list[Run]] = [[]]
@@ -156,7 +158,7 @@ def wrapped(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]
             remaining, word_width = width, text_width(word, c)
         if word_width > remaining:
             rest = word + "".join(w for w, _ in words[i + 1 :])
-            lines[-1] = _cut([*lines[-1], (shorten(rest, width, c).removesuffix("…"), c)], width)
+            lines[-1] = _truncate_line([*lines[-1], (shorten(rest, width, c).removesuffix("…"), c)], width)
             break
         remaining -= word_width
         if lines[-1] and lines[-1][-1][1] == c:
@@ -165,7 +167,7 @@ def wrapped(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]
     return lines
 
 
-def _cut(line: list[Run], width: float) -> list[Run]:
+def _truncate_line(line: list[Run], width: float) -> list[Run]:
     """Return a line of runs shortened to `width` pixels and ending in an ellipsis. Modifies `line`."""
     while len(line) > 1 or len(line[0][0]) > 1:
         text, c = line.pop()

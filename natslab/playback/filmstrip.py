@@ -12,7 +12,7 @@ import msgspec
 from natslab._util.text import join_names
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import Circle, Flight, Group, Mark, Scene, Text
-from natslab.drawing.text import wrapped
+from natslab.drawing.text import wrap_runs
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.tape.tape import Tape
@@ -72,7 +72,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
         last, player.name, view.TITLE, film.sources or view.SOURCES, film.timed or film.sentence, film.note
     )
     height = max(frame.height for frame in frames)
-    captions = [wrapped([(frame.words, "t12 ink2")], WIDE - 2 * PAD, LINES) for frame in frames]
+    captions = [wrap_runs([(frame.words, "t12 ink2")], WIDE - 2 * PAD, LINES) for frame in frames]
     bottom = height + 58 + LINE * max(map(len, captions))
     for i, (frame, state) in enumerate(zip(frames, states, strict=True)):
         marks, flights = _box(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from natslab.drawing.header import header, headline
-from natslab.drawing.legend import foot, legend_marks
+from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import WIDTH, Scene
 
 FRAME = 64_000  # bytes
@@ -94,7 +94,7 @@ class Deltas:
         legend = legend_marks(scene)
         narrow = {"width": scene.width, "top": scene.top} if scene.width != WIDTH else {}
         return {
-            "view": scene.view, "title": scene.title, "height": scene.height, "foot": foot(legend), **narrow,
+            "view": scene.view, "title": scene.title, "height": scene.height, "foot": legend_height(legend), **narrow,
             "lab": scene.lab, "said": summary.strip(),
             "head": msgspec.to_builtins(header(scene)),
             "legend": msgspec.to_builtins(legend),

@@ -38,7 +38,7 @@ import msgspec
 
 from natslab._util.text import command, did_you_mean, quoted
 from natslab.drawing.scene import WIDTH, Scene
-from natslab.drawing.text import plain, short_name, shorten
+from natslab.drawing.text import sanitize_text, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
 
@@ -140,7 +140,7 @@ def new_stream(name: str, replicas: int = 1) -> str:
         f"--subjects {quoted(subject[:40] + '.>')}",
         *([f"--replicas {replicas}"] if replicas > 1 else []),
     ]
-    return command("%js stream add", plain(name)[:40], flags=" ".join([*flags, "--defaults"]))
+    return command("%js stream add", sanitize_text(name)[:40], flags=" ".join([*flags, "--defaults"]))
 
 
 def selected(selection: str, key: str) -> bool:

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from natslab.drawing import glyphs
 from natslab.drawing.header import header, headline
-from natslab.drawing.legend import FOOT, foot, legend_marks
+from natslab.drawing.legend import LEGEND_HEIGHT, legend_height, legend_marks
 from natslab.drawing.pen import label
 from natslab.drawing.scene import (
     NARROW,
@@ -30,7 +30,7 @@ from natslab.drawing.scene import (
 )
 from natslab.drawing.shapes import arrow_head, path_points, points_path
 from natslab.drawing.svg import to_svg, unknown_classes
-from natslab.drawing.text import fit, shorten, text_of, text_width, wrapped
+from natslab.drawing.text import fit, preview_payload, shorten, text_width, wrap_runs
 from tests.kit.seeded import seeded
 from tests.views.pictures import assert_legible
 
@@ -129,12 +129,12 @@ def test_a_still_draws_only_the_flights_that_are_seen() -> None:
 
 def test_words_are_broken_between_words() -> None:
     runs = [("orders.eu", "t15 mono"), (" reached two of three subscriptions, and nobody else.", "t15")]
-    lines = wrapped(runs, 200, 2)
+    lines = wrap_runs(runs, 200, 2)
     assert len(lines) == 2
     assert "".join(t for t, _ in lines[-1]).endswith("…")
     for line in lines:
         assert sum(text_width(t.rstrip(), c) for t, c in line) <= 200
-    whole = wrapped(runs, 400, 3)
+    whole = wrap_runs(runs, 400, 3)
     assert "".join(t for line in whole for t, _ in line) == "".join(t for t, _ in runs)
     assert lines[0][0] == runs[0]
 
@@ -142,7 +142,7 @@ def test_words_are_broken_between_words() -> None:
 @seeded(200)
 @given(st.lists(st.tuples(st.text(max_size=30), st.sampled_from(["t15", "t15 mono"])), max_size=4))
 def test_broken_lines_fit_whatever_they_say(runs: list[tuple[str, str]]) -> None:
-    lines = wrapped(runs, 150, 2)
+    lines = wrap_runs(runs, 150, 2)
     assert len(lines) <= 2
     for line in lines:
         assert sum(text_width(t.rstrip(), c) for t, c in line) <= 150 + 0.01
@@ -161,11 +161,11 @@ def test_a_narrow_picture_begins_higher_and_its_legend_has_lines() -> None:
     texts = [m for m in walk(legend) if isinstance(m, Text)]
     ends = [m.x + sum(text_width(t, c) for t, c in m.runs) for m in texts]
     assert max(ends) <= NARROW - 24
-    assert foot(legend) > FOOT
+    assert legend_height(legend) > LEGEND_HEIGHT
     root = ET.fromstring(to_svg(scene))
     x, y, w, h = (float(v) for v in root.attrib["viewBox"].split())
     assert (x, y, w) == (0, -RISE, NARROW)
-    assert y + h == scene.height + foot(legend)
+    assert y + h == scene.height + legend_height(legend)
     assert_legible(scene)
 
 
@@ -216,4 +216,4 @@ def test_a_deadline_that_is_unknown_or_over_has_no_level() -> None:
 
 
 def test_a_binary_payload_is_shown_as_its_size() -> None:
-    assert text_of(bytes(range(8)), 8).startswith("8 ")
+    assert preview_payload(bytes(range(8)), 8).startswith("8 ")

@@ -21,7 +21,7 @@ from natslab._util.times import (
 )
 from natslab.drawing.scene import Group, Scene, Text, walk
 from natslab.drawing.svg import to_svg
-from natslab.drawing.text import text_of
+from natslab.drawing.text import preview_payload
 from natslab.lab import Lab
 from natslab.tape.event import Deliver, Drop, Event, Server, Snap, Store, Sub
 from natslab.views import kv
@@ -508,9 +508,9 @@ def test_state_stays_small() -> None:
 
 def test_values_and_durations_are_read_as_they_are_written() -> None:
     assert [parse_ttl(s) for s in ("90", "1m30s", "1.5s", "250ms", "Never", "")] == [90, 90, 1, 0, -1, 0]
-    assert text_of(b"\x00\x01\x02\xff", 4) == "4 bytes"
-    assert text_of("é".encode() * 200, 400).endswith("…")
-    assert text_of(b"a\nb", 3) == "a b"
+    assert preview_payload(b"\x00\x01\x02\xff", 4) == "4 bytes"
+    assert preview_payload("é".encode() * 200, 400).endswith("…")
+    assert preview_payload(b"a\nb", 3) == "a b"
     assert key_of("$KV.CFG.a.b=/c") == "a.b=/c"
 
 

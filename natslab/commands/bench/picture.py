@@ -10,7 +10,7 @@ from natslab._util.text import format_int, format_wait
 from natslab.bench.meter import BUCKETS_PER_DECADE, WINDOW, Meter
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Legend, Scene
-from natslab.drawing.text import fit, text_width, wrapped
+from natslab.drawing.text import fit, text_width, wrap_runs
 
 if TYPE_CHECKING:
     from natslab.commands.bench.results import Measured
@@ -189,7 +189,7 @@ def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
         pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t11 ink3 end")
         pen.label(f"answers/{name}/time", x - 5, y + 41, format_wait(ns), "t12 w6 end")
         used_x = x
-    for i, line in enumerate([*crowded, *wrapped([(_space_thousands(run.loop), "t12 ink2")], 160, 6)]):
+    for i, line in enumerate([*crowded, *wrap_runs([(_space_thousands(run.loop), "t12 ink2")], 160, 6)]):
         pen.label(f"answers/loop/{i}", _RIGHT + 16, y + 28 + 17 * i, line)
     return base + 52
 

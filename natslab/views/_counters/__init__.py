@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from natslab.drawing.scene import Scene
-from natslab.drawing.text import fitting, plain, short_name
+from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.views._contract import Table, blank, load
 from natslab.views._counters import consumers, mirrors, picture, raft, state, streams
 from natslab.views._counters.sheet import Sheet
@@ -79,5 +79,7 @@ class CounterView:
             sheet.sentence = "Reports are missing: this is what was said last."
         elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
             name = short_name(first.name, 24)
-            sheet.sentence = fitting(f"{name}: {plain(first.finding)}", f"{name}: {first.more}.")
+            sheet.sentence = first_fitting(
+                f"{name}: {sanitize_text(first.finding)}", f"{name}: {first.more}."
+            )
         return sheet

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import fitting, short_name
+from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.counters import Consumer, Stream, own, parent
 from natslab.views._counters.sheet import (
     DEAD,
@@ -50,7 +50,7 @@ def acks(state: State) -> Sheet:
     elif _blocked(first):
         sheet.sentence = f"{name} is at max_ack_pending: nothing new goes out until an ack comes."
     else:
-        sheet.sentence = fitting(headline, f"{backlog}.")
+        sheet.sentence = first_fitting(headline, f"{backlog}.")
     return sheet
 
 

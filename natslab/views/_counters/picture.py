@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
-from natslab.drawing.text import fit, plain, text_width, wrapped
+from natslab.drawing.text import fit, sanitize_text, text_width, wrap_runs
 from natslab.views._counters.sheet import DEAD, DONE, DRAWN, ROOM, USED, Row, Sheet, phrase
 
 MEMBERS = 7  # drawn per RAFT group
@@ -43,7 +43,7 @@ def _paragraph(scene: Scene, key: str, text: str, classes: str, y: float) -> flo
     """
     if text:
         pen = Pen(key)
-        for i, runs in enumerate(wrapped([(plain(text), classes)], scene.width - 48, 3)):
+        for i, runs in enumerate(wrap_runs([(sanitize_text(text), classes)], scene.width - 48, 3)):
             y += 18
             pen.label(str(i), 24, y, runs)
         scene.marks.append(pen.group())

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.counters import Group
 from natslab.views._contract import Table
 from natslab.views._counters.state import State
@@ -60,7 +60,7 @@ class Row:
     def cells(self) -> list[str]:
         """Return the row's five table cells as plain text of at most 160 characters each."""
         middle = phrase(", ".join(name for name, _ in self.members), self.left, self.right)
-        return [plain(text)[:160] for text in (self.name, self.kind, middle, self.figure, self.more)]
+        return [sanitize_text(text)[:160] for text in (self.name, self.kind, middle, self.figure, self.more)]
 
 
 @dataclass
@@ -88,7 +88,7 @@ class Sheet:
         keys = [row.key if i < DRAWN else "more" for i, row in enumerate(self.rows)]
         if rows and self.total:
             rest = f"{self.unlisted} not listed" if self.unlisted else ""
-            rows, keys = [["all", "", plain(self.total), "", rest], *rows], ["total", *keys]
+            rows, keys = [["all", "", sanitize_text(self.total), "", rest], *rows], ["total", *keys]
         return Table(["Name", "What", "Counters", "State", "More"], rows, keys, ["total"])
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from natslab._util.text import format_int, format_ns, format_size, pluralize
-from natslab.drawing.text import fitting, short_name
+from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.counters import Stream, own, parent
 from natslab.views._counters import consumers
 from natslab.views._counters.sheet import KEPT, ROOM, USED, Row, Sheet, phrase, unreported
@@ -104,11 +104,11 @@ def _sheet(state: State, kind: Kind) -> Sheet:
         sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
     elif first.alarm and not first.finding:
         full = f"{name} is full, and refuses more."
-        sheet.sentence = fitting(
+        sheet.sentence = first_fitting(
             f"{headline} {full if streams[1:] else 'It is full, and refuses more.'}", full
         )
     else:
-        sheet.sentence = fitting(headline, f"{contents} are kept.")
+        sheet.sentence = first_fitting(headline, f"{contents} are kept.")
     return sheet
 
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark, Scene
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table, ViewState, blank
 from natslab.views._traffic.state import Client, Meter, Traffic
 
@@ -123,7 +123,7 @@ class Chart:
             pen.label("rate", right - 92, y + 28, "a second", "t11 ink3 end")
             pen.label("total", right, y + 28, "messages", "t11 ink3 end")
             pen.path("rule", f"M24 {y + 36.5:g}H{right}", "edge hair")
-            scene.marks.append(pen.group(plain(section.title)))
+            scene.marks.append(pen.group(sanitize_text(section.title)))
             y += 38
             shown, rest = section.split()
             longest = max(map(self._length, shown))
@@ -135,7 +135,7 @@ class Chart:
                 y += pitch
         for i, text in enumerate(self._foot(scene.now)):
             y += 16
-            scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, text, "t11 ink3", room=right - 24))
+            scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, text, "t11 ink3", max_width=right - 24))
         scene.height = y + 24
 
     def _length(self, counter: Row | Meter) -> float:
@@ -162,7 +162,7 @@ class Chart:
         )
         pen.label("total", right, 17, _figure(row.total), "t12 ink2 num end")
         return pen.group(
-            plain(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}"), y=y
+            sanitize_text(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}"), y=y
         )
 
     def _rate(self, row: Row) -> str:

@@ -8,7 +8,7 @@ from natslab._util.text import format_int
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
-from natslab.drawing.shapes import cross, placed
+from natslab.drawing.shapes import cross, translate_path
 from natslab.views._contract import blank
 from natslab.views.accounts import words
 from natslab.views.accounts.state import Import, State, Stop, shown
@@ -113,7 +113,7 @@ def _crossing(pen: Pen, plan: Plan, imp: Import, source: Side, target: Side) -> 
         if imp.kind == "stream"
         else "M0 -10L10 0L0 10L-10 0Z"
     )
-    pen.path("sign", placed(shape, plan.wall, 0), SIGN, 1.5)
+    pen.path("sign", translate_path(shape, plan.wall, 0), SIGN, 1.5)
     if imp.kind == "service":
         _caption(pen, plan, source, "requests →" if direction > 0 else "← requests", "t11 ink2")
     _caption(pen, plan, target, f"{format_int(imp.count)} crossed", "t12 w6 num")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.accounts.fold import why
 from natslab.views.accounts.state import Import, State, Stop, shown
@@ -76,7 +76,7 @@ def table(state: State) -> Table:
             source, target = ends(row)
             sent, received = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)
             cells = [source, sent, row.kind, target, received, format_int(row.count), ""]
-        result.rows.append(list(map(plain, cells)))
+        result.rows.append(list(map(sanitize_text, cells)))
         result.keys.append(row.key)
     for key, note in footnotes(state).items():
         result.rows.append(["", "", note, "", "", "", ""])

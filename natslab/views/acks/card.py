@@ -7,7 +7,7 @@ from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, plain, runs_width, short_name, text_width
+from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
 from natslab.views.acks import facts
 from natslab.views.acks.lanes import answers
 from natslab.views.acks.state import Attempt, Cell, Consumer, State
@@ -95,7 +95,10 @@ class Card:
             x = self.right
         elif not actions and cell is not None and cell.waits and not self.consumer.push:
             line = command(
-                "%js consumer next", plain(self.consumer.stream), plain(self.consumer.name), flags="--hold"
+                "%js consumer next",
+                sanitize_text(self.consumer.stream),
+                sanitize_text(self.consumer.name),
+                flags="--hold",
             )
             width = text_width(line, "mono t11")
             hint_width = text_width("to answer it yourself: ", "t11")
@@ -272,7 +275,7 @@ class Card:
         if len(parts) != 9:
             note = "Its ack subject was not seen: it went to a client that is not the lab’s."
             max_width = self.right - X0 if self.narrow else 0
-            return [label(f"{self.key}/unseen", X0, y + 8, note, "t12 ink3", room=max_width)]
+            return [label(f"{self.key}/unseen", X0, y + 8, note, "t12 ink3", max_width=max_width)]
         tokens = [f"{parts[0]}.{parts[1]}", *parts[2:]]
         per_line = 4 if self.narrow else len(tokens)
         marks: list[Mark] = []

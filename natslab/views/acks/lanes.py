@@ -6,7 +6,7 @@ import math
 
 from natslab._util.text import command, format_elapsed, format_int
 from natslab.drawing import glyphs
-from natslab.drawing.layout import Box, hits
+from natslab.drawing.layout import Box, overlaps_any
 from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Mark, Text
 from natslab.drawing.shapes import px
@@ -545,7 +545,7 @@ class Lanes:
             for dx in (0, 5, -5, 8, -8) if middle else (0,):
                 left = x + dx - (width / 2 if middle else 0)
                 box = (left, y - 8, left + width, y + 2)
-                if not hits(box, boxes):
+                if not overlaps_any(box, boxes):
                     boxes.append(box)
                     pen.label(label_key, x + dx, y, text, classes)
                     if middle:
@@ -589,7 +589,7 @@ class Lanes:
                 continue
             half, middle = text_width(text, "t11") / 2, (a + b) / 2
             box = (min(a - 5, middle - half), row + 13, max(b + 5, middle + half), row + 30)
-            if hits(box, boxes):
+            if overlaps_any(box, boxes):
                 continue
             boxes.append(box)
             key = f"{self.side(consumer, run[0])}/to"
@@ -640,7 +640,7 @@ class Lanes:
             width = text_width(text, "t11")
             for left in (x, x - width / 2, x - width) if not labelled else ():
                 box = (left - 3, after - 6, left + width + 3, after + 6)
-                if left > GRID and not hits(box, boxes):
+                if left > GRID and not overlaps_any(box, boxes):
                     pen.label("waits", left, after + 4, text, "t11 ink2 halo")
                     labelled = True
                     break

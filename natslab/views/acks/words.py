@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, format_elapsed, format_int, join_names, pluralize
-from natslab.drawing.text import fitting, short_name
+from natslab.drawing.text import first_fitting, short_name
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.acks import facts
 from natslab.views.acks.once import drawn
@@ -87,7 +87,7 @@ def _blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
         attempts = "all attempts"
     it, stays = ("it", "it stays") if single else ("them", "they stay")
     lead = f"{messages_of(seqs)} used {attempts}"
-    sentence = fitting(
+    sentence = first_fitting(
         f"{lead}: {stays} stored, but {name} will never get {it} again.",
         f"{lead}: {name} will never get {it} again.",
         f"{lead} of {name}.",
@@ -126,7 +126,7 @@ def _stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
         outcome = f"{name} gives {'it' if single else 'them'} up at its next pull."
         attempts = "the only attempt" if cells[0].attempt == 1 else f"all {cells[0].attempt} attempts"
         lead = f"{messages_of(seqs)} used {attempts} without an ack"
-        sentence = fitting(f"{lead}; {outcome}", f"{lead}.")
+        sentence = first_fitting(f"{lead}; {outcome}", f"{lead}.")
         return sentence, "" if sentence.endswith(outcome) else outcome
     timed_out = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
@@ -184,7 +184,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
         note = _next(state, consumers, timed)
         if not note and delayed:
             note = f"{messages_of(sorted(delayed))} comes again when its delay is over."
-        return fitting(*(f"{join_names(variant)}." for variant in variants)), note
+        return first_fitting(*(f"{join_names(variant)}." for variant in variants)), note
     totals = [(c, totals_of(state, c)) for c in consumers]
     exhausted = [c for c, t in totals if t.exhausted]
     ends = [
@@ -285,7 +285,7 @@ def _empty(state: State) -> tuple[str, str]:
         )
     names = [short_name(c.name) for c in consumers[:3]]
     return (
-        fitting(
+        first_fitting(
             f"Stream {title} is empty: there is nothing for {join_names(names)}.", f"Stream {title} is empty."
         ),
         "Publish something, and it appears here.",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, format_elapsed
-from natslab.drawing.glyphs import legend_sign
+from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
 from natslab.views._contract import blank
@@ -106,10 +106,10 @@ def _row(row: Row, axis: _Axis, y: float) -> Mark:
         pen.rect(f"{i}/pending", began, -3, max(2, min(fired, ended) - began), 6, "retry fill")
         if episode.fired is not None:
             pen.rect(f"{i}/firing", fired, -3, ended - fired, 6, "dead fill")
-            pen.add(*legend_sign("cross", f"{pen.key}/{i}/fired", fired, 0, "dead fill"))
+            pen.add(*legend_glyph("cross", f"{pen.key}/{i}/fired", fired, 0, "dead fill"))
             if episode.ended is not None:
                 pen.add(
-                    *legend_sign("tick", f"{pen.key}/{i}/cleared", max(ended, fired + 14), 0, "done fill")
+                    *legend_glyph("tick", f"{pen.key}/{i}/cleared", max(ended, fired + 14), 0, "done fill")
                 )
     _figures(pen, row, axis)
     status = f"{rule.name} is {words.verdict(row)} {words.whom(row)}".strip()

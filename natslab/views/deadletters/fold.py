@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import zlib
 
-from natslab.drawing.text import text_of
+from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.deadletters.state import UNSURE, Letter, Message, State, key_of
@@ -58,7 +58,7 @@ def _stored(state: State, event: Store) -> None:
         message = _message(state, event.stream, event.seq)
     message.t, message.subject = min(message.t or event.t, event.t), event.subject or message.subject
     if event.payload:
-        message.text = text_of(event.payload, event.size)
+        message.text = preview_payload(event.payload, event.size)
         # a source copies all messages, not only dead ones
         if all(name != "Nats-Stream-Source" for name, _ in event.headers):
             message.digest = f"{event.size}:{zlib.crc32(event.payload):x}"

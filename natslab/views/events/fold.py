@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from natslab._util.text import format_interval
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 from natslab.tape.event import FOUND, Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views._contract import fold_common
 from natslab.views.events.advisories import advisory, health
@@ -73,7 +73,7 @@ def tell(
     servers = [p for p in dict.fromkeys(places) if p]
     if not wants(state, kind, (item, *servers, *names)):
         return
-    note = plain(note)[:160]
+    note = sanitize_text(note)[:160]
     state.total += count
     state.counts[kind] = state.counts.get(kind, 0) + count
     # A leader change merges only with the last entry: anything in between may be its cause.
@@ -323,7 +323,7 @@ def _mark(state: State, event: Mark) -> None:
     """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused."""
     if event.what == "run":
         return
-    text = plain(event.text)[:160]
+    text = sanitize_text(event.text)[:160]
     kind = "fault" if event.what == "fault" else "check"
     if kind == "fault" and not event.ok:
         # The command was recorded when it started; now it turns out to have been refused.

@@ -10,7 +10,7 @@ from natslab._util.text import natural_key
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.views.events.state import Entry, State
 
 MOST = 9
@@ -69,7 +69,7 @@ def _cut(text: str, width: float) -> str:
 def _short(state: State, name: str) -> str:
     """Return a server's name without its cluster prefix, sanitised for display."""
     cluster = state.clusters.get(name, "")
-    return plain((name.removeprefix(f"{cluster}-") if cluster else name) or name)
+    return sanitize_text((name.removeprefix(f"{cluster}-") if cluster else name) or name)
 
 
 def several(state: State, lanes: list[Lane]) -> bool:
@@ -82,7 +82,7 @@ def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
     pen = Pen("lane")
     groups: dict[str, list[Lane]] = {}
     for lane in lanes:
-        title = f"Server {plain(lane.name)}."
+        title = f"Server {sanitize_text(lane.name)}."
         pen.label(f"{lane.name}/name", lane.x, y, lane.text, "t11 ink2 middle", title=title)
         groups.setdefault(state.clusters.get(lane.name, ""), []).append(lane)
     if several(state, lanes):

@@ -29,7 +29,7 @@ def draw(state: State) -> Scene:
     if not shown:
         if state.of:
             kinds = f"kinds of things: {', '.join(KINDS.values())}; or a name"
-            scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", room=cols.end - 24)]
+            scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", max_width=cols.end - 24)]
         return scene
     lanes, left = lanes_of(state)
     head = 142.0 if several(state, lanes) else 128.0

@@ -6,7 +6,7 @@ from typing import Any
 
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import placed
+from natslab.drawing.shapes import translate_path
 from natslab.views.events.state import Entry
 
 
@@ -15,7 +15,7 @@ def sign(key: str, entry: Entry, x: float, y: float) -> list[Mark]:
     pen, verb = Pen(key), entry.verb
 
     def add_path(d: str, classes: str, width: float = 1, part: str = "sign", **kwargs: Any) -> None:
-        pen.path(part, placed(d, x, y), classes, width, **kwargs)
+        pen.path(part, translate_path(d, x, y), classes, width, **kwargs)
 
     match entry.kind:
         case "server" if verb == "down":

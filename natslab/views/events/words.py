@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int, join_names, pluralize
-from natslab.drawing.text import NOTE, SENTENCE, plain, short_name
+from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.events.state import KINDS, Entry, State
 from natslab.views.events.text import sentence_of, text_of, weight
@@ -61,7 +61,11 @@ def table(state: State) -> Table:
     if not shown:
         if state.of:
             result.rows.append(
-                ["", "", f"nothing about {plain(join_names(list(state.of)))}. {unheard(state)}".strip()]
+                [
+                    "",
+                    "",
+                    f"nothing about {sanitize_text(join_names(list(state.of)))}. {unheard(state)}".strip(),
+                ]
             )
             result.keys.append("nothing/")
         return result
@@ -70,7 +74,9 @@ def table(state: State) -> Table:
         result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.guess else ""
-        result.rows.append([entry.kind, plain(", ".join(entry.places)), plain(guess + text_of(entry))])
+        result.rows.append(
+            [entry.kind, sanitize_text(", ".join(entry.places)), sanitize_text(guess + text_of(entry))]
+        )
         result.keys.append(key_of(entry))
     counts = ", ".join(f"{KINDS[kind]} {format_int(n)}" for kind, n in sorted(state.counts.items()))
     result.rows.append(["all", "", f"{format_int(state.total)}: {counts}"])

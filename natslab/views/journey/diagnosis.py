@@ -7,7 +7,7 @@ may be meant to receive nothing, so it counts as a loss only if nobody received 
 from __future__ import annotations
 
 from natslab._util.text import closest, join_names, natural_key
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
@@ -131,7 +131,7 @@ def _rule(state: State, client: str, refusal: str) -> str:
     """Return advice for a permission error: the rule and its smallest fix if known, else a general hint."""
     for violation in reversed(state.violations):
         if violation.client == client and violation.rule and violation.said.lower() == refusal.lower():
-            return plain(
+            return sanitize_text(
                 f"The rule of {violation.user}: {violation.rule}. Smallest change: {violation.change}."
             )
     return "See the permissions of its user."

@@ -6,8 +6,8 @@ from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
-from natslab.drawing.shapes import placed, px
-from natslab.drawing.text import plain, short_name, text_width, wrapped
+from natslab.drawing.shapes import px, translate_path
+from natslab.drawing.text import sanitize_text, short_name, text_width, wrap_runs
 from natslab.views._contract import blank
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
@@ -67,7 +67,7 @@ def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
                 text_end = 12
             else:
                 previous, text_end = finding, _words(cell, finding, plan.pitch - 38) + 8
-            title = plain(f"{column.server}, {question} {finding.words} {finding.evidence}".strip())
+            title = sanitize_text(f"{column.server}, {question} {finding.words} {finding.evidence}".strip())
             pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": finding.verdict}))
         y += 42
     return y - 14
@@ -96,16 +96,16 @@ def _words(pen: Pen, finding: Finding, max_width: float) -> float:
 def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
     """Draw a card with a loss's evidence and advice, pointing at its server, and return the y below it."""
     max_width, server = plan.right - 24 - 36, short_name(loss.server)
-    evidence = wrapped([(plain(loss.evidence), "t12 mono" if loss.quoted else "t13")], max_width, 3)
-    lines = [line for line in (*evidence, *wrapped([(loss.advice, "t12 ink2")], max_width, 2)) if line]
+    evidence = wrap_runs([(sanitize_text(loss.evidence), "t12 mono" if loss.quoted else "t13")], max_width, 3)
+    lines = [line for line in (*evidence, *wrap_runs([(loss.advice, "t12 ink2")], max_width, 2)) if line]
     card, height = Pen("loss"), 42 + 21 * len(lines)
     card.rect("box", 24, 0, plan.right - 24, height, "edge line base-raised", 10)
-    card.path("tip", placed("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
+    card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
     head = f"What {server} says" if loss.quoted else f"What happened on {server}"
     card.label("head", 42, 26, head, "t14 w6")
     for i, line in enumerate(lines):
         card.label(f"line{i}", 42, 48 + 21 * i, line)
-    pen.add(card.group(plain(loss.evidence), y=top + 8))
+    pen.add(card.group(sanitize_text(loss.evidence), y=top + 8))
     return top + height + 14
 
 
@@ -130,7 +130,7 @@ def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
             fate = "its end is not known"
             dot.add(*glyphs.message(f"{dot.key}/sign", "unseen", 0, 0, 7))
         title = f"{message.published_as}, {'a dry run ' if message.dry else ''}from {message.publisher}"
-        pen.add(dot.group(f"{plain(title)}: {fate}.", x=left + DOT * i, y=y, classes="card"))
+        pen.add(dot.group(f"{sanitize_text(title)}: {fate}.", x=left + DOT * i, y=y, classes="card"))
     return y + 12
 
 

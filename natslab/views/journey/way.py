@@ -10,7 +10,7 @@ from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH
 from natslab.drawing.shapes import points_path
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.views.journey.case import Case, Column, Listener
 from natslab.views.journey.state import State
 
@@ -67,7 +67,7 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
     publisher.add(glyphs.port(f"{publisher.key}/port", *start))
     publisher.label("name", text_x, start[1] - 3, case.publisher, "t14 w6", room=max_width)
     publisher.label("subject", text_x, start[1] + 13, case.subject, "t11 mono ink2", room=max_width)
-    pen.add(publisher.group(plain(f"{case.publisher} published to {case.subject}.")))
+    pen.add(publisher.group(sanitize_text(f"{case.publisher} published to {case.subject}.")))
 
     for column in sorted(joined, key=lambda c: c.status == "told"):
         _link(pen, column, plan, y, y - 14 - LANE * (over.index(column) + 1) if column in over else y)
@@ -81,7 +81,12 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
         for i, column in enumerate(rest):
             x = 244 + i * min(14, 200 / len(rest))
             pen.circle(
-                f"srv/{column.server}", x, bottom, 4, "edge ink2 base-ground", title=plain(column.server)
+                f"srv/{column.server}",
+                x,
+                bottom,
+                4,
+                "edge ink2 base-ground",
+                title=sanitize_text(column.server),
             )
         bottom += 18
     return bottom
@@ -106,7 +111,7 @@ def _server(pen: Pen, column: Column, x: float, y: float) -> None:
         "silent": "has sent no trace",
         "missed": "was not sent the message",
     }
-    pen.add(disc.group(f"{plain(column.server)} {tooltips[column.status]}.", x=x, y=y))
+    pen.add(disc.group(f"{sanitize_text(column.server)} {tooltips[column.status]}.", x=x, y=y))
 
 
 def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
@@ -124,7 +129,7 @@ def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
             link.label("via", middle, y + 17, column.via, "t11 ink3 middle")
         text = took if lane == y else f"{column.via} {took}"
         link.label("took", middle, lane - 7, text, "t11 ink2 num middle")
-    pen.add(link.group(plain(f"The {column.via or 'way'} from {column.parent} to {column.server}.")))
+    pen.add(link.group(sanitize_text(f"The {column.via or 'way'} from {column.parent} to {column.server}.")))
 
 
 def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> float:
@@ -157,7 +162,7 @@ def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> 
             row.label("words", x + 52, y + 13, entry.words, "t11 ink2", room=max_width)
         else:
             row.label("words", x + 38, y + 4, entry.words, "t12 w6", room=max_width + 14)
-        pen.add(row.group(plain(f"{entry.name or column.server}: {entry.words}.")))
+        pen.add(row.group(sanitize_text(f"{entry.name or column.server}: {entry.words}.")))
     if hidden:
         pen.label(f"listener/{column.server}/more", x + 52, bottom - 2, f"{len(hidden)} more", "t11 ink3")
     return bottom + (12 if hidden else -8)

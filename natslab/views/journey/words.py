@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, join_names, spell_number
-from natslab.drawing.text import note_of, plain, short_name, shorten
+from natslab.drawing.text import join_note, sanitize_text, short_name, shorten
 from natslab.tape.subject import example
 from natslab.views._contract import Table, unheard
 from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
@@ -24,7 +24,7 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
             return "natslab has seen no trace here yet.", note
         if not state.servers:
             return "There is no server yet.", "Start one: %natslab up"
-        line = command("%nats trace", plain(example(state.of[0])) if state.of else "orders.new")
+        line = command("%nats trace", sanitize_text(example(state.of[0])) if state.of else "orders.new")
         return unheard(state) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
     subject, loss = short_name(case.subject, 32), case.loss
     names = [short_name(name) for name in case.receivers]
@@ -47,7 +47,7 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
         notes.append(f"The publisher {case.told}.")
     if not case.traced:
         notes.append("What a stream takes, or another user sends, has no trace.")
-    return shorten(sentence, 850, "t16 w5"), note_of(notes)
+    return shorten(sentence, 850, "t16 w5"), join_note(notes)
 
 
 def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:

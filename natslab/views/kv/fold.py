@@ -9,7 +9,7 @@ from typing import Any
 from natslab._util.times import (
     parse_ttl,
 )
-from natslab.drawing.text import plain, text_of
+from natslab.drawing.text import preview_payload, sanitize_text
 from natslab.tape.event import Conn, Deliver, Drop, Event, Snap, Store, Sub
 from natslab.views._contract import fold_common
 from natslab.views.kv.state import (
@@ -151,7 +151,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
             # Use the stored TTL: the server may have raised it.
             entry.ttl = max(0.0, parse_ttl(headers["nats-ttl"]))
         if not entry.value and event.payload:
-            entry.value, entry.size = text_of(event.payload, event.size), event.size
+            entry.value, entry.size = preview_payload(event.payload, event.size), event.size
         return
     reason = headers.get("nats-marker-reason", "")
     op = {"DEL": "del", "PURGE": "purge"}.get(headers.get("kv-operation", "").upper(), "put")
@@ -160,7 +160,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
     entry = Entry(
         rev=event.seq,
         op=op,
-        value=reason if reason else text_of(event.payload, event.size) if op == "put" else "",
+        value=reason if reason else preview_payload(event.payload, event.size) if op == "put" else "",
         size=event.size,
         t=event.t,
         client=event.client,
@@ -276,9 +276,9 @@ def _refuse(state: State, bucket: Bucket, event: Store) -> None:
             expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
             actual=int(match.group(1)) if match else latest,
             code=event.code,
-            error=plain(event.error)[:120],
+            error=sanitize_text(event.error)[:120],
             client=event.client,
-            value=text_of(event.payload, event.size),
+            value=preview_payload(event.payload, event.size),
             t=event.t,
         ),
     )

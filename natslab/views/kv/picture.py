@@ -8,7 +8,7 @@ from natslab._util.text import command, format_elapsed, format_int, pluralize
 from natslab.drawing.glyphs import pips
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
-from natslab.drawing.text import fit, plain, short_name, shorten, text_width
+from natslab.drawing.text import fit, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import blank
 from natslab.views.kv import signs
 from natslab.views.kv.plan import (
@@ -161,7 +161,7 @@ class _Section:
         full = short_name(bucket.name, 60)
         title = f"Bucket {full} {rules(bucket) or 'is there'}; its stream is KV_{full}."
         if gone:
-            title = f"{plain(bucket.name)} is deleted."
+            title = f"{sanitize_text(bucket.name)} is deleted."
         light = [f"stream/KV_{bucket.name}"]
         self.pen.add(pen.group(title, state={"keys": keys, "revision": bucket.rev}, light=light))
 
@@ -273,7 +273,7 @@ class _Section:
         ink = "ink2" if entry.kept else "ink3"
         if entry.op == "put":
             style = "mono t11" if entry.size else "t11 ink3"
-            text = plain(said(entry))
+            text = sanitize_text(said(entry))
             max_width = min(end - (x + left), 150.0)
             width = min(max(SLOT, text_width(text, style) + 13), max(SLOT, max_width))
             shape = "stored edge base-ground" if entry.kept else "ghost"

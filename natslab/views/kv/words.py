@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import brief, note_of, plain, short_name
+from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.kv.plan import newest_try, plan_of, shown, watchers
 from natslab.views.kv.state import STREAM, Bucket, Entry, Key, State, Try, Watcher
@@ -72,7 +72,7 @@ def describe(state: State) -> tuple[str, str]:
             return f"There is no bucket {short_name(name, 30)} yet.", _make(name)
         return "There is no key-value bucket yet.", _make("CFG")
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
-    note = note_of(_notes(state, bucket))
+    note = join_note(_notes(state, bucket))
     return _sentence(bucket), note
 
 
@@ -105,13 +105,13 @@ def _sentence(bucket: Bucket) -> str:
     if entry.op == "put":
         if entry.expected > 0:
             detail = f"its writer had seen revision {entry.expected}, and nothing came between."
-            return brief(f"Key {key_name} is at revision {entry.rev}: {detail}",
+            return first_short(f"Key {key_name} is at revision {entry.rev}: {detail}",
                           f"Key {key_name} is at revision {entry.rev}{suffix}.")  # fmt: skip
         value = short_name(said(entry), 24) if len(said(entry)) <= 24 else ""
         status = (
             f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
         )
-        return brief(
+        return first_short(
             f"Key {key_name} {status}{suffix}.", f"Key {key_name} is at revision {entry.rev}{suffix}."
         )
     if entry.op == "del":
@@ -128,7 +128,7 @@ def _expired(bucket: Bucket, entry: Entry, key_name: str) -> str:
     name = short_name(bucket.name)
     if entry.op == "marker":
         stayed = f"; its marker, revision {entry.rev}, stayed {span(entry.ttl or bucket.marker)} and went too"
-        return brief(f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
+        return first_short(f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
                       f"Key {key_name} expired, and so did its marker.")  # fmt: skip
     if entry.op in ("del", "purge"):
         verb = "deleted" if entry.op == "del" else "purged"
@@ -147,7 +147,7 @@ def _refusal(bucket: Bucket, attempt: Try) -> str:
     """Return the headline for a refused write: a wrong revision, an existing key or another error."""
     key_name = short_name(attempt.key)
     if attempt.code != 10071:
-        return brief(f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
+        return first_short(f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
                       f"A write of key {key_name} was refused, error {attempt.code}.")  # fmt: skip
     if attempt.expected == 0:
         return f"Key {key_name} could not be created: it is there, at revision {attempt.actual}."
@@ -238,7 +238,7 @@ def table(state: State) -> Table:
     result = Table(columns=["key", "rev", "op", "value", "state", "from"], rows=[], keys=[])
 
     def add_row(key: str, *cells: str) -> None:
-        result.rows.append([plain(c) for c in cells])
+        result.rows.append([sanitize_text(c) for c in cells])
         result.keys.append(key)
 
     sections, others = shown(state)

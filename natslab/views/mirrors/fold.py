@@ -7,7 +7,7 @@ import math
 import string
 from typing import Any
 
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
@@ -75,9 +75,9 @@ def _refused(state: State, event: Store) -> None:
     bounce = Bounce(
         stream=target,
         code=event.code,
-        error=plain(event.error)[:120],
+        error=sanitize_text(event.error)[:120],
         client=event.client,
-        subject=plain(event.subject)[:80],
+        subject=sanitize_text(event.subject)[:80],
         t=event.t,
     )
     state.bounces = [*state.bounces[1 - BOUNCES :], bounce]
@@ -268,5 +268,5 @@ def _identity(link: Link) -> tuple[object, ...]:
 def _report(link: Link, report: dict[str, Any], t: float) -> None:
     """Set a link's lag, error and report time from the server's report."""
     link.lag = int(report.get("lag") or 0)
-    link.error = plain(str((report.get("error") or {}).get("description", "")))[:120]
+    link.error = sanitize_text(str((report.get("error") or {}).get("description", "")))[:120]
     link.told = t

@@ -9,8 +9,8 @@ from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
-from natslab.drawing.shapes import placed, points_path
-from natslab.drawing.text import fit, plain, short_name, text_width
+from natslab.drawing.shapes import points_path, translate_path
+from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views._contract import blank
 from natslab.views.mirrors.braid import braid_of
 from natslab.views.mirrors.plan import (
@@ -288,7 +288,7 @@ class _Block:
         details = {"behind": lag, "reached": reached(state, link), "kept": kept}
         self.pen.add(pen.group(title, state=details))
         if trouble(state, link):
-            d = placed("M-4 -4L4 4M-4 4L4 -4", dims.trunk + 13, y)
+            d = translate_path("M-4 -4L4 4M-4 4L4 -4", dims.trunk + 13, y)
             self.pen.path(f"{key}/cross", d, "edge dead round", 2.5)
         if not copy.messages and not lag:
             self.pen.label(f"{key}/empty", dims.grid, y + 4.5, "nothing yet", "t12 ink3")
@@ -316,7 +316,7 @@ class _Block:
         if bounce is not None and link.mirror and link.cut == math.inf:
             y += 16 if text else 0
             client, subject = short_name(bounce.client) or "A client", short_name(bounce.subject, 60)
-            error = f"{plain(bounce.error)}, {bounce.code}"
+            error = f"{sanitize_text(bounce.error)}, {bounce.code}"
             title = f"{client} published to {subject} for {short_name(link.copy, 40)}: {error}."
             details = {"what": "refused"}
             pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)

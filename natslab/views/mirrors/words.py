@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize
-from natslab.drawing.text import brief, note_of, plain, short_name
+from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.mirrors.braid import beside
 from natslab.views.mirrors.plan import Block, blocks, braids, stream_of
@@ -31,7 +31,7 @@ def describe(state: State) -> tuple[str, str]:
     links = list(links_of(state))
     if not links:
         return _nothing(state)
-    note = note_of(_notes(state, links))
+    note = join_note(_notes(state, links))
     return _sentence(state, links), note
 
 
@@ -66,7 +66,7 @@ def _sentence(state: State, links: list[Link]) -> str:
         start = f"{_name(link.copy)} cannot copy {_name(link.origin)}"
         if cut_off(state, link):
             start = _part(state, link)
-        return brief(f"{start}: {trouble(state, link)}.{suffix}", f"{start}.{suffix}")
+        return first_short(f"{start}: {trouble(state, link)}.{suffix}", f"{start}.{suffix}")
     lagging = sorted((li for li in active if behind(state, li)), key=lambda li: -behind(state, li))
     if lagging:
         link, count = lagging[0], pluralize(behind(state, lagging[0]), "message")
@@ -177,10 +177,10 @@ def pipe(link: Link) -> str:
     """Return a link's filter, subject transforms and external API prefix as text; "" if it has none."""
     parts = []
     if link.filter and not link.transforms:
-        parts.append(f"only {plain(link.filter)}")
-    parts += [f"{plain(a) or 'everything'} → {plain(b)}" for a, b in link.transforms]
+        parts.append(f"only {sanitize_text(link.filter)}")
+    parts += [f"{sanitize_text(a) or 'everything'} → {sanitize_text(b)}" for a, b in link.transforms]
     if link.external:
-        parts.append(f"through {plain(link.external)}")
+        parts.append(f"through {sanitize_text(link.external)}")
     return ", ".join(parts)
 
 
@@ -202,7 +202,7 @@ def claim(state: State, link: Link) -> str:
     """Return "<server> says lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
     if not cut_off(state, link) or behind(state, link) <= link.lag:
         return ""
-    return f"{plain(stream_of(state, link.copy).place)} says lag {format_int(link.lag)}"
+    return f"{sanitize_text(stream_of(state, link.copy).place)} says lag {format_int(link.lag)}"
 
 
 def span(stream: Stream) -> str:
@@ -215,7 +215,7 @@ def table(state: State) -> Table:
     result = Table(columns=["stream", "from", "how", "sequences", "messages", "state"], rows=[], keys=[])
 
     def add_row(key: str, *cells: str) -> None:
-        result.rows.append([plain(c) for c in cells])
+        result.rows.append([sanitize_text(c) for c in cells])
         result.keys.append(key)
 
     shown, hidden = blocks(state)

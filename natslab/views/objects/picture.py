@@ -6,7 +6,7 @@ from collections import Counter
 from itertools import groupby
 
 from natslab._util.text import command, pluralize
-from natslab.drawing.glyphs import legend_sign
+from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.text import fit, short_name
@@ -46,7 +46,7 @@ def draw(state: State) -> Scene:
         if section.shown and (omitted := len(section.rows) - len(section.shown)):
             text = f"and {pluralize(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
             key = f"store/{section.bucket.name}/more"
-            scene.marks.append(label(key, LEFT, y + 14, text, "t12 ink3", room=state.width - 2 * LEFT))
+            scene.marks.append(label(key, LEFT, y + 14, text, "t12 ink3", max_width=state.width - 2 * LEFT))
             y += 22
         y += 14
     scene.height = max(scene.height, y)
@@ -111,7 +111,7 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
         )
     if row.status in SIGNS:
         glyph, classes = SIGNS[row.status]
-        pen.add(*legend_sign(glyph, f"{row.key}/sign", status_x + 6, 18, classes))
+        pen.add(*legend_glyph(glyph, f"{row.key}/sign", status_x + 6, 18, classes))
     caption(
         pen, "verdict", status_x + 20, 25, (row.status, verdict(row)), 192, "t13 ink2" if past else "t13 w6"
     )

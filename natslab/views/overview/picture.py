@@ -7,8 +7,8 @@ import zlib
 from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Scene
-from natslab.drawing.shapes import placed
-from natslab.drawing.text import Run, fit, plain, runs_width, text_width, wrapped
+from natslab.drawing.shapes import translate_path
+from natslab.drawing.text import Run, fit, runs_width, sanitize_text, text_width, wrap_runs
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import blank
 from natslab.views.overview import evidence, servers
@@ -32,7 +32,7 @@ def draw(state: State) -> Scene:
         y = _finding(scene, n, finding, y)
     if rest:
         text = f"and {format_int(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
-        scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", room=scene.width - 80))
+        scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", max_width=scene.width - 80))
         y += 30
     if overview.counts:
         y = _rest(scene, overview, y)
@@ -50,11 +50,11 @@ def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
     kind = fit(finding.kind, max_width - text_width(name, "t14 w6") - 12, "t12")
     pen.label("name", 56, top + 25, [(name, "t14 w6"), (f"\u2002{kind}", "t12 ink3")])
     y = top + 26
-    for i, runs in enumerate(wrapped([(plain(finding.sentence), "t13 ink2")], max_width, 2)):
+    for i, runs in enumerate(wrap_runs([(sanitize_text(finding.sentence), "t13 ink2")], max_width, 2)):
         y += 18
         pen.label(f"sentence{i}", 56, y, runs)
     for i, runs in enumerate(
-        wrapped([(plain(finding.advice), "t12 ink3")], max_width, 3) if finding.advice else ()
+        wrap_runs([(sanitize_text(finding.advice), "t12 ink3")], max_width, 3) if finding.advice else ()
     ):
         y += 17
         pen.label(f"advice{i}", 56, y, runs)
@@ -66,7 +66,7 @@ def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
         evidence.draw(pen, finding.evidence, 56, y, max_width)
         y += 76
     pen.path("rule", f"M56 {y:g}H{right}", "edge hair")
-    title = plain(f"{finding.name}, {finding.kind}. {finding.sentence} {finding.evidence.text()}.")
+    title = sanitize_text(f"{finding.name}, {finding.kind}. {finding.sentence} {finding.evidence.text()}.")
     scene.marks.append(pen.group(title, state={"rule": finding.rule, "level": finding.level}))
     scene.marks.append(chip)
     return y
@@ -77,14 +77,17 @@ def _chip(n: int, line: str, y: float, max_width: float) -> Group:
 
     Its key includes the command's checksum, so that a click cannot run another that has replaced it.
     """
-    pen, shown = Pen(f"line/{n}/{zlib.crc32(plain(line).encode()):x}"), fit(line, max_width - 20, "t12 mono")
+    pen, shown = (
+        Pen(f"line/{n}/{zlib.crc32(sanitize_text(line).encode()):x}"),
+        fit(line, max_width - 20, "t12 mono"),
+    )
     pen.rect("ground", 56, y, text_width(shown, "t12 mono") + 20, 24, "fill panel", 6)
     pen.label("text", 66, y + 16, shown, "t12 mono")
     if line.startswith("%natslab sample"):  # sampling is visible to clients, so it needs a second click
         title = "A sample listens to real traffic. Meanwhile a request that nobody hears ends in a timeout."
         return pen.group(title, actions=[Action(line.lstrip("%"), "Take a sample", reads=True)])
     action = Action(line.lstrip("%"), "Look closer", reads=True)
-    return pen.group(f"Look closer: {plain(line)}", classes="button mono", actions=[action])
+    return pen.group(f"Look closer: {sanitize_text(line)}", classes="button mono", actions=[action])
 
 
 def _rest(scene: Scene, overview: Overview, top: float) -> float:
@@ -92,7 +95,7 @@ def _rest(scene: Scene, overview: Overview, top: float) -> float:
     pen, y = Pen("rest"), top + 32
     if overview.complete:
         pen.circle("disc", 34, y - 5, 9, "fill ink")
-        pen.path("tick", placed("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)
+        pen.path("tick", translate_path("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)
     text = (
         "Seen so far"
         if not overview.complete
@@ -120,7 +123,7 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
     ]
     if overview.logins and overview.counts and not overview.all_servers:
         seen.append([("Without the system account, servers may be missing.", "t12 ink3")])
-    seen += [[(plain(gap), "t12 ink2")] for gap in overview.gaps[:5]]
+    seen += [[(sanitize_text(gap), "t12 ink2")] for gap in overview.gaps[:5]]
     cards = {"What the logins see" if overview.logins else "What is not seen": seen} if seen else {}
     if overview.cost.connections:
         cost = overview.cost
@@ -132,7 +135,9 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
         cards["What watching costs"] = [[(line, "t12 ink2")] for line in lines]
     lists = {"Checked": overview.checked, "Not checked": overview.unchecked}
     checks = {
-        title: [[(plain(text), "t12 ink2")] for text in texts] for title, texts in lists.items() if texts
+        title: [[(sanitize_text(text), "t12 ink2")] for text in texts]
+        for title, texts in lists.items()
+        if texts
     }
     return _card_row(scene, "card", cards, _card_row(scene, "checks", checks, top))
 
@@ -142,7 +147,7 @@ def _card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: fl
     beside = scene.width == WIDTH and len(cards) == 2
     width = 420 if beside else scene.width - 48
     texts = {
-        title: [row for runs in paragraphs for row in wrapped(runs, width - 32, 3)]
+        title: [row for runs in paragraphs for row in wrap_runs(runs, width - 32, 3)]
         for title, paragraphs in cards.items()
     }
     bottom = top

@@ -8,7 +8,7 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark, Scene
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.overview import Node
 
 MOST = 15  # servers that are drawn
@@ -62,8 +62,10 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
         [pluralize(node.clients, "client"), f"leads {format_int(node.leads)}"] if node.up else ["no answer"]
     )
     runs = [(fit(line, 84, "t11"), "t11 ink2") for line in lines]
-    if text_width(plain(node.name), "t12 w6") <= 32:
-        pen.label("name", x, y + 4, plain(node.name), f"t12 w6 middle{'' if node.up else ' ink3 strike'}")
+    if text_width(sanitize_text(node.name), "t12 w6") <= 32:
+        pen.label(
+            "name", x, y + 4, sanitize_text(node.name), f"t12 w6 middle{'' if node.up else ' ink3 strike'}"
+        )
     else:
         runs.insert(0, (fit(node.name, 84, "t11 w6", tail=3), "t11 w6"))
         if not node.up:
@@ -73,4 +75,6 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
     if finding:
         number(pen, finding, x + 14, y - 16, 8.5)
     status = f"has {lines[0]} and leads {pluralize(node.leads, 'stream')}" if node.up else "does not answer"
-    return pen.group(f"Server {plain(node.name)} {status}.", state={"version": plain(node.version)})
+    return pen.group(
+        f"Server {sanitize_text(node.name)} {status}.", state={"version": sanitize_text(node.version)}
+    )

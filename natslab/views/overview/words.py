@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import spell_number
-from natslab.drawing.text import fitting, plain, short_name
+from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, unheard
 from natslab.views.overview.state import LISTED, ROWS, State
@@ -27,7 +27,7 @@ def headline(overview: Overview) -> str:
         f"{'Many' if count.isdigit() else count.capitalize()} things need you, and {first} comes first."
     )
     problems = problems if len(troubles) > 1 else f"One thing needs you: {first}."
-    return fitting(servers + problems, problems)
+    return first_fitting(servers + problems, problems)
 
 
 def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
@@ -46,7 +46,7 @@ def describe(state: State) -> tuple[str, str]:
 def row(finding: Finding) -> list[str]:
     """Return a finding's table cells in the order of COLUMNS, sanitised for display."""
     sentence = f"Note: {finding.sentence}" if finding.level == "note" else finding.sentence
-    return [plain(text) for text in (finding.name, finding.kind, sentence, finding.line)]
+    return [sanitize_text(text) for text in (finding.name, finding.kind, sentence, finding.line)]
 
 
 def table(state: State) -> Table:

@@ -9,8 +9,8 @@ from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
-from natslab.drawing.shapes import cross, placed, points_path
-from natslab.drawing.text import Run, fit, plain, text_width, wrapped
+from natslab.drawing.shapes import cross, points_path, translate_path
+from natslab.drawing.text import Run, fit, sanitize_text, text_width, wrap_runs
 from natslab.tape.permissions import INBOX, Violation
 from natslab.views._contract import blank
 from natslab.views.permissions.state import Cell, State, cells, focus, users
@@ -51,7 +51,7 @@ def draw(state: State) -> Scene:
             ("smallest change", violation.change),
             ("not", violation.avoid),
         ]
-        y = _card(pen, state, plain(violation.headline), rows, y + 8, tip)
+        y = _card(pen, state, sanitize_text(violation.headline), rows, y + 8, tip)
     elif cell is not None:
         y = _card(pen, state, headline(cell), reasons(state, cell), y + 8, tip)
     scene.height = y + 10
@@ -74,7 +74,7 @@ def _block(
     """
     right, subjects, wide = state.width - 24, state.matrix.subjects, state.width == WIDTH
     pitch = 109 if wide else 84
-    longest = max(text_width(plain(subject), "t12 mono") for subject in subjects)
+    longest = max(text_width(sanitize_text(subject), "t12 mono") for subject in subjects)
     left = min(max(222, longest + 100), right - pitch * min(len(users(state)), 6 if wide else 3))
     middles = {user: left + pitch * (i + 0.5) for i, user in enumerate(names)}
     suffix = "" if names[0] == users(state)[0] else f"@{names[0]}"
@@ -85,7 +85,7 @@ def _block(
         head.label("name", x, top + 24, user, "t13 w6 middle", room=pitch - 10)
         head.label("pub", x - APART, top + 45, "pub", "t11 ink3 middle")
         head.label("sub", x + APART, top + 45, "sub", "t11 ink3 middle")
-        pen.add(head.group(plain(f"The user {user}.")))
+        pen.add(head.group(sanitize_text(f"The user {user}.")))
     pen.label(f"subjects{suffix}", 24, top + 24, "subject", "t11 ink3")
     pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
     rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
@@ -96,7 +96,7 @@ def _block(
         if purpose:
             row.label("purpose", left - 8, y + 4, purpose, "t11 ink3 end")
         pen.path(f"line/{subject}{suffix}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
-        pen.add(row.group(plain(f"The subject {subject}.")))
+        pen.add(row.group(sanitize_text(f"The subject {subject}.")))
     return {
         cell.key: (
             middles[cell.user] + (-APART if cell.operation == "publish" else APART),
@@ -144,14 +144,14 @@ def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: f
     for name, value in rows:
         if value:
             text.label(name, 42, y, name, "t12 ink3")
-            for i, line in enumerate(wrapped(_runs(name, plain(value)), state.width - 196, 4)):
+            for i, line in enumerate(wrap_runs(_runs(name, sanitize_text(value)), state.width - 196, 4)):
                 text.label(f"{name}/{i}", 156, y, line)
                 y += 18
             y += 5
     card = Pen("card")
     card.rect("box", 24, 0, state.width - 48, y - 5, "edge line base-raised", 10)
     if tip:
-        card.path("tip", placed("M-8 0.8L0 -8L8 0.8", tip, 0), "edge line base-raised")
+        card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", tip, 0), "edge line base-raised")
     card.add(*text.marks)
     pen.add(card.group(f"{head}.", y=top))
     return top + y

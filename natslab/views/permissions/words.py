@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import join_names
-from natslab.drawing.text import fitting, note_of, plain, short_name
+from natslab.drawing.text import first_fitting, join_note, sanitize_text, short_name
 from natslab.tape.permissions import INBOX, Right
 from natslab.views._contract import Table, unheard
 from natslab.views.permissions.state import Cell, State, cells, focus, users
@@ -32,20 +32,23 @@ def describe(state: State) -> tuple[str, str]:
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
         risk = [f"{join_names(readers)} can read all answers that come to {INBOX}."] if readers else []
-        return "No client of the lab is known to lack a permission.", note_of([tried, *risk])
-    sentence, effect = plain(f"{violation.headline}."), "The call itself raises nothing."
+        return "No client of the lab is known to lack a permission.", join_note([tried, *risk])
+    sentence, effect = sanitize_text(f"{violation.headline}."), "The call itself raises nothing."
     if violation.kind == "inbox":
         closed = f"{short_name(violation.user)} cannot hear the answers to its requests: its inbox is closed."
-        sentence, effect = fitting(closed, sentence), "A request needs two of them, or it ends in a timeout."
+        sentence, effect = (
+            first_fitting(closed, sentence),
+            "A request needs two of them, or it ends in a timeout.",
+        )
     elif violation.kind == "answer":
         effect = "Who asked sees only a timeout."
-    return sentence, note_of([tried, effect] if shown else [tried])
+    return sentence, join_note([tried, effect] if shown else [tried])
 
 
 def headline(cell: Cell) -> str:
     """Return a cell's outcome as a sentence without a full stop: "<user> may [not] <operation> ..."."""
     may = "may" if cell.outcome in ("allowed", "answer") else "may not"
-    return plain(
+    return sanitize_text(
         f"{cell.user} {may} {cell.right}" + (" only as an answer" if cell.outcome == "answer" else "")
     )
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, join_names, pluralize
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.subject import overlaps
 from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
 from natslab.views.queue.state import State
@@ -35,7 +35,9 @@ def chart_of(state: State) -> Chart:
         return Chart(state.traffic, f"No queue group{about} is reported.", "")
     if len(groups) > GROUPS:
         title = f"{pluralize(len(groups), 'queue group')} with {pluralize(len(members), 'member')}"
-        line = command("%natslab view queue", plain(max(groups, key=lambda g: (g.rate, g.total)).name))
+        line = command(
+            "%natslab view queue", sanitize_text(max(groups, key=lambda g: (g.rate, g.total)).name)
+        )
         note = f"Each member's share: {line}"
         return Chart(state.traffic, f"{title}.", note, [Section(title, groups, ROWS, subjects=True)])
     sections = [

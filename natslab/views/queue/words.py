@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
-from natslab.drawing.text import NOTE, brief, note_of, short_name
+from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, unheard
 from natslab.views.queue.counted import chart_of
 from natslab.views.queue.plan import PLAIN, order
@@ -52,7 +52,7 @@ def describe(state: State) -> tuple[str, str]:
             "A subscription without a queue name gets its own copy of every message.",
         )
     sentence = _sentence(groups[0]) if len(groups) == 1 else _several(state, groups)
-    note = note_of(_notes(state, groups))
+    note = join_note(_notes(state, groups))
     return sentence, note
 
 
@@ -71,20 +71,20 @@ def _sentence(group: Group) -> str:
         return f"{name} shared 1 message: {short_name(receiver)} got it."
     counts = join_names([format_int(lane.count) for lane in lanes])
     if group.mixed or group.apart:
-        return brief(
+        return first_short(
             f"{name} shared {messages}: {counts}.",
             f"{len(lanes)} members of {name} shared {messages}, {spread(lanes)}.",
             f"{len(lanes)} members shared {messages}.",
         )
     if not any(lane.var > 0 for lane in lanes):
         lead = f"{name} handled {messages}, one member at a time"
-        return brief(f"{lead}: {counts}.", f"{lead}.")
+        return first_short(f"{lead}: {counts}.", f"{lead}.")
     verdict = "Too few to judge."
     if group.fair is False:
         verdict = "That is unlikely to be chance."
     elif group.fair:
         verdict = "That is a fair draw." if (group.p or 0) >= UNEVEN else "Lopsided, but chance does that."
-    return brief(
+    return first_short(
         f"{name} shared {messages}{'' if group.fair is False else ' by chance'}: {counts}. {verdict}",
         f"{len(lanes)} members of {name} shared {messages}, {spread(lanes)}. {verdict}",
         f"{len(lanes)} members shared {messages}. {verdict}",
@@ -105,7 +105,7 @@ def _several(state: State, groups: list[Group]) -> str:
         end = "some messages were handled more than once."
     else:
         end = f"they shared {join_names([format_int(g.total) for g in groups])} messages."
-    return brief(f"{named}: {end}", f"{lead}: {end}", f"{lead} share messages.")
+    return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} share messages.")
 
 
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import Circle, Flight, Mark, Path
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
-from natslab.drawing.text import fitting, text_width
+from natslab.drawing.text import first_fitting, text_width
 from natslab.views._film import WIDE, Film, Frame, Moment
 from natslab.views.raft import focus
 from natslab.views.raft.picture import HOW, SOURCES
@@ -123,7 +123,7 @@ def _said(group: Group, election: Election, fault: Line | None, after: str) -> s
     grant = f"{join_names(voters)} {verb(voters, 'grants', 'grant')}, and {election.who} {won}."
     full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
     variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
-    return _begins(group, fitting(*variants))
+    return _begins(group, first_fitting(*variants))
 
 
 def _begins(group: Group, text: str) -> str:
@@ -273,7 +273,7 @@ def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
     shown = name if text_width(name, "t13 w6") <= max_width else short_names(group.peers, max_width)[name]
     if beside:
         pen.label("name", left, y - 2, shown, f"t13 w6{ink}")
-        return [*pen.marks, label(f"{key}/role", left, y + 14, role, "t12 ink2", room=max_width)]
+        return [*pen.marks, label(f"{key}/role", left, y + 14, role, "t12 ink2", max_width=max_width)]
     text = label(f"{key}/name", x, y + r + 26, shown, f"t13 w6{ink} middle")
     if role:
         text.runs.append((f"\u2002{role}", "t12 ink2"))

@@ -160,7 +160,7 @@ class Matrix:
         max_width = self.plan.end - x - 24
         place = f" at {newest.place}" if newest.place else ""
         title = f"{pluralize(len(requests), 'publish', 'publishes')}{place}: {caption.removeprefix(prefix)}."
-        text = label(f"{key}/words", x + 23, y + 4, caption, "t12 ink2", room=max_width)
+        text = label(f"{key}/words", x + 23, y + 4, caption, "t12 ink2", max_width=max_width)
         return [Marks(key=key, marks=[*marks, text], title=title, state={"count": len(requests)})]
 
     # --- the logs ------------------------------------------------------------------------------------
@@ -177,7 +177,12 @@ class Matrix:
         """Return the name label of a member's row, dimmed if the server is not up."""
         ink = "" if up(self.state, name) else " ink3"
         return label(
-            f"log/{name}/name", self.plan.names, self.plan.rows[name] + 5, name, f"t14 w6{ink}", room=WIDEST
+            f"log/{name}/name",
+            self.plan.names,
+            self.plan.rows[name] + 5,
+            name,
+            f"t14 w6{ink}",
+            max_width=WIDEST,
         )
 
     def row(self, name: str) -> list[Mark]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from natslab.drawing.layout import Box, hits
+from natslab.drawing.layout import Box, overlaps_any
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Mark, Text
 from natslab.drawing.text import text_width
@@ -27,7 +27,7 @@ class Room:
 
     def free(self, x0: float, y0: float, x1: float, y1: float) -> bool:
         """Return whether a rectangle is within the x limits and overlaps nothing reserved."""
-        return self.left <= x0 and x1 <= self.right and not hits((x0, y0, x1, y1), self.taken)
+        return self.left <= x0 and x1 <= self.right and not overlaps_any((x0, y0, x1, y1), self.taken)
 
     def put(self, key: str, text: str, classes: str, spots: list[Spot]) -> Text | None:
         """Return a label at the first free spot and reserve its space; None if no spot is free."""

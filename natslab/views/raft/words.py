@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import fitting, short_name, text_width
+from natslab.drawing.text import first_fitting, short_name, text_width
 from natslab.views._contract import Table, new_stream, unheard
 from natslab.views.raft import focus
 from natslab.views.raft.plan import visible
@@ -168,7 +168,7 @@ def _two(state: State, group: Group, timed: bool) -> Words | None:
     else:
         note = f"{name} does not know that term {stale[0].term} is over: nobody told it."
     short = f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher."
-    return fitting(sentence, short), note
+    return first_fitting(sentence, short), note
 
 
 def _lost(state: State, group: Group, timed: bool) -> Words | None:
@@ -206,7 +206,7 @@ def _silence(state: State, group: Group, timed: bool) -> Words | None:
         return f"Nobody leads {name_of(group)}.", note
     when = f" {EARLIEST:g} to {LATEST:g} s after the last heartbeat; nobody is told when" if timed else ""
     note = f"The first of them whose patience ends asks for votes{when}."
-    return fitting(
+    return first_fitting(
         f"{former}, the leader, {status}. {_hear(waiting)}.", f"{former}, the leader, {status}."
     ), note
 
@@ -316,7 +316,7 @@ def _calm(state: State, group: Group) -> Words:
     leads = f"{leader.name} leads {title} in term {leader.term}"
     if focus.behind(state, group) or not leader.log.last:
         return f"{leads}.", note
-    return fitting(
+    return first_fitting(
         f"{leads}: all {total} have everything up to {format_int(leader.log.last)}.", f"{leads}."
     ), note
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.drawing.layout import Box, Point, crosses, hits
+from natslab.drawing.layout import Box, Point, crosses, overlaps_any
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
@@ -112,7 +112,7 @@ class Arrows:
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
                 box = (left, y + dy - 9, left + size, y + dy + 3)
                 struck = any(crosses(a, b, box) for a, b in self.ways)
-                if not struck and not hits(box, self.taken) and box[2] <= self.lines.at.end - 20:
+                if not struck and not overlaps_any(box, self.taken) and box[2] <= self.lines.at.end - 20:
                     self.taken.append(box)
                     at = left + size if anchor else left
                     return [label(key, at, y + dy, text, f"t11 ink2{anchor} halo")]
@@ -166,7 +166,7 @@ class Arrows:
         half = text_width(text, font) / 2
         for y in baselines:
             box = (middle - half, y - 8, middle + half, y + 2)
-            if not hits(box, self.labels):
+            if not overlaps_any(box, self.labels):
                 self.labels.append(box)
                 return [label(f"{key}/words", middle, y, text, f"{font} ink2 middle halo")]
         return []

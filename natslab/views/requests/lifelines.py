@@ -7,7 +7,7 @@ from typing import NamedTuple
 from natslab._util.text import natural_key
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
-from natslab.drawing.text import fit, isolate, plain, short_name, text_width
+from natslab.drawing.text import fit, isolate, sanitize_text, short_name, text_width
 from natslab.views.requests.state import Request, State
 
 LINES = 6  # responders with a lifeline of their own
@@ -169,7 +169,7 @@ class Lifelines:
 
     def bracket(self, key: str, queue: str, a: float, b: float, reach: float, y: float) -> list[Mark]:
         """Return a named bracket over a queue group's lifelines from x = `a` to `b`; [] if no name fits."""
-        size = text_width(f"queue group {plain(queue)}", "t11")
+        size = text_width(f"queue group {sanitize_text(queue)}", "t11")
         overhang = min(max(30.0, (size + 34 - (b - a)) / 2), reach)
         a, b = a - overhang, min(b + overhang, self.at.end - 20)
         caption = f"queue group {queue}" if size + 34 <= b - a else queue

@@ -7,7 +7,7 @@ from typing import Any
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path, rect
 from natslab.drawing.scene import Mark, Path, Rect
-from natslab.drawing.shapes import placed
+from natslab.drawing.shapes import translate_path
 
 
 def stroke(key: str, a: Point, b: Point, classes: str, **attrs: Any) -> Path:
@@ -25,15 +25,15 @@ def sign_of(key: str, outcome: str, x: float, y: float) -> list[Mark]:
     pen, symbol_classes = Pen(key), "edge ground round none"
     if outcome == "answered":
         pen.circle("sign", x, y, 7.5, "done fill")
-        pen.path("check", placed("M-3.25 0.25L-0.87 2.75L3.38 -2.37", x, y), symbol_classes, 1.5)
+        pen.path("check", translate_path("M-3.25 0.25L-0.87 2.75L3.38 -2.37", x, y), symbol_classes, 1.5)
     elif outcome in ("no responders", "ignored", "error"):
         pen.rect("sign", x - 6.75, y - 6.75, 13.5, 13.5, "dead fill", 1.5)
-        pen.path("cross", placed("M-3 -3L3 3M3 -3L-3 3", x, y), symbol_classes, 1.5)
+        pen.path("cross", translate_path("M-3 -3L3 3M3 -3L-3 3", x, y), symbol_classes, 1.5)
     elif outcome == "waiting":
         pen.circle("sign", x, y, 6.5, "flight edge base-ground", 2)
     else:
         pen.rect("ground", x - 7.5, y - 7.5, 15, 15, "ground fill")
         box = "M5 -7.5H-4.5A3 3 0 0 0 -7.5 -4.5V4.5A3 3 0 0 0 -4.5 7.5H5"
-        pen.path("sign", placed(box, x, y), "edge ink round none", 1.5)
+        pen.path("sign", translate_path(box, x, y), "edge ink round none", 1.5)
         pen.label("what", x + 0.8, y + 4.3, "?", "t12 w6 middle")
     return pen.marks

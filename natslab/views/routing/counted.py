@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, join_names, pluralize
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import SENT
 from natslab.tape.subject import example
 from natslab.views._traffic.chart import Chart, Members, Section, rows_of, where, who
@@ -33,7 +33,9 @@ def chart_of(state: State) -> Chart:
         sentence = f"{title}; the busiest is {short_name(top.name, 36)}."
     else:
         sentence = f"{title}; none got a message{' between the last two reports' if top.total else ''}."
-    line = command("%nats trace", plain(example(top.name if top else next(iter(state.of), "SUBJECT"))))
+    line = command(
+        "%nats trace", sanitize_text(example(top.name if top else next(iter(state.of), "SUBJECT")))
+    )
     return Chart(traffic, sentence, f"Single messages are seen only when traced: {line}", sections)
 
 

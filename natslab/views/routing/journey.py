@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
-from natslab.drawing.text import plain, short_name, text_width
+from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.tape.event import Hop
 from natslab.views.routing.state import LINKS, Message, is_delivery
 from natslab.views.routing.steps import Step, draw_step, step_of
@@ -92,10 +92,10 @@ def _steps(message: Message, visit: Part, compact: bool) -> None:
             continue
         step = step_of(message, i, hop)
         if hop.step == "in" and not hop.error:
-            step.word = plain(visit.place)
+            step.word = sanitize_text(visit.place)
             if visit.link or hop.via in LINKS:
                 step.detail = HOW.get(hop.via, "")
-            step.title = f"{plain(visit.place)} has it, {step.detail}."
+            step.title = f"{sanitize_text(visit.place)} has it, {step.detail}."
         if hop.step == "egress" and hop.via in LINKS and not hop.error:
             visit.ways[len(visit.steps)] = hop.hop
         visit.steps.append(step)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
-from natslab.drawing.text import fit, isolate, plain, runs_width, text_width
+from natslab.drawing.text import fit, isolate, runs_width, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views.routing.state import State, branch_of
 from natslab.views.routing.verdicts import Run, Shown
@@ -27,7 +27,7 @@ def card(state: State, shown: Shown, centre: float) -> list[Mark]:
     pen.label("arrow", x + runs_width(runs) + 6, 39, "⇒", "t12 ink3")
     lost = [("nowhere: lost", "t11 w6")]
     pen.label("to", x, 57, changed(step.to, step.subject, max_width, "t11 mono", "w6") if step.to else lost)
-    title = f"The mapping of {plain(source)} made {plain(step.subject)} into {plain(step.to) or 'nothing'}."
+    title = f"The mapping of {sanitize_text(source)} made {sanitize_text(step.subject)} into {sanitize_text(step.to) or 'nothing'}."
     return [pen.group(title, x=CARD_X, y=centre - CARD_H / 2, state={"from": source, "to": step.to})]
 
 

@@ -8,11 +8,11 @@ import msgspec
 
 from natslab._util.text import command, pluralize
 from natslab.drawing.glyphs import port
-from natslab.drawing.layout import Point, around, straight
+from natslab.drawing.layout import Point, simplify_polyline, stack_around
 from natslab.drawing.pen import Pen, rect
 from natslab.drawing.scene import NARROW, WIDTH, Action, Flight, Group, Legend, Mark, Scene
 from natslab.drawing.shapes import points_path
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views._contract import blank
 from natslab.views.routing.counted import chart_of
@@ -157,7 +157,9 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
         _subject_tokens(plan, parts, base, pen)
     else:
         pen.label("none", (first + right) / 2 - 5, base - 1, "none yet", "t12 ink3 middle")
-    title = f"The subject of the shown message: {plain('.'.join(parts))}" if parts else "No message yet."
+    title = (
+        f"The subject of the shown message: {sanitize_text('.'.join(parts))}" if parts else "No message yet."
+    )
     details = {"subject": shown.subject, "reached": shown.reached}
     marks.add(Group(key=shown.key, marks=pen.marks, title=title, state=details))
     return marks.marks
@@ -241,7 +243,7 @@ def _pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> G
         pen.rect("box", 0, -13, w, 26, classes, r, width=width, dash=dash)
         base = 6.0 if node.text == "*" else 4.5
         pen.label("text", w / 2, base, fit(node.text, w - 10, "t12 mono"), ink + " middle")
-    pattern = plain(".".join(node.prefix))
+    pattern = sanitize_text(".".join(node.prefix))
     title, details = f"{pattern}: {pluralize(sub_count, 'subscription')} from here on.", {"pattern": pattern}
     return pen.group(
         title, x=node.left, y=node.y, state={**details, "subscriptions": sub_count}, light=linked
@@ -280,7 +282,7 @@ def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]
             at = names.index(name)
             names[at], names[middle] = names[middle], names[at]
     top = 208.0 if plan.low else 196.0
-    return list(zip(names, around(len(names), plan.root.y, 56.0, top, plan.bottom + 400), strict=True))
+    return list(zip(names, stack_around(len(names), plan.root.y, 56.0, top, plan.bottom + 400), strict=True))
 
 
 def _on(shown: Shown, pubs: list[tuple[str, float]], name: str) -> bool:
@@ -329,12 +331,10 @@ def _publishers(
             layers.way(f"way/in/{name}", [*points, *tail], False)
         if name:
             subject = message.published_as if message is not None and active else publisher.subject
-            title, second = plain(name), fit(subject, plan.at.pub - 33, "t11 mono")
-            tooltip = (
-                f"{title} published {pluralize(publisher.count, 'message')}, the last to {plain(subject)}."
-            )
+            title, second = sanitize_text(name), fit(subject, plan.at.pub - 33, "t11 mono")
+            tooltip = f"{title} published {pluralize(publisher.count, 'message')}, the last to {sanitize_text(subject)}."
             if state.foreign:
-                tooltip = f"{title}: its last traced message went to {plain(subject)}."
+                tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
             elif name not in state.publishers and name in state.sent:
                 second = "only counted"
                 sent = pluralize(state.sent[name], "message")
@@ -438,7 +438,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
                 key=f"stream/{name}",
                 y=round(y, 2),
                 marks=pen.marks,
-                title=f"The stream {plain(name)} keeps a copy of {plain(patterns) or 'what it captures'}: "
+                title=f"The stream {sanitize_text(name)} keeps a copy of {sanitize_text(patterns) or 'what it captures'}: "
                 f"{pluralize(stream.messages, 'message')}.",
                 state={"stream": name, "messages": stream.messages},
                 light=[f"way/store/{name}"],
@@ -462,13 +462,13 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     companions = _followed(state, message)
     end = _stop(plan, shown, message)
     if end is not None:
-        entry = straight(_cut(entry, end))
+        entry = simplify_polyline(_cut(entry, end))
         outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
         return [
             Flight(
                 key=f"fly/{message.id}", d=points_path(entry), x=entry[-1][0], y=entry[-1][1], t0=t0, t1=t1,
                 group=group, end="refused" if outcome == "refused" else "lost", classes="dead fill",
-                label=outcome, title=f"{plain(message.published_as)} ended here.",
+                label=outcome, title=f"{sanitize_text(message.published_as)} ended here.",
             )
         ]  # fmt: skip
     flights: list[Flight] = []
@@ -484,8 +484,8 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
             elif leaf.lines > 1:
                 points[-1:] = [(plan.at.fan, leaf.y), (plan.at.fan, y), (plan.at.port, y)]
                 rest = plan.at.port - 15
-            d = points_path(straight([*entry, *points[:-1], (rest, y)]))
-            title = f"A copy for {plain(v.sub.client)}."
+            d = points_path(simplify_polyline([*entry, *points[:-1], (rest, y)]))
+            title = f"A copy for {sanitize_text(v.sub.client)}."
             copy = Flight(
                 key=f"fly/{message.id}/{v.sub.key}",
                 d=d,

@@ -7,11 +7,11 @@ from typing import Any
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.glyphs import port
-from natslab.drawing.layout import Point, straight
+from natslab.drawing.layout import Point, simplify_polyline
 from natslab.drawing.pen import Pen, path, rect
 from natslab.drawing.scene import Group, Mark, Path, Rect
 from natslab.drawing.shapes import points_path
-from natslab.drawing.text import fit, isolate, plain, runs_width, text_width
+from natslab.drawing.text import fit, isolate, runs_width, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views.routing.plan import MEMBER, PITCH, SLIM, Leaf, Places, Plan
 from natslab.views.routing.verdicts import Run, Shown, Verdict
@@ -30,7 +30,7 @@ class Layers:
         r = 8 if key.startswith("way/sub/") else 10
         path = Path(
             key=key,
-            d=points_path(straight(points), r),
+            d=points_path(simplify_polyline(points), r),
             classes="way edge flight" if taken else "way edge line",
             width=3 if taken else 1,
             **attrs,
@@ -94,7 +94,7 @@ def beside(runs: list[Run], extra: list[Run]) -> list[Run]:
 def _reason(v: Verdict, max_width: float) -> list[Run]:
     """Return the verdict's reason or note as runs, in the longest form that fits; [] if there is none."""
     for variant in (v.why, v.short, [("no match", "")] if v.fail >= 0 else []):
-        runs = [(isolate(plain(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
+        runs = [(isolate(sanitize_text(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
         if runs and runs_width(runs) <= max_width:
             return runs
     text = "".join(t for t, _ in v.why) or v.note
@@ -124,9 +124,9 @@ def _pattern(pattern: str, fail: int, max_width: float, ink: str) -> list[Run]:
             runs = [(failed, f"{classes} under"), (tail, classes)]
     else:
         runs = [
-            (isolate(plain(before)), classes),
-            (isolate(plain(parts[fail])), f"{classes} under"),
-            (isolate(plain(after)), classes),
+            (isolate(sanitize_text(before)), classes),
+            (isolate(sanitize_text(parts[fail])), f"{classes} under"),
+            (isolate(sanitize_text(after)), classes),
         ]
     if runs_width(runs) > max_width + 12:
         # The isolation marks around right-to-left text count towards the measured width.
@@ -159,8 +159,8 @@ def _head(leaf: Leaf, at: Places, name: str, has_message: bool) -> Group:
         left = right - at.text - 14 - runs_width(pattern)
         runs = beside(pattern, _reason(miss, left) if miss else [])
         pen.label("subject", at.text, leaf.top + 14, runs)
-    lead = f"The queue group {plain(leaf.queue)} asks" if leaf.queue else "These subscriptions ask"
-    title = f"{lead} for {plain(leaf.pattern)}: {pluralize(leaf.size, 'subscription')}."
+    lead = f"The queue group {sanitize_text(leaf.queue)} asks" if leaf.queue else "These subscriptions ask"
+    title = f"{lead} for {sanitize_text(leaf.pattern)}: {pluralize(leaf.size, 'subscription')}."
     return Group(key=f"{leaf.key}/head", marks=pen.marks, title=title, light=leaf.lights)
 
 
@@ -202,7 +202,7 @@ def _line(
             f"×{format_int(len(leaf.more))} more",
             format_int(sum(m.sub.received for m in leaf.more)),
         )
-        title = f"{pluralize(len(leaf.more), 'more subscription')} to {plain(leaf.pattern)}."
+        title = f"{pluralize(len(leaf.more), 'more subscription')} to {sanitize_text(leaf.pattern)}."
         details: dict[str, Any] = {"count": len(leaf.more)}
     else:
         got, key, name, count = v.got, v.sub.key, v.sub.client, _tally(v, has_message)
@@ -225,7 +225,7 @@ def _line(
 def _hull(leaf: Leaf, at: Places, has_message: bool, layers: Layers) -> None:
     """Add a queue group to `layers`: its box, heading and port, and a path and line for each member."""
     x, y, width, height = at.port + 0.5, leaf.top + 0.5, at.right - at.port - 1, leaf.height - 1
-    title = f"The queue group {plain(leaf.queue)}: one member gets each message."
+    title = f"The queue group {sanitize_text(leaf.queue)}: one member gets each message."
     hull = rect(leaf.key, x, y, width, height, "edge line none", 12, light=leaf.lights, title=title)
     layers.things += [hull, _head(leaf, at, leaf.queue, has_message)]
     for i in range(leaf.lines):
@@ -243,17 +243,17 @@ def _hull(leaf: Leaf, at: Places, has_message: bool, layers: Layers) -> None:
 
 def _told(v: Verdict, has_message: bool) -> str:
     """Return a sentence on a subscription: its pattern, whether it got the message, and its total."""
-    lead = f"{plain(v.sub.client)} asked for {plain(v.sub.subject)}"
+    lead = f"{sanitize_text(v.sub.client)} asked for {sanitize_text(v.sub.subject)}"
     if v.sub.queue:
-        lead += f" in the queue group {plain(v.sub.queue)}"
+        lead += f" in the queue group {sanitize_text(v.sub.queue)}"
     so_far = f"{pluralize(v.sub.received, 'message')} so far."
     if not has_message:
         return f"{lead}; {so_far}"
     if v.got:
         return f"{lead} and got it; {so_far}"
     if v.unknown:
-        return f"{lead}; it is not known whether it got it: {plain(v.reason)}; {so_far}"
-    why = f": {plain(v.reason)}" if v.reason else ""
+        return f"{lead}; it is not known whether it got it: {sanitize_text(v.reason)}; {so_far}"
+    why = f": {sanitize_text(v.reason)}" if v.reason else ""
     return f"{lead} and did not get it{why}; {so_far}"
 
 

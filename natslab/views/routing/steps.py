@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Group
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.event import Hop
 from natslab.tape.subject import tokens
 from natslab.views.routing.state import Message, is_delivery
@@ -55,7 +55,7 @@ def step_of(message: Message, i: int, hop: Hop) -> Step:
             step.look, step.detail = "none", hop.error
     else:
         step.detail = f"{hop.account} {hop.to}".strip()
-    step.title = plain(f"{step.word} {step.detail}".strip())
+    step.title = sanitize_text(f"{step.word} {step.detail}".strip())
     return step
 
 

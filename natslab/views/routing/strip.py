@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import placed
-from natslab.drawing.text import fit, plain, runs_width, text_width
+from natslab.drawing.shapes import translate_path
+from natslab.drawing.text import fit, runs_width, sanitize_text, text_width
 from natslab.views.routing.journey import journey_of
 from natslab.views.routing.rows import beside
 from natslab.views.routing.state import State
@@ -27,7 +27,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
             name, text = "Not traced", _counted(state, shown, right - 136)
         runs = beside([(name, "t12 w5")], [(text, "t12 ink3")])
         return [label("trace/title", 24, y, runs)], bottom + 106
-    differs = [plain(v.sub.client) for v in shown.differs]
+    differs = [sanitize_text(v.sub.client) for v in shown.differs]
     if message.error:
         verdict = ""
     elif message.torn:
@@ -45,7 +45,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
     pen = Pen("trace")
     x = 24.0
     if differs:
-        d = placed("M5 -9L10 -4L5 1L0 -4Z", x, y)
+        d = translate_path("M5 -9L10 -4L5 1L0 -4Z", x, y)
         pen.path("delta", d, "fill dead", title="The trace and the matcher differ.")
         x += 15
     runs = beside([(name, "t12 w5")], [(verdict, "t12 ink2" if differs else "t12 ink3")] if verdict else [])
@@ -121,11 +121,11 @@ def _counted(state: State, shown: Shown, max_width: float) -> str:
     burst = shown.burst
     assert burst is not None
     publishers = (
-        join_names([plain(p) for p in sorted(burst.publishers)][:3]) if burst.publishers else "nobody"
+        join_names([sanitize_text(p) for p in sorted(burst.publishers)][:3]) if burst.publishers else "nobody"
     )
     got = sorted((v for v in shown.verdicts if v.got), key=lambda v: (-v.sub.burst, v.sub.client))
     text = f"{format_int(burst.count)} published by {publishers}"
-    parts = [f"{format_int(v.sub.burst)} received by {plain(v.sub.client)}" for v in got]
+    parts = [f"{format_int(v.sub.burst)} received by {sanitize_text(v.sub.client)}" for v in got]
     kept = 0
     for part in parts:
         if text_width(f"{text}; {part}, and more", "t12") > max_width:

@@ -7,11 +7,11 @@ from typing import NamedTuple
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing import glyphs
-from natslab.drawing.layout import straight
+from natslab.drawing.layout import simplify_polyline
 from natslab.drawing.pen import Pen, rect
 from natslab.drawing.scene import WIDTH, Mark
-from natslab.drawing.shapes import placed, points_path, px
-from natslab.drawing.text import plain
+from natslab.drawing.shapes import points_path, px, translate_path
+from natslab.drawing.text import sanitize_text
 from natslab.tape.subject import tokens
 from natslab.views.routing.mapping import changed
 from natslab.views.routing.plan import WIDE
@@ -62,8 +62,10 @@ def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark]
         if at is FULL:
             pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
             pen.label("total", 24, entry + 14, f"{format_int(rule.total)} traced", "t11 ink3")
-        shares = "; ".join(f"{plain(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES])
-        heads.add(pen.group(f"The mapping of {plain(rule.source)}. {shares}.", y=y))
+        shares = "; ".join(
+            f"{sanitize_text(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES]
+        )
+        heads.add(pen.group(f"The mapping of {sanitize_text(rule.source)}. {shares}.", y=y))
         y += height + 12
     if hidden := len(configured(state)) - len(rules):
         heads.label("more", at.box + 12, y + 6, f"and {pluralize(hidden, 'more mapping')}", "t11 ink3")
@@ -93,7 +95,7 @@ def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
     for i, branch in sorted(enumerate(branches), key=lambda pair: (pair[1].seen > 0, bool(pair[1].to))):
         y, (colour, width) = PITCH * (i + 0.5), _look(branch)
         points = [(at.box, entry), (fork, entry), (fork, y), (at.out if branch.to else at.pill, y)]
-        pen.path(f"{i}/way", points_path(straight(points)), f"way edge {colour}", width)
+        pen.path(f"{i}/way", points_path(simplify_polyline(points)), f"way edge {colour}", width)
         frame = "edge line base-ground" if branch.to else "fill floor"  # nobody configured the rest
         pen.rect(f"{i}/frame", at.weight, y - 12.5, 50, 25, frame, 6)
         weight = (f"{branch.weight} %", "t12 w6 middle") if branch.to else ("the rest", "t11 ink2 middle")
@@ -111,7 +113,7 @@ def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
         _bar(pen, str(i), rule, branch, at, y)
     if rule.weighted:
         pen.circle("switch", fork, entry, 7, "edge ink2 base-ground", 1.5)
-        pen.path("switch/sign", placed("M2.5 -3L-3 0L2.5 3", fork, entry), "edge ink round none", 1.5)
+        pen.path("switch/sign", translate_path("M2.5 -3L-3 0L2.5 3", fork, entry), "edge ink round none", 1.5)
     if hidden := len(rule.branches) - len(branches):
         pen.label("more", at.pill + 10, height + 10, f"and {hidden} more", "t11 ink3")
         height += 14
@@ -127,7 +129,7 @@ def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) 
         mean, spread = rule.expected(branch)
         low, high = max(0, mean - spread), min(rule.total, mean + spread)
         pen.rect(f"{key}/band", at.bar + scale * low, y - 15.5, scale * (high - low), 31, "panel2 fill", 4)
-        pen.path(f"{key}/mean", placed("M0 -15.5V15.5", at.bar + scale * mean, y), "edge ink3")
+        pen.path(f"{key}/mean", translate_path("M0 -15.5V15.5", at.bar + scale * mean, y), "edge ink3")
         if at is FULL:
             text = f"{mean:.0f} ± {spread:.0f}"
             pen.label(f"{key}/expected", at.right - 56, y + 4, text, "t11 ink3 num end")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import fit, plain, short_name, text_width
+from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.tape.subject import example, matches
 from natslab.views._contract import Table
 from natslab.views.routing.counted import chart_of
@@ -29,7 +29,7 @@ def _names(shown: Shown) -> list[str]:
             phrases.append(f"one {queue[:-1]}, {name}")
         else:
             phrases.append(f"{name} of {queue}")
-    return [plain(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
+    return [sanitize_text(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
 
 
 def sentence_of(state: State, shown: Shown) -> list[Run]:
@@ -142,7 +142,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             pieces.append(
                 [("This picture follows each message from its publisher to whoever subscribed.", "")]
             )
-        subject = plain(example(state.of[0])) if state.of else "orders.new"
+        subject = sanitize_text(example(state.of[0])) if state.of else "orders.new"
         pieces.append([(f"Publish {noun}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.burst is not None:
         stored = _stored(shown.burst)
@@ -156,7 +156,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             pieces.append([(f"{stored}.", "")])
         for stream, error in sorted(shown.burst.refused.items()):
             it = "it" if shown.burst.count == 1 else "all"
-            pieces.append([(f"{plain(stream)} did not store {it}: {plain(error)}.", "")])
+            pieces.append([(f"{sanitize_text(stream)} did not store {it}: {sanitize_text(error)}.", "")])
         if not shown.reached and not shown.burst.streams and not shown.unknown:
             capturing = sorted(
                 name
@@ -168,7 +168,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             if capturing and not shown.burst.refused:
                 pieces.insert(0, [(f"A stream takes it: {text}", "")])
         if shown.unknown:
-            clients = [plain(name) for name in shown.unknown]
+            clients = [sanitize_text(name) for name in shown.unknown]
             text = join_names(clients) if len(clients) < 4 else "clients that are not the lab's"
             it = "it" if shown.burst.count == 1 else "any"
             pieces.insert(0, [(f"It is not known whether {text} got {it}.", "")])
@@ -192,20 +192,20 @@ def _stored(burst: Burst) -> str:
     """Return which streams stored the burst, with counts if not all of it was stored; "" if none did."""
     stored = burst.stored
     if sum(stored.values()) >= burst.count:
-        return f"Stored in {plain(join_names(list(stored)))}"
+        return f"Stored in {sanitize_text(join_names(list(stored)))}"
     counts = join_names([f"{name} stored {format_int(n)}" for name, n in stored.items()])
-    return f"{plain(counts)} of {format_int(burst.count)}" if stored else ""
+    return f"{sanitize_text(counts)} of {format_int(burst.count)}" if stored else ""
 
 
 def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     """Return the note's candidate sentences on a traced message as lists of runs, most important first."""
     pieces: list[list[Run]] = []
-    stored = [plain(s) for s in message.captured]
+    stored = [sanitize_text(s) for s in message.captured]
     copy = f"a copy is stored in {join_names(stored)}" if stored else ""
     if message.dry and copy:
         copy = f"a copy would be stored in {join_names(stored)}"
     if message.outcome == "refused":
-        return [[(f"In its words: {plain(message.error)}", "")]]
+        return [[(f"In its words: {sanitize_text(message.error)}", "")]]
     shares = [[(r.words, "")] for r in rules_of(state, message) if r.met and r.weighted and r.total > 1]
     if message.outcome == "lost":
         return [
@@ -214,7 +214,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
             [("Nothing told the publisher.", "")],
         ]
     if shown.differs:
-        clients = sorted({plain(v.sub.client) for v in shown.differs})
+        clients = sorted({sanitize_text(v.sub.client) for v in shown.differs})
         pieces.append([(f"Δ The server's trace and the matcher differ: {join_names(clients[:4])}.", "")])
     if message.dry:
         pieces.append([("A dry run: nothing was delivered or stored.", "")])
@@ -249,7 +249,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         pieces.append([(f"{copy[0].upper()}{copy[1:]}.", "")])
     refused = sorted({(h.stream, h.error) for h in message.hops if h.step == "store" and h.error})
     for stream, error in refused:
-        pieces.append([(f"{plain(stream)} did not store it: {plain(error)}.", "")])
+        pieces.append([(f"{sanitize_text(stream)} did not store it: {sanitize_text(error)}.", "")])
     return pieces
 
 

@@ -7,11 +7,11 @@ from itertools import groupby
 from typing import NamedTuple
 
 from natslab._util.text import command, format_int, format_wait
-from natslab.drawing.glyphs import legend_sign, port
+from natslab.drawing.glyphs import legend_glyph, port
 from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import cross, px
-from natslab.drawing.text import fit, plain, text_width
+from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.views._contract import blank
 from natslab.views.services import words
 from natslab.views.services.fold import ANSWERS
@@ -67,7 +67,7 @@ def draw(state: State) -> Scene:
     else:
         foot = "as the instances counted when they were last asked"
     scene.marks.append(
-        label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", room=scene.width - 48)
+        label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", max_width=scene.width - 48)
     )
     scene.height += 20
     scene.legend = _legend(drawn)
@@ -174,7 +174,7 @@ def _instance(instance: Instance, band: int, max_width: float, y: float, show_qu
     title = (
         f"{instance.name}, an instance of {instance.service} {instance.version}: {instance.gone or 'runs'}."
     )
-    return pen.group(plain(title), y=y, actions=actions)
+    return pen.group(sanitize_text(title), y=y, actions=actions)
 
 
 def _short(count: int) -> str:
@@ -199,13 +199,13 @@ def _cell(instance: Instance, block: Block, y: float) -> Group:
     pen.label("errors", x + ERRORS, 5, errors, f"t12 num end {'w6' if endpoint.errors else 'ink3'}")
     if endpoint.errors:
         icon_x = round(x + ERRORS - 9 - text_width(errors, "t12 w6"))
-        pen.add(*legend_sign("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
+        pen.add(*legend_glyph("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
         pen.label("open", x + ERRORS, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
     _answers(pen, endpoint, block, "stored" if instance.gone else "done")
     stats = ", ".join(filter(None, [words.counts([endpoint]), words.latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""
-    return pen.group(plain(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
+    return pen.group(sanitize_text(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
 
 
 def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
@@ -220,7 +220,7 @@ def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
     if endpoint.answers:
         pen.path("median", f"M{px(block.x(endpoint.latency))} -15V15", "edge ink", 2)
     elif endpoint.latency:
-        pen.add(*legend_sign("diamond", f"{pen.key}/mean", block.x(endpoint.latency), 0, f"{colour} fill"))
+        pen.add(*legend_glyph("diamond", f"{pen.key}/mean", block.x(endpoint.latency), 0, f"{colour} fill"))
     if dots:
         pen.path("dots", dots, f"{colour} edge round", 4.5)
     if crosses:

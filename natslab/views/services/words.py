@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from statistics import median
 
 from natslab._util.text import format_int, format_wait, pluralize
-from natslab.drawing.text import fitting, note_of, short_name
+from natslab.drawing.text import first_fitting, join_note, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.services.state import Endpoint, Hull, Instance, State, endpoints, hulls
 
@@ -53,12 +53,12 @@ def describe(state: State) -> tuple[str, str]:
     )
     opening = f"{subject} on {_running(instances)}"
     sentence = (
-        fitting(f"{opening}: {counts(endpoints(instances))}.", f"{opening}.")
+        first_fitting(f"{opening}: {counts(endpoints(instances))}.", f"{opening}.")
         if endpoints(instances)
         else f"{opening}."
     )
     notes = [note for find in (_twice, _versions, _ends, _errors) for hull in services for note in find(hull)]
-    return sentence, note_of([silent(state), _unasked(state, instances), *dict.fromkeys(notes)])
+    return sentence, join_note([silent(state), _unasked(state, instances), *dict.fromkeys(notes)])
 
 
 def _unasked(state: State, instances: list[Instance]) -> str:

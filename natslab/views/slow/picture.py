@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from natslab.drawing.glyphs import legend_sign
+from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
-from natslab.drawing.shapes import placed, px
+from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import REPORTED, blank
 from natslab.views.slow import words
@@ -93,7 +93,7 @@ def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     stop = px(end if lane.cut else axis.right)
     pen.path("floor", f"M{axis.left} {floor}H{stop}", "edge ink2", 1.5)
     if pauses := axis.pauses():
-        zigzag = "".join(placed("M-8 0L-5 -4L-1 4L3 -4L6 4L8 0", x, floor) for x in pauses)
+        zigzag = "".join(translate_path("M-8 0L-5 -4L-1 4L3 -4L6 4L8 0", x, floor) for x in pauses)
         pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Time in which nothing changed is left out.")
     if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
@@ -105,7 +105,7 @@ def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     _drops(pen, lane, axis, top - 4)
     if lane.cut:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
-        pen.add(*legend_sign("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
+        pen.add(*legend_glyph("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
     status = fit(words.server_says(lane), 320, "t12 w6")
     pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (status, "t12 w6")])
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int, format_size, pluralize
-from natslab.drawing.text import fitting, note_of, short_name
+from natslab.drawing.text import first_fitting, join_note, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.slow.state import Lane, State, shown
 
@@ -106,9 +106,9 @@ def describe(state: State) -> tuple[str, str]:
             note = "The servers know what waits with them. What waits in a client's library is not seen."
         return unheard(state) or f"{nobody} was seen to fall behind.", note
     clauses = list(dict.fromkeys(map(fate, lanes)))
-    sentence = fitting(*(f"{', '.join(clauses[:n])}." for n in (3, 2, 1)))
+    sentence = first_fitting(*(f"{', '.join(clauses[:n])}." for n in (3, 2, 1)))
     stale = silent(state, [lane.place for lane in lanes if lane.where != "library" and not lane.ended])
-    return sentence, note_of([stale, *dict.fromkeys(map(why, lanes))])
+    return sentence, join_note([stale, *dict.fromkeys(map(why, lanes))])
 
 
 def more(state: State) -> str:

@@ -286,7 +286,7 @@ def reader_rows(
         elif stream.limits.retention == "interest":
             marks.append(row.tabs(reader, y, name_x, name_width))
             key, text = f"reader/{stream.name}/{reader.name}/at", reader_of(reader, short=True)
-            marks.append(label(key, status_x, y + 4 + row.down, text, "t11 num ink2", room=GAUGE))
+            marks.append(label(key, status_x, y + 4 + row.down, text, "t11 num ink2", max_width=GAUGE))
         else:
             marks.append(row.cursor(reader, y, name_x, name_width, status_x))
         y += 22 + row.down

@@ -75,7 +75,7 @@ class Cards:
             names = join_names([short_name(s.name, 20) for s in self.state.shown[CARDS : CARDS + 6]])
             text = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
             max_width = self.state.width - 2 * LABEL
-            marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", room=max_width))
+            marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", max_width=max_width))
             self.height += 24
         return marks
 

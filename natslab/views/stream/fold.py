@@ -7,7 +7,7 @@ from typing import Any
 from natslab._util.times import (
     parse_ttl,
 )
-from natslab.drawing.text import text_of
+from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.stream.reasons import guess
@@ -158,7 +158,7 @@ def _one(state: State, stream: Stream, event: Store) -> None:
     slot.id = headers.get("nats-msg-id", slot.id)[:100]
     slot.marker = headers.get("nats-marker-reason", slot.marker)[:40]
     if event.payload:
-        slot.text = text_of(event.payload, event.size)
+        slot.text = preview_payload(event.payload, event.size)
         if (old := stream.slots.get(seq - TEXTS)) is not None:
             old.text = ""
     if "nats-ttl" in headers:

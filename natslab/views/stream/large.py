@@ -139,7 +139,7 @@ class Large:
             pattern = stream.limits.subjects[0] if stream.limits.subjects else ""
             return [
                 path("shelf/none", f"M{self.x0 - 4:g} {SHELF + 17.5:g}H{right:g}", "edge line"),
-                label("shelf/waits", LABEL, SHELF - 1, pattern, "mono t12 ink3", room=max_width),
+                label("shelf/waits", LABEL, SHELF - 1, pattern, "mono t12 ink3", max_width=max_width),
             ]
         marks: list[Mark] = []
         for subject in [*self.named, *([""] if self.rest else [])]:

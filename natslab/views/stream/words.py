@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
-from natslab.drawing.text import SENTENCE, brief, note_of, plain, short_name
+from natslab.drawing.text import SENTENCE, first_short, join_note, sanitize_text, short_name
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.stream.plan import READERS, SHELVES, Column, shelves_of
 from natslab.views.stream.reasons import LONG, WHOLE, made_room
@@ -64,7 +64,7 @@ def name_of(stream: Stream, max_length: int = 18) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (what is stored and what was removed, without times) and an explanatory note."""
     sentence, pieces = _said(state)
-    note = note_of(pieces)
+    note = join_note(pieces)
     return sentence, note
 
 
@@ -131,7 +131,7 @@ def _one(stream: Stream) -> str:
         if len(gone) == 1:
             (why, k) = next(iter(gone.items()))
             return f"{name} is empty: {_all(k)} {_gone(why, k)}."
-        return brief(
+        return first_short(
             f"{name} is empty: {_list(gone)}.",
             f"{name} is empty: {pluralize(total, 'message')} came and went.",
         )
@@ -144,7 +144,7 @@ def _one(stream: Stream) -> str:
             return f"{name} keeps {_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
         return f"{name} keeps {_all(n)} that came." if n > 1 else f"{name} keeps the one message that came."
     start = f"{name} keeps {format_int(n)} of {format_int(total)}"
-    return brief(
+    return first_short(
         f"{start}: {_list(gone)}.",
         f"{start}: {pluralize(total - n, 'message')} went for {spell_number(len(gone))} reasons.",
     )
@@ -188,7 +188,7 @@ def _full(stream: Stream) -> str:
     due = next_to_fall(stream)
     until = f" until message {format_int(due.seq)} falls off" if due is not None else " until a message goes"
     start = f"{name} is full, {size}: it {refusal}"
-    return brief(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
+    return first_short(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
 
 
 def _several(streams: list[Stream]) -> str:
@@ -196,7 +196,7 @@ def _several(streams: list[Stream]) -> str:
     parts = [f"{name_of(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
              else f"{name_of(s, 14)} {ended(s)}" for s in streams]  # fmt: skip
     total = f"{len(streams)} streams keep {pluralize(sum(s.messages for s in streams), 'message')}."
-    return brief(f"{', '.join(parts)}.", total)
+    return first_short(f"{', '.join(parts)}.", total)
 
 
 def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
@@ -443,13 +443,13 @@ def slot_words(stream: Stream, slot: Slot) -> str:
     if slot.twice:
         parts.append(f"came again {'once' if slot.twice == 1 else f'{slot.twice} times'}, not stored")
     if slot.marker:
-        parts.append(f"a marker: {plain(slot.marker)}")
+        parts.append(f"a marker: {sanitize_text(slot.marker)}")
     return ", ".join(parts)
 
 
 def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
     """Yield (mark key, cells) for a stream, its shelves (if `large`), its drawn columns and its consumers."""
-    name = plain(stream.name)
+    name = sanitize_text(stream.name)
     if not stream.exists:
         yield (
             f"stream/{stream.name}",
@@ -478,7 +478,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     why = why.removeprefix("; ")
     mismatch = f"; the slots say {format_int(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
-        name, limits_in_words(stream), ", ".join(plain(s) for s in stream.limits.subjects),
+        name, limits_in_words(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
         size_of(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
     ]  # fmt: skip
     if large:
@@ -488,7 +488,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
             n = stream.subjects.get(subject, 0)
             limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", plain(subject), f"{format_int(n)}{limit}", answer_of(answer) if answer else "",
+                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}", answer_of(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
@@ -498,20 +498,20 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         if c.kind == "slot" and c.first in stream.slots:
             slot = stream.slots[c.first]
             yield f"msg/{stream.name}/{c.first}", [
-                name, str(c.first), plain(slot.subject), "kept", slot_words(stream, slot)]  # fmt: skip
+                name, str(c.first), sanitize_text(slot.subject), "kept", slot_words(stream, slot)]  # fmt: skip
         elif c.kind == "gone":
             subject = gone[c.first].subject if c.first in gone else ""
             yield (
                 f"msg/{stream.name}/{c.first}",
-                [name, str(c.first), plain(subject), "gone", fate_of(stream, c.first)],
+                [name, str(c.first), sanitize_text(subject), "gone", fate_of(stream, c.first)],
             )
         else:
             span = f"{format_int(c.first)} to {format_int(c.last)}"
             state = ["not drawn", ""] if c.kind == "rest" else ["gone", fate_of(stream, c.last)]
             yield f"{c.kind}/{stream.name}/{c.first}", [name, span, "", *state]
     for reader in list(stream.readers.values())[:READERS]:
-        filters = ", ".join(plain(f) for f in reader.filters)
-        cells = [name, "consumer", plain(reader.name), reader_of(reader), filters]
+        filters = ", ".join(sanitize_text(f) for f in reader.filters)
+        cells = [name, "consumer", sanitize_text(reader.name), reader_of(reader), filters]
         yield f"reader/{stream.name}/{reader.name}", cells
     if len(stream.readers) > READERS:
         yield f"reader/{stream.name}", [name, "consumer", f"{len(stream.readers) - READERS} more", "", ""]

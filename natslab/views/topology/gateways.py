@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import format_int, format_interval, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Group, Mark
-from natslab.drawing.text import plain, text_width
+from natslab.drawing.text import sanitize_text, text_width
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.plan import NOTE, Box
 from natslab.views.topology.seen import Seen, bundles, rate
@@ -48,10 +48,12 @@ def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent:
         x = round((a.end + b.x) / 2, 2)
         y = a.top + 4, a.axis + 42
         walls.marks.append(wall(f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL, _ends(a, b)))
-    title = f"Gateways between {plain(a.group.name)} and {plain(b.group.name)}: {_said(wires)}."
+    title = (
+        f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: {_said(wires)}."
+    )
     if rates is not None:
         from_, back = (pluralize(round(r), "message") for r in rates)
-        title += f" {from_} per second from {plain(a.group.name)}, {back} back."
+        title += f" {from_} per second from {sanitize_text(a.group.name)}, {back} back."
     return Group(
         key=key,
         marks=marks,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group, in_reach, voters
 from natslab.views.topology.state import Node, Wire
@@ -22,7 +22,7 @@ def named(names: list[str], limit: int = 4) -> str:
 
 def inside(group: Group, name: str) -> str:
     """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1"."""
-    return plain((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
+    return sanitize_text((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
 
 
 def versions(nodes: Iterable[Node]) -> list[str]:
@@ -33,9 +33,9 @@ def versions(nodes: Iterable[Node]) -> list[str]:
 def title_of(group: Group) -> tuple[str, str]:
     """Return a panel's title and its suffix, which is "domain" if the title is a domain, else ""."""
     if group.cluster:
-        return plain(group.name), ""
+        return sanitize_text(group.name), ""
     if group.domain:
-        return plain(group.domain), "domain"
+        return sanitize_text(group.domain), "domain"
     return ("leafnode" if group.leaf else "server"), ""
 
 
@@ -44,13 +44,17 @@ def notes_of(topo: Seen, group: Group) -> list[str]:
     if not group.cluster:
         if group.leaf:
             hub = hub_of(topo, group)
-            dials = [f"dials {plain(hub.name)}"] if hub is not None else []
+            dials = [f"dials {sanitize_text(hub.name)}"] if hub is not None else []
             if topo.state.foreign and not group.nodes[0].version:  # known only from its link
                 return ["sends no reports", *dials]
             return ["leafnode" if group.domain else "no domain", *dials]
         version = group.nodes[0].version
         return (
-            ["hub"] if any(g.leaf for g in topo.groups) else [f"version {plain(version)}"] if version else []
+            ["hub"]
+            if any(g.leaf for g in topo.groups)
+            else [f"version {sanitize_text(version)}"]
+            if version
+            else []
         )
     notes = [pluralize(len(group.nodes), "server")]
     if not group.leaf and not topo.state.of and any(w.type == "gateway" and w.blocked for w in topo.wires):
@@ -60,13 +64,13 @@ def notes_of(topo: Seen, group: Group) -> list[str]:
             notes = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
     if any(n.cluster != group.name for n in group.nodes):
         verb = "says" if len(group.nodes) == 1 else "say"
-        notes.insert(0, f"{named(group.names)} {verb} cluster {plain(group.name)}")
+        notes.insert(0, f"{named(group.names)} {verb} cluster {sanitize_text(group.name)}")
     if versions(group.nodes)[1:]:
         notes.append("mixed versions")
     if topo.leads(group):
         notes.append(f"{inside(group, topo.leads(group))} leads meta")
     if group.domain and group.domain != group.name:
-        notes.append(f"domain {plain(group.domain)}")
+        notes.append(f"domain {sanitize_text(group.domain)}")
     return notes
 
 

@@ -43,7 +43,7 @@ def draw(state: State) -> Scene:
     if not topo.nodes:
         if state.of:
             text, max_width = f"looked for: {short_name(state.of[0], 60)}", topo.plan.right - LABELS
-            scene.marks = [label("nothing/", LABELS, 124, text, "t11 ink3", room=max_width)]
+            scene.marks = [label("nothing/", LABELS, 124, text, "t11 ink3", max_width=max_width)]
         return scene
     scene.sentence = _runs(topo, scene.sentence)
     plan, walls = topo.plan, Walls(topo)
@@ -116,7 +116,7 @@ def _foot(topo: Seen, links: list[Mark]) -> list[Text]:
     rest = [short_name(g.name, 20) for g in topo.plan.rest]
     if rest and right - left > 90:
         text = f"not drawn: {', '.join(rest)}"
-        marks.append(label("foot/rest", left, y, text, "t11 ink3", room=right - left))
+        marks.append(label("foot/rest", left, y, text, "t11 ink3", max_width=right - left))
     if any("/subject" in m.key for m in walk(links)):
         # Beside the other captions if it fits, otherwise below them.
         fits = not rest and topo.plan.labels and right - left > text_width(ASKED, "t11")

@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import placed
-from natslab.drawing.text import plain
+from natslab.drawing.shapes import translate_path
+from natslab.drawing.text import sanitize_text
 from natslab.views.topology.plan import LABELS, Box
 from natslab.views.topology.seen import Seen, accounts_of
 from natslab.views.topology.servers import DOT, DOTS
@@ -32,7 +32,7 @@ def planes(topo: Seen, top: float) -> tuple[list[Mark], float]:
         pen.add(*_ways(topo, name, row_y, rows))
     bottom = y + len(rows) * (HIGH + GAP)
     for name in names[MOST:]:
-        pen.label(f"acct/{name}", LABELS, bottom + 12, plain(name), "t12 ink3", room=300)
+        pen.label(f"acct/{name}", LABELS, bottom + 12, sanitize_text(name), "t12 ink3", room=300)
         bottom += 18
     return pen.marks, bottom
 
@@ -48,7 +48,9 @@ def _plane(topo: Seen, name: str, y: float) -> Mark:
         count += len(members)
         if members and box.row == 0:
             pen.add(*_dots(f"{pen.key}/{box.group.name}", box, len(members), y + HIGH / 2))
-    title = f"Account {plain(name)}: {pluralize(count, 'client')}. What its clients publish stays in it."
+    title = (
+        f"Account {sanitize_text(name)}: {pluralize(count, 'client')}. What its clients publish stays in it."
+    )
     return pen.group(title, state={"clients": count})
 
 
@@ -78,10 +80,10 @@ def _ways(topo: Seen, name: str, y: float, rows: dict[str, float]) -> list[Mark]
         pen.path("way", f"M{x:g} {low + 7:g}V{high - 7:g}", "edge ink2", 2)
         for side, end_y, subject, caption in (("out", y0, remote, "export"), ("in", y1, local, "import")):
             d = "M0 -8L8 0L0 8L-8 0Z" if kind == "service" else "M-7 -6H7L0 7Z"
-            pen.path(side, placed(d, x, end_y), "edge ink base-ground round", 1.5)
+            pen.path(side, translate_path(d, x, end_y), "edge ink base-ground round", 1.5)
             pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", room=108)
             pen.label(f"{side}/word", x + 13, end_y + 4, caption, "t11 ink3")
-        title = f"{plain(name)} takes the {kind} {plain(remote)} of {plain(exporter)}, as {plain(local)}."
+        title = f"{sanitize_text(name)} takes the {kind} {sanitize_text(remote)} of {sanitize_text(exporter)}, as {sanitize_text(local)}."
         marks.append(pen.group(title))
     return marks
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from natslab._util.text import natural_key
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 from natslab.views.topology.plan import Plan, plan_of
 from natslab.views.topology.sides import Group, between, groups_of, shown_of
 from natslab.views.topology.state import OWN, Client, Node, State, Wire, leader_of
@@ -94,12 +94,12 @@ def rate(topo: Seen, *wires: Wire) -> tuple[float, float] | None:
 
 def up_of(wire: Wire) -> list[str]:
     """Return the subjects on a leafnode link that the hub subscribes to, sanitised for display."""
-    return [plain(s) for s in wire.subjects.get(wire.a, [])]
+    return [sanitize_text(s) for s in wire.subjects.get(wire.a, [])]
 
 
 def down_of(wire: Wire) -> list[str]:
     """Return the subjects on a leafnode link that the leaf subscribes to, sanitised for display."""
-    return [plain(s) for s in wire.subjects.get(wire.b, [])]
+    return [sanitize_text(s) for s in wire.subjects.get(wire.b, [])]
 
 
 def waiting(state: State, wire: Wire) -> int:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Mark, Path
-from natslab.drawing.shapes import cross, placed
-from natslab.drawing.text import fit, plain, short_name, text_width
+from natslab.drawing.shapes import cross, translate_path
+from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.labels import inside, notes_of, title_of, versions
 from natslab.views.topology.plan import CLIENTS, LANE, LINE, LINES, NOTE, TOP, Box
@@ -34,7 +34,7 @@ def panel(topo: Seen, box: Box) -> Mark:
     pen.rect("box", box.x, box.top, box.w, box.bottom - box.top, "panel fill", 10)
     pen.label("name", box.x + 15, box.title, runs)
     pen.label("note", box.x + 15, box.title + NOTE, ", ".join(notes), "t11 ink2", room=max_width)
-    return pen.group(f"{kind} {plain(box.group.name)}" + (f": {all_notes}." if all_notes else "."))
+    return pen.group(f"{kind} {sanitize_text(box.group.name)}" + (f": {all_notes}." if all_notes else "."))
 
 
 def server(topo: Seen, box: Box, node: Node) -> Mark:
@@ -44,7 +44,7 @@ def server(topo: Seen, box: Box, node: Node) -> Mark:
     if node.state == "removed":
         pen.circle("ring", 0, 0, r, "ghost")
         _name(pen, name, r, "ink3")
-        return pen.group(f"{plain(node.name)} was removed from the cluster.", x=x, y=y)
+        return pen.group(f"{sanitize_text(node.name)} was removed from the cluster.", x=x, y=y)
     leads = topo.leads(box.group) == node.name
     off = node.state in ("down", "starting")
     styles = {"down": "edge ink3 base-panel", "starting": "edge ink3 base-ground"}
@@ -60,20 +60,25 @@ def server(topo: Seen, box: Box, node: Node) -> Mark:
         _sign(pen, node, r)
     elif node.version and versions(topo.nodes)[1:]:
         pen.label(
-            "word", 0, r + (21 if leads else 15), plain(node.version), "t11 ink2 middle", room=2 * r + 16
+            "word",
+            0,
+            r + (21 if leads else 15),
+            sanitize_text(node.version),
+            "t11 ink2 middle",
+            room=2 * r + 16,
         )
     clients = topo.clients(node.name)
-    title = f"{plain(node.name)} is {node.state}"
+    title = f"{sanitize_text(node.name)} is {node.state}"
     if leads:
         title += " and leads the meta group: it decides what streams there are"
     if node.says and node.says != node.cluster:
-        title += f". It says that its cluster is {plain(node.says)}"
+        title += f". It says that its cluster is {sanitize_text(node.says)}"
     client_text = pluralize(len(clients), "client") if clients else "No client"
     details = {"state": node.state, "clients": len(clients)}
     if node.version:
         details["version"] = node.version
     if node.domain:
-        details["domain"] = plain(node.domain)
+        details["domain"] = sanitize_text(node.domain)
     wires = [w.key for w in topo.wires if node.name in (w.a, w.b)]
     light, menu = [*wires, *(f"client/{c.label}" for c in clients[:40])], actions(topo, node)
     return pen.group(
@@ -102,7 +107,7 @@ def _sign(pen: Pen, node: Node, r: float) -> None:
         d = (
             cross(offset, offset, 3)
             if node.state == "down"
-            else placed("M-2.6 -3.6V3.6M2.6 -3.6V3.6", offset, offset)
+            else translate_path("M-2.6 -3.6V3.6M2.6 -3.6V3.6", offset, offset)
         )
         pen.path("cross", d, "edge ground round", 2)
 
@@ -196,7 +201,7 @@ def _dots(server_: str, members: list[Client], x: float, baseline: float, max_wi
     names = ", ".join(short_name(c.label, 20) for c in members[:8]) + (", …" if len(members) > 8 else "")
     pen = Pen(f"clients/{server_}")
     pen.label("n", left + DOTS * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
-    return [*marks, pen.group(f"{pluralize(len(members), 'client')} of {plain(server_)}: {names}.")]
+    return [*marks, pen.group(f"{pluralize(len(members), 'client')} of {sanitize_text(server_)}: {names}.")]
 
 
 def _client(client: Client, x: float, y: float, text: str = "", *, above: bool = False) -> Mark:
@@ -208,11 +213,11 @@ def _client(client: Client, x: float, y: float, text: str = "", *, above: bool =
         ink = "t12 ink3" if client.lost else "t12 ink2"
         place = (0.0, -10.0, f"{ink} middle") if above else (8.3, 4.0, ink)
         pen.label("name", place[0], place[1], text, place[2])
-    name, server_ = plain(client.label), plain(client.place)
+    name, server_ = sanitize_text(client.label), sanitize_text(client.place)
     title = f"{name} is connected to {server_}."
     if client.lost:
         title = f"{name} has lost its connection to {server_} and looks for another server."
-    details = {"server": server_} | ({"account": plain(client.account)} if client.account else {})
+    details = {"server": server_} | ({"account": sanitize_text(client.account)} if client.account else {})
     kill = Action(command("natslab kill", client.label), "Kill")
     menu = [kill] if client.own and not client.lost else []
     return pen.group(title, x=x, y=y, state=details, actions=menu)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize
-from natslab.drawing.text import plain
+from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table
 from natslab.views.topology.labels import named, standing, totals
 from natslab.views.topology.seen import Seen, accounts_of, bundles, rate, seen, singles, up_of, waiting
@@ -20,7 +20,7 @@ def table(state: State) -> Table:
     topo = seen(state)
 
     def add_row(key: str, *cells: str) -> None:
-        result.rows.append([plain(c) for c in cells])
+        result.rows.append([sanitize_text(c) for c in cells])
         result.keys.append(key)
 
     if not topo.nodes:

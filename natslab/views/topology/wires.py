@@ -8,7 +8,7 @@ from natslab._util.text import command, format_int, format_interval, join_names,
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.shapes import cross
-from natslab.drawing.text import fit, plain, short_name, text_width
+from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.labels import standing
 from natslab.views.topology.plan import BOWS, Box, curve_of
@@ -224,7 +224,7 @@ def _title(wire: Wire, rates: Rates) -> str:
     if down_of(wire):
         text += f" {a} asks {b} for {join_names(down_of(wire)[:6])}."
     if wire.why:
-        text += f" {plain(wire.why)}."
+        text += f" {sanitize_text(wire.why)}."
     return text
 
 
@@ -234,7 +234,7 @@ def _facts(wire: Wire, rates: Rates) -> dict[str, object]:
     if rates is not None:
         details["per second"] = f"{format_int(round(rates[0]))} there, {format_int(round(rates[1]))} back"
     if wire.account:
-        details["account"] = plain(wire.account)
+        details["account"] = sanitize_text(wire.account)
     return details
 
 

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from natslab._util.text import format_interval, join_names, natural_key, pluralize, spell_number
-from natslab.drawing.text import NOTE, SENTENCE, plain, short_name, shorten, text_width
+from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import unheard
 from natslab.views.topology.labels import named, versions
 from natslab.views.topology.seen import Seen, hub_of, seen, up_of, waiting
@@ -381,5 +381,5 @@ def _clients(topo: Seen) -> str:
 
 def _why(topo: Seen) -> str:
     """Return the first known reason why a link is not connected, as a sentence; "" if there is none."""
-    text = plain(next((w.why for w in topo.wires if not w.there and w.why), ""))
+    text = sanitize_text(next((w.why for w in topo.wires if not w.there and w.why), ""))
     return f"{text[0].upper()}{text[1:]}." if text else ""

@@ -11,7 +11,7 @@ from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import points_path
-from natslab.drawing.text import plain, short_name
+from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import blank
 from natslab.views.trust.state import Account, Row, State
 from natslab.views.trust.words import called, describe, left_out, standing
@@ -128,7 +128,7 @@ def _box(pen: Pen, holder: Account, x: float, y: float, width: float) -> None:
 
 def _key(public: str) -> str:
     """Return a public key shortened to its first and last four characters."""
-    return plain(f"{public[:4]}…{public[-4:]}")
+    return sanitize_text(f"{public[:4]}…{public[-4:]}")
 
 
 def _operator(operator: Account, links: Pen, cols: Columns, placed: list[tuple[Account, float]]) -> Group:
@@ -194,7 +194,7 @@ def _user(state: State, links: Pen, row: Row, cols: Columns, middle: float, y: f
         )
         pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", room=max_width)
     finding = f"{row.fault.why}. {row.fault.fix}" if row.fault else f"last login: {row.outcome}."
-    return pen.group(plain(f"{row.name}: {finding}"))
+    return pen.group(sanitize_text(f"{row.name}: {finding}"))
 
 
 def _login(pen: Pen, row: Row, x: float, y: float, now: float) -> None:

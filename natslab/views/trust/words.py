@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import pluralize
-from natslab.drawing.text import fit, fitting, short_name
+from natslab.drawing.text import first_fitting, fit, short_name
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.trust.state import Account, State
 
@@ -39,7 +39,9 @@ def _news(state: State) -> tuple[str, str] | None:
             f"{short_name(row.user.user) or 'A client'} {'was refused' if row.refused else 'cannot log in'}"
         )
         if row.fault:
-            return fitting(f"{refusal}: {row.fault.why}.", f"{refusal}: {row.fault.label}."), row.fault.fix
+            return first_fitting(
+                f"{refusal}: {row.fault.why}.", f"{refusal}: {row.fault.label}."
+            ), row.fault.fix
         if row.login and not row.login.answer and not state.trust.operator:
             proof = "without a login" if row.login.method == "none" else f"with its {row.login.method}"
             return f"{short_name(row.user.user) or 'A client'} got in {proof}.", WIRE

@@ -9,7 +9,7 @@ from natslab._util.redaction import MASK
 from natslab._util.text import format_size
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
-from natslab.drawing.shapes import placed
+from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import Run, fit, text_width
 from natslab.views._contract import blank
 from natslab.views.wire import words
@@ -68,7 +68,7 @@ def _heading(pen: Pen, capture: Capture, width: int) -> int:
 def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
     """Draw a row of frames (direction, operation, size, sample bytes) from `y`; return the y below it."""
     wide = width == WIDTH
-    pen.path(f"{name}/way", placed(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
+    pen.path(f"{name}/way", translate_path(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
     times = [(f" ×{row.count}", "t11 ink3")] if row.count > 1 else []
     pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
     pen.label(f"{name}/size", width - 24, y + 16, format_size(row.size), "t11 ink3 num end")

@@ -12,7 +12,7 @@ import pytest
 from playwright.sync_api import Browser, ConsoleMessage, Locator, Page
 
 from natslab.drawing.header import header, headline
-from natslab.drawing.legend import foot, legend_marks
+from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import STATIC
 
@@ -80,7 +80,7 @@ def strip(scene: Scene) -> dict[str, Any]:
         "height": scene.height,
         "width": scene.width,
         "top": scene.top,
-        "foot": foot(legend_marks(scene)),
+        "foot": legend_height(legend_marks(scene)),
         "lab": scene.lab,
         "said": said.strip(),
         "head": msgspec.to_builtins(header(scene)),
