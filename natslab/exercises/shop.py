@@ -24,7 +24,7 @@ from natslab.servers.process.standalone import StandaloneServer
 
 _ACK_WAIT = 0.5  # seconds
 _PAUSE = 0.1  # seconds between two messages of a program
-_START = 30.0  # seconds
+_START_TIMEOUT = 30.0  # seconds
 _EXPORTS = 15
 
 
@@ -54,12 +54,12 @@ class Shop:
             Shop._last.close()
         Shop._last = self
         self.reserved = 0
-        self._asks_on = "shop.resreve.tea"
+        self._checkout_subject = "shop.resreve.tea"
         self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}
         self._server = StandaloneServer()
-        self._undo = contextlib.AsyncExitStack()
+        self._cleanup = contextlib.AsyncExitStack()
         self._workload = Workload(_PAUSE)
-        run(self._open())
+        run(self._start())
 
     def __repr__(self) -> str:
         return "a shop to practise on"
@@ -76,28 +76,30 @@ class Shop:
         >>> shop.configure_checkout("shop.reserve.tea")
         """
         check_subject(subject)
-        self._asks_on = subject
+        self._checkout_subject = subject
 
     def close(self) -> None:
         """Stop the shop's programs and server, and delete its data."""
-        run(self._undo.aclose())
+        run(self._cleanup.aclose())
 
-    async def _open(self) -> None:
+    async def _start(self) -> None:
         """Start the server and all programs; on failure clean up and raise ServerError."""
-        async with self._undo:
+        async with self._cleanup:
             try:
-                async with asyncio.timeout(_START):
-                    await self._serve()
-                    await asyncio.gather(self._orders(), self._full_streams(), self._requests())
+                async with asyncio.timeout(_START_TIMEOUT):
+                    await self._start_server()
+                    await asyncio.gather(
+                        self._start_orders(), self._start_full_streams(), self._start_requests()
+                    )
             except (TimeoutError, nats.errors.Error) as e:
                 raise ServerError("The shop did not start.", "Check this machine: %natslab doctor") from e
             finally:
-                self._undo.push_async_callback(self._workload.stop)
-            self._undo = self._undo.pop_all()
+                self._cleanup.push_async_callback(self._workload.stop)
+            self._cleanup = self._cleanup.pop_all()
 
-    async def _serve(self) -> None:
+    async def _start_server(self) -> None:
         """Start the server and register its cleanup. Raises NoServersError if it does not start."""
-        self._undo.push_async_callback(self._server.stop)
+        self._cleanup.push_async_callback(self._server.stop)
         if not await self._server.start(self._configuration):
             raise nats.errors.NoServersError
 
@@ -121,10 +123,10 @@ class Shop:
     async def _connect(self, name: str) -> Client:
         """Return a new client called `name`, logged in as app, that is closed with the shop."""
         client = await nats.connect(self.url("app"), name=name, allow_reconnect=False, error_cb=ignore)
-        self._undo.push_async_callback(client.close)
+        self._cleanup.push_async_callback(client.close)
         return client
 
-    async def _orders(self) -> None:
+    async def _start_orders(self) -> None:
         """Fill ORDERS, and let two consumers hold three orders each: billing is overdue, packing is not."""
         js = (await self._connect("web")).jetstream()
         await js.add_stream(name="ORDERS", subjects=["shop.orders"], max_msgs=10_000)
@@ -136,7 +138,7 @@ class Shop:
             await (await js.pull_subscribe_bind(name, "ORDERS")).fetch(3)
         await asyncio.sleep(2.2 * _ACK_WAIT)  # after this, billing's acks are overdue
 
-    async def _full_streams(self) -> None:
+    async def _start_full_streams(self) -> None:
         """Fill two streams and keep publishing: LOGS discards old messages, EXPORTS refuses new ones."""
         logs, exports = [(await self._connect(name)).jetstream() for name in ("logger", "exporter")]
         await logs.add_stream(name="LOGS", subjects=["shop.logs"], max_msgs=10)
@@ -157,7 +159,7 @@ class Shop:
         self._workload.repeat(export)
         self._workload.repeat(lambda: logs.publish("shop.logs", b"all is well"))
 
-    async def _requests(self) -> None:
+    async def _start_requests(self) -> None:
         """Start the checkout and two idle subscribers: the inventory (a typo) and the pager (no alarms)."""
 
         async def reserve(request: Msg) -> None:
@@ -168,4 +170,4 @@ class Shop:
         await (await self._connect("inventory")).subscribe("shop.reserve.*", cb=reserve)
         await (await self._connect("pager")).subscribe("shop.alarm", cb=ignore)
         checkout = await self._connect("checkout")
-        self._workload.repeat(lambda: checkout.request(self._asks_on, b"1", timeout=_PAUSE))
+        self._workload.repeat(lambda: checkout.request(self._checkout_subject, b"1", timeout=_PAUSE))

@@ -22,7 +22,7 @@ SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)
 @pytest.fixture(autouse=True)
 def ward(monkeypatch):
     monkeypatch.setattr(servers, "RESTART", 0.0)
-    monkeypatch.setattr(patients, "_WINDOW", 0.6)
+    monkeypatch.setattr(patients, "_MIN_EXAM_TIME", 0.6)
     yield
     if current_session().lab:
         current_session().lab.down()
@@ -43,7 +43,7 @@ def doctor(lab):
 )
 def test_a_patient(seed):
     told = repr(go(f"natslab clinic admit {seed}")) + repr(go("natslab clinic programs"))
-    patient = Patient.present()
+    patient = Patient.current()
     lab, name, rule = patient.lab, patient.disease.__name__, patient.case.rule
     ill = symptoms()
     assert ill

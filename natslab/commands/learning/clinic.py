@@ -36,7 +36,7 @@ class Admission(Text):
         This is `%natslab clinic check` for a task's asserts. If another patient was admitted since, the text
         says so.
         """
-        patient, seed = _patient_class().present(), self.facts["seed"]
+        patient, seed = _patient_class().current(), self.facts["seed"]
         return (
             _symptoms(patient, wait) if patient.seed == seed else f"patient {seed} has left: admit it again"
         )
@@ -54,7 +54,7 @@ def admit(context: Context, seed: int | None) -> Admission:
 @NATSLAB_CLINIC.verb("programs", example="%natslab clinic programs", records="")
 def programs(context: Context) -> Rows:
     """List the patient's programs with their settings."""
-    deployed = _patient_class().present().programs.values()
+    deployed = _patient_class().current().programs.values()
     rows = [
         [
             program.name,
@@ -75,7 +75,7 @@ def programs(context: Context) -> Rows:
 def logs(context: Context) -> Rows:
     """Show the last error of each program since it was started."""
     rows = [
-        [program.name, program.log] for program in _patient_class().present().programs.values() if program.log
+        [program.name, program.log] for program in _patient_class().current().programs.values() if program.log
     ]
     entries = [{"name": name, "error": error} for name, error in rows]
     return Rows("", ["Program", "Last error"], rows, entries, "No program has logged an error.")
@@ -90,7 +90,7 @@ def logs(context: Context) -> Rows:
 def deploy(context: Context, program: str, rollback: bool, **settings: str | None) -> Text:
     """Restart one of the patient's programs, as it is or changed."""
     given = {key: value for key, value in settings.items() if value is not None}
-    _patient_class().present().deploy(program, given, rollback=rollback)
+    _patient_class().current().deploy(program, given, rollback=rollback)
     return Text(f"{program} is restarted{' with the release before' if rollback else ''}.", program=program)
 
 
@@ -98,7 +98,7 @@ def deploy(context: Context, program: str, rollback: bool, **settings: str | Non
 @flag("--wait", type=DURATION, default="5s", show_default=True, help="give it so long to recover")
 def check(context: Context, wait: float) -> Text:
     """See on the servers whether the patient is cured; only then it names the disease."""
-    patient = _patient_class().present()
+    patient = _patient_class().current()
     if symptoms := _symptoms(patient, wait):
         result = Text(f"Not cured: {symptoms}.", cured=False, symptoms=symptoms)
         result.notes.append("An election or a backlog takes time; --wait gives it more.")
@@ -109,7 +109,7 @@ def check(context: Context, wait: float) -> Text:
 @NATSLAB_CLINIC.verb("reveal", example="%natslab clinic reveal", records="")
 def reveal(context: Context) -> Text:
     """Give up: name the disease, and lines that cure it."""
-    patient = _patient_class().present()
+    patient = _patient_class().current()
     return Text("\n".join([_diagnosis(patient), *patient.case.cure]), cure=patient.case.cure)
 
 

@@ -24,12 +24,12 @@ class Plan:
     """The random setup of a healthy patient. A disease affects only `service` or `pipeline`."""
 
     def __init__(self, rng: Random) -> None:
-        self.chance = rng
+        self.rng = rng
         self.service, neighbour = (Service(name, rng) for name in rng.sample(_SERVICES, 2))
         self.pipelines = [Pipeline(name, rng) for name in rng.sample(_PIPELINES, 2)]
         self.pipeline = self.pipelines[0]
         if rng.random() < 0.5:  # otherwise an account with a limit would always be the culprit
-            neighbour.move_out(connections=rng.randint(8, 20))
+            neighbour.use_own_account(connections=rng.randint(8, 20))
         teams: list[Team] = [self.service, neighbour, *self.pipelines]
         self.teams = sorted(teams, key=lambda team: team.name)
         self.start: Callable[[], Lab] = lambda: Lab.up(1)
@@ -49,130 +49,142 @@ def subject_typo(plan: Plan) -> Case:
     """The requester's subject has a typo. Any subject is valid, so NATS can only say: no responders."""
     service = plan.service
     service.requester.settings["subject"] = service.subject[:-2] + service.subject[:-3:-1]
-    return Case(_fails(service), [_deploy(service.requester, f"--subject {service.subject}")], "near miss")
+    return Case(
+        _error_complaint(service),
+        [_deploy_command(service.requester, f"--subject {service.subject}")],
+        "near miss",
+    )
 
 
 def split_queue_group(plan: Plan) -> Case:
     """One responder has another queue name. That is another group, and each group gets every request."""
     service = plan.service
-    odd = plan.chance.choice(service.responders)
+    odd = plan.rng.choice(service.responders)
     odd.settings["queue"] = service.name.capitalize()
-    return Case(_twice(service), [_deploy(odd, f"--queue {service.name}")])
+    return Case(_repeat_complaint(service), [_deploy_command(odd, f"--queue {service.name}")])
 
 
 def hung_member(plan: Plan) -> Case:
     """One member of the queue group never answers. It is connected, so it still gets its share."""
-    hung = plan.chance.choice(plan.service.responders)
+    hung = plan.rng.choice(plan.service.responders)
     hung.bug = "hangs"
-    return Case(_fails(plan.service), [_deploy(hung, "--rollback")])
+    return Case(_error_complaint(plan.service), [_deploy_command(hung, "--rollback")])
 
 
 def publish_denied(plan: Plan) -> Case:
     """The user may not publish there. The request only times out; the server's log has the violation."""
     service = plan.service
     service.permissions = {"pub_allow": [service.other_subject], "sub_allow": ["_INBOX.>"]}
-    return Case(_fails(service), [_permit(service)])
+    return Case(_error_complaint(service), [_permit_command(service)])
 
 
 def inbox_denied(plan: Plan) -> Case:
     """The user may not subscribe to its inbox, which has three tokens. The work is done, the answer lost."""
     service = plan.service
     service.permissions = {"pub_allow": [f"{service.name}.>"], "sub_allow": ["_INBOX.*"]}
-    return Case(_fails(service), [_permit(service), _deploy(service.requester)])
+    return Case(_error_complaint(service), [_permit_command(service), _deploy_command(service.requester)])
 
 
 def unknown_user(plan: Plan) -> Case:
     """The requester logs in as a user that the server does not have."""
     plan.service.permissions = None
-    return Case(_fails(plan.service), [_permit(plan.service)], "closed by the server")
+    return Case(_error_complaint(plan.service), [_permit_command(plan.service)], "closed by the server")
 
 
 def connection_limit(plan: Plan) -> Case:
     """The responders take all connections that the account may have, and the requester is refused."""
     service = plan.service
-    service.move_out(connections=len(service.responders))
+    service.use_own_account(connections=len(service.responders))
     return Case(
-        _fails(service), [f"%natslab account add {service.account} --connections 20"], "closed by the server"
+        _error_complaint(service),
+        [f"%natslab account add {service.account} --connections 20"],
+        "closed by the server",
     )
 
 
 def missing_import(plan: Plan) -> Case:
     """The service is in another account. It is exported, but nothing crosses before it is imported."""
     service = plan.service
-    service.move_out()
+    service.use_own_account()
     service.exports, service.requester.user = [Export("service", service.subject)], "app"
-    return Case(_fails(service), [f"%natslab account import A {service.subject} --from {service.account}"])
+    return Case(
+        _error_complaint(service), [f"%natslab account import A {service.subject} --from {service.account}"]
+    )
 
 
 def stale_mapping(plan: Plan) -> Case:
     """A subject mapping sends the requests to where nobody listens. Both programs are right."""
     service = plan.service
     plan.conf = f"accounts {{A {{mappings {{{key(service.subject)}: {quote(service.other_subject)}}} }} }}"
-    return Case(_fails(service), ["%natslab conf --reset"])
+    return Case(_error_complaint(service), ["%natslab conf --reset"])
 
 
 def connection_churn(plan: Plan) -> Case:
     """A program connects anew for each request. A connection is meant to last as long as its process."""
     plan.service.requester.bug = "reconnects"
     complaint = "Everything works, but the server is busier than it was with the same traffic."
-    return Case(complaint, [_deploy(plan.service.requester, "--rollback")], "reconnects")
+    return Case(complaint, [_deploy_command(plan.service.requester, "--rollback")], "reconnects")
 
 
 def subscription_leak(plan: Plan) -> Case:
     """A program subscribes with each request and never unsubscribes. A restart helps only for a while."""
     plan.service.requester.bug = "leaks"
     complaint = "Everything works, but the server's memory creeps up."
-    return Case(complaint, [_deploy(plan.service.requester, "--rollback")])
+    return Case(complaint, [_deploy_command(plan.service.requester, "--rollback")])
 
 
 def full_stream(plan: Plan) -> Case:
     """The stream is at its limit and discards what is new. Only the publisher is told."""
     pipeline = plan.pipeline
     pipeline.stream_config["max_msgs"] = len(pipeline.backlog)
-    return Case(_stands(pipeline), [f"%js stream edit {pipeline.stream} --max-msgs 1000000 -f"], "full")
+    return Case(
+        _stall_complaint(pipeline), [f"%js stream edit {pipeline.stream} --max-msgs 1000000 -f"], "full"
+    )
 
 
 def disk_quota(plan: Plan) -> Case:
     """The account has used all the disk that it may, although the stream is far from its own limits."""
     pipeline = plan.pipeline
-    pipeline.move_out(js_disk=plan.chance.randint(2, 4) * 1024)
+    pipeline.use_own_account(js_disk=plan.rng.randint(2, 4) * 1024)
     pipeline.backlog *= 8
-    return Case(_stands(pipeline), [f"%natslab account add {pipeline.account} --js-disk 32MB"], "full")
+    return Case(
+        _stall_complaint(pipeline), [f"%natslab account add {pipeline.account} --js-disk 32MB"], "full"
+    )
 
 
 def repeated_message_id(plan: Plan) -> Case:
     """All messages have the same Nats-Msg-Id. The stream confirms each as a duplicate, and drops it."""
     plan.pipeline.publisher.bug = "same id"
-    return Case(_stands(plan.pipeline), [_deploy(plan.pipeline.publisher, "--rollback")])
+    return Case(_stall_complaint(plan.pipeline), [_deploy_command(plan.pipeline.publisher, "--rollback")])
 
 
 def wrong_filter(plan: Plan) -> Case:
     """The consumer's filter matches no message. With nothing pending it looks as if it were up to date."""
     pipeline = plan.pipeline
     pipeline.consumer_config["filter_subject"] = pipeline.other_subject
-    return Case(_stands(pipeline), [_edit(pipeline, f"--filter {pipeline.subject}")])
+    return Case(_stall_complaint(pipeline), [_edit_command(pipeline, f"--filter {pipeline.subject}")])
 
 
 def missing_ack(plan: Plan) -> Case:
     """The worker acks nothing. At max_ack_pending the consumer hands out no new message."""
     pipeline = plan.pipeline
     pipeline.worker.bug, pipeline.consumer_config["ack_wait"] = "no ack", 0.5
-    return Case(_stands(pipeline), [_deploy(pipeline.worker, "--rollback")], "never acks")
+    return Case(_stall_complaint(pipeline), [_deploy_command(pipeline.worker, "--rollback")], "never acks")
 
 
 def poison_message(plan: Plan) -> Case:
     """One message always fails. Without max_deliver it comes back for ever, and the others wait behind it."""
     pipeline = plan.pipeline
-    pipeline.backlog[plan.chance.randint(3, 12)] = b"%d,5" % plan.chance.randrange(100)
+    pipeline.backlog[plan.rng.randint(3, 12)] = b"%d,5" % plan.rng.randrange(100)
     pipeline.consumer_config["max_ack_pending"] = 1
-    return Case(_stands(pipeline), [_edit(pipeline, "--max-deliver 5")], "nak loop")
+    return Case(_stall_complaint(pipeline), [_edit_command(pipeline, "--max-deliver 5")], "nak loop")
 
 
 def short_ack_wait(plan: Plan) -> Case:
     """The work takes longer than ack_wait, so a message is handed out again while it is being done."""
     pipeline = plan.pipeline
-    pipeline.worker.seconds, pipeline.consumer_config["ack_wait"] = 0.3, plan.chance.randint(8, 12) / 100
-    return Case(_twice(pipeline), [_edit(pipeline, "--wait 5s")], "redelivers")
+    pipeline.worker.seconds, pipeline.consumer_config["ack_wait"] = 0.3, plan.rng.randint(8, 12) / 100
+    return Case(_repeat_complaint(pipeline), [_edit_command(pipeline, "--wait 5s")], "redelivers")
 
 
 def wrong_domain(plan: Plan) -> Case:
@@ -183,15 +195,17 @@ def wrong_domain(plan: Plan) -> Case:
             "edge1",
             "" if pipeline is plan.pipeline else "hub",
         )
-    return Case(_stands(plan.pipeline), [_deploy(plan.pipeline.worker, "--domain hub")])
+    return Case(_stall_complaint(plan.pipeline), [_deploy_command(plan.pipeline.worker, "--domain hub")])
 
 
 def lost_quorum(plan: Plan) -> Case:
     """Two of three servers are down. Core NATS goes on, but JetStream needs a majority."""
-    plan.start, plan.down = lambda: Lab.up(3), sorted(plan.chance.sample(("n1", "n2", "n3"), 2))
+    plan.start, plan.down = lambda: Lab.up(3), sorted(plan.rng.sample(("n1", "n2", "n3"), 2))
     for pipeline in plan.pipelines:
         pipeline.stream_config["num_replicas"] = 3
-    return Case(_stands(plan.pipeline), [f"%natslab restart {name}" for name in plan.down], "no meta leader")
+    return Case(
+        _stall_complaint(plan.pipeline), [f"%natslab restart {name}" for name in plan.down], "no meta leader"
+    )
 
 
 #: Changing this list changes the patient of each seed, including those of lesson 41.
@@ -209,31 +223,31 @@ def disease_of(seed: int) -> Callable[[Plan], Case]:
     return Random(block).sample(DISEASES, len(DISEASES))[index]
 
 
-def _fails(service: Service) -> str:
+def _error_complaint(service: Service) -> str:
     """Return the complaint that a service's customers get errors."""
     return f"Customers of {service.name} get errors instead of answers."
 
 
-def _stands(pipeline: Pipeline) -> str:
+def _stall_complaint(pipeline: Pipeline) -> str:
     """Return the complaint that a pipeline's new messages are not processed."""
     return f"New {pipeline.name} are not getting done."
 
 
-def _twice(team: Team) -> str:
+def _repeat_complaint(team: Team) -> str:
     """Return the complaint that a team's work is done more than once."""
     return f"The team of {team.name} finds that work is done more than once."
 
 
-def _deploy(program: Program, flags: str = "") -> str:
+def _deploy_command(program: Program, flags: str = "") -> str:
     """Return the command that redeploys `program` with `flags`."""
     return f"%natslab clinic deploy {program.name} {flags}".strip()
 
 
-def _permit(service: Service) -> str:
+def _permit_command(service: Service) -> str:
     """Return the command that gives a service's user the permissions it needs."""
     return f"%natslab user add {service.name} --pub-allow '{service.name}.>' --sub-allow '_INBOX.>'"
 
 
-def _edit(pipeline: Pipeline, flags: str) -> str:
+def _edit_command(pipeline: Pipeline, flags: str) -> str:
     """Return the command that edits a pipeline's consumer with `flags`."""
     return f"%js consumer edit {pipeline.stream} {pipeline.consumer} {flags} -f"

@@ -16,7 +16,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.session import current_session
 
-_WINDOW = 1.0  # seconds
+_MIN_EXAM_TIME = 1.0  # seconds
 
 
 class _Clinic:
@@ -43,7 +43,7 @@ class Patient:
         self.case = self.disease(plan)
         self.programs = {program.name: program for team in plan.teams for program in team.programs}
         self.lab: Lab = plan.start()
-        self._unlisten = session.on_target_change(self._discharge)
+        self._unsubscribe = session.on_target_change(self._on_target_change)
         self._clinic.patient = self
         try:
             if plan.conf:
@@ -54,7 +54,7 @@ class Patient:
             raise
 
     @classmethod
-    def present(cls) -> Patient:
+    def current(cls) -> Patient:
         """Return the current session's patient. Raises LabError if there is none."""
         if (patient := current_session().state(_Clinic).patient) is None:
             raise LabError("There is no patient.", "Call one in: %natslab clinic admit")
@@ -74,10 +74,10 @@ class Patient:
         for program in self.programs.values():
             await program.start(self.lab)
 
-    def _discharge(self) -> None:
+    def _on_target_change(self) -> None:
         """If the patient's lab has stopped, stop its programs and remove it from the session."""
         if not self.lab.running:
-            self._unlisten()
+            self._unsubscribe()
             self._clinic.patient = None
             for program in self.programs.values():
                 run(program.stop())
@@ -112,7 +112,7 @@ class Patient:
         """Examine a team until it is healthy and return "", or after the monotonic `deadline` its symptom."""
         while True:
             try:
-                symptom = await team.symptom(self.lab, max(deadline, time.monotonic() + _WINDOW))
+                symptom = await team.symptom(self.lab, max(deadline, time.monotonic() + _MIN_EXAM_TIME))
             except NatslabError as e:
                 symptom = e.what[0].lower() + e.what[1:].rstrip(".")
             if not symptom or time.monotonic() > deadline:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 PAUSE = 0.1  # seconds between two messages
 _TIMEOUT = 0.5  # seconds
-_LEAKED = 500  # subscriptions at which a leaking program reconnects, so a forgotten patient stays small
+_MAX_LEAKED = 500  # subscriptions at which a leaking program reconnects, so a forgotten patient stays small
 
 
 @dataclass(repr=False)
@@ -44,8 +44,8 @@ class Program:
         """Connect to `lab`, and start repeating the work in the background until `stop`."""
         self._lab, self.log = lab, ""
         with contextlib.suppress(NatslabError, nats.errors.Error):  # `attempt` will log it
-            await self._connected()
-        self._workload.repeat(self._turn, self.pause)
+            await self._ensure_client()
+        self._workload.repeat(self._run_once, self.pause)
 
     async def stop(self) -> None:
         """Stop the work and close the connection."""
@@ -57,20 +57,20 @@ class Program:
     async def attempt(self) -> bool:
         """Do one unit of work and return whether it succeeded; store an error's text in `log`."""
         try:
-            await self._work(await self._connected())
+            await self._work(await self._ensure_client())
         except (NatslabError, nats.errors.Error, OSError, ValueError) as e:
             self.log = e.what if isinstance(e, NatslabError) else str(e) or type(e).__name__
             return False
         return True
 
-    async def _turn(self) -> None:
+    async def _run_once(self) -> None:
         """Attempt one unit of work while holding `busy`, and pause after a failure."""
         async with self.busy:
             succeeded = await self.attempt()
         if not succeeded:
             await asyncio.sleep(PAUSE)
 
-    async def _connected(self) -> Client:
+    async def _ensure_client(self) -> Client:
         """Return the program's client, connecting and subscribing first if it is not connected."""
         if self._client is None or self._client.is_closed:
             fleet = self._lab.fleet
@@ -103,7 +103,7 @@ class Requester(Program):
         self.done += 1
         if self.bug == "leaks":
             await client.subscribe(client.new_inbox(), cb=ignore)
-        if self.bug == "reconnects" or (self.bug == "leaks" and not self.done % _LEAKED):
+        if self.bug == "reconnects" or (self.bug == "leaks" and not self.done % _MAX_LEAKED):
             await client.close()
 
 
@@ -146,8 +146,8 @@ class Worker(Program):
     async def _subscribe(self, client: Client) -> None:
         """Bind a pull subscription to the consumer."""
         js = client.jetstream(domain=self.settings["domain"] or None)
-        self._pulls = await js.pull_subscribe_bind(self.settings["consumer"], self.settings["stream"])
-        self._open: set[asyncio.Task[None]] = set()
+        self._subscription = await js.pull_subscribe_bind(self.settings["consumer"], self.settings["stream"])
+        self._tasks: set[asyncio.Task[None]] = set()
 
     async def _work(self, client: Client) -> None:
         """Fetch one message and start processing it, unless the bug is "no ack".
@@ -155,16 +155,16 @@ class Worker(Program):
         Naks a message that is not a number, and raises ValueError.
         """
         with contextlib.suppress(TimeoutError):  # no message arrived
-            for msg in await self._pulls.fetch(1, timeout=1):
+            for msg in await self._subscription.fetch(1, timeout=1):
                 if not msg.data.isdigit():
                     await msg.nak()
                     raise ValueError("not a number")
                 if self.bug != "no ack":
-                    task = asyncio.create_task(self._handle(msg))
-                    self._open.add(task)
-                    task.add_done_callback(self._open.discard)
+                    task = asyncio.create_task(self._process(msg))
+                    self._tasks.add(task)
+                    task.add_done_callback(self._tasks.discard)
 
-    async def _handle(self, msg: Msg) -> None:
+    async def _process(self, msg: Msg) -> None:
         """Wait for the processing time, then ack the message and count it."""
         await asyncio.sleep(self.seconds)
         with contextlib.suppress(nats.errors.Error):

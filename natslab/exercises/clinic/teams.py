@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _REQUESTS = 24  # enough that every member of a queue group gets one
 _MESSAGES = 3
-_HOUR = 3600 / PAUSE
+_MESSAGES_PER_HOUR = 3600 / PAUSE
 _REGIONS = ("north", "south", "east", "west")
 
 Json = dict[str, Any]
@@ -41,7 +41,7 @@ class Team(ABC):
         #: None if the servers do not have the team's user.
         self.permissions: Json | None = {}
 
-    def move_out(self, **limits: int) -> None:
+    def use_own_account(self, **limits: int) -> None:
         """Plan a separate account with these limits for the team, and make all its programs use its user."""
         self.account, self.limits, self.permissions = self.name.upper(), limits, {}
         for program in self.programs:
@@ -79,11 +79,11 @@ class Service(Team):
         """Send a batch of requests, compare connz before and after, and return the first symptom, or ""."""
         requester = self.requester.name
         async with self.requester.busy:
-            before = await _connections(lab)
+            before = await _fetch_connections(lab)
             for _ in range(_REQUESTS):
                 if not await self.requester.attempt():
                     return f"requests of {requester} fail"
-            after = await _connections(lab)
+            after = await _fetch_connections(lab)
         for name in (program.name for program in self.programs):
             if name not in before or before[name]["cid"] != after.get(name, {}).get("cid"):
                 return f"{name} does not stay connected"
@@ -126,12 +126,12 @@ class Pipeline(Team):
         await super().install(lab)
         client = await lab.hub.connect(self.publisher.name, lab.fleet.login(self.name))
         try:
-            await self._fill(client.jetstream())
+            await self._create_stream(client.jetstream())
         finally:
             await client.close()
-        self._since = (await self._report(lab))[0]["state"]["first_ts"]
+        self._first_ts = (await self._fetch_info(lab))[0]["state"]["first_ts"]
 
-    async def _fill(self, js: JetStreamContext) -> None:
+    async def _create_stream(self, js: JetStreamContext) -> None:
         """Create the stream and the consumer, and publish the backlog, stopping at a limit."""
         await js.add_stream(name=self.stream, **self.stream_config)
         await js.add_consumer(self.stream, durable_name=self.consumer, **self.consumer_config)
@@ -143,8 +143,8 @@ class Pipeline(Team):
 
     async def symptom(self, lab: Lab, deadline: float) -> str:
         """Follow new messages in the stream's and consumer's counters; return a symptom, or "" if none."""
-        stream, first = await self._report(lab)
-        if stream["state"]["first_ts"] != self._since:
+        stream, first = await self._fetch_info(lab)
+        if stream["state"]["first_ts"] != self._first_ts:
             return f"{self.stream} has lost messages for good, so admit this patient again"
         goal, done, consumer = stream["state"]["last_seq"] + _MESSAGES, self.worker.done, first
         while consumer["ack_floor"]["stream_seq"] < goal or self.worker.done == done:
@@ -153,11 +153,11 @@ class Pipeline(Team):
                     return f"{self.stream} gets no new messages"
                 return f"new messages of {self.stream} are not done"
             await asyncio.sleep(PAUSE / 2)
-            stream, consumer = await self._report(lab)
+            stream, consumer = await self._fetch_info(lab)
         if _redeliveries(consumer) > _redeliveries(first):
             return f"messages of {self.stream} are done more than once"
         state, quota = stream["state"], lab.fleet.accounts.tenants[self.account].limits.js_disk
-        in_an_hour = state["messages"] + _HOUR
+        in_an_hour = state["messages"] + _MESSAGES_PER_HOUR
         if (
             0 < stream["config"]["max_msgs"] < in_an_hour
             or 0 < quota < in_an_hour * state["bytes"] / state["messages"]
@@ -165,9 +165,9 @@ class Pipeline(Team):
             return f"{self.stream} works, but at {1 / PAUSE:.0f} messages a second not for another hour"
         return ""
 
-    async def _report(self, lab: Lab) -> tuple[Json, Json]:
+    async def _fetch_info(self, lab: Lab) -> tuple[Json, Json]:
         """Return the jsz entries of stream and consumer from the consumer's leader. Raises LabError."""
-        for server in _up(lab):
+        for server in _running_servers(lab):
             jsz = await lab.fleet.ask(server, "jsz", accounts=True, streams=True, consumer=True, config=True)
             accounts = (
                 account for account in jsz.get("account_details") or [] if account["name"] == self.account
@@ -185,14 +185,14 @@ def _redeliveries(consumer: Json) -> int:
     return int(consumer["delivered"]["consumer_seq"] - consumer["delivered"]["stream_seq"])
 
 
-def _up(lab: Lab) -> list[str]:
+def _running_servers(lab: Lab) -> list[str]:
     """Return the names of the lab's servers that are up."""
     return [name for name, server in lab.fleet.servers.items() if server.state == "up"]
 
 
-async def _connections(lab: Lab) -> dict[str, Json]:
+async def _fetch_connections(lab: Lab) -> dict[str, Json]:
     """Request connz from all running servers, and return the connections by client name."""
-    reports = [await lab.fleet.ask(server, "connz") for server in _up(lab)]
+    reports = [await lab.fleet.ask(server, "connz") for server in _running_servers(lab)]
     return {
         connection.get("name", ""): connection
         for report in reports
