@@ -45,8 +45,12 @@ def attempt_tasks(path: Path, timeout: int = 60) -> list[Attempt]:
     Raises CommandError if a cell fails, or has unpaired or misspelled marks.
     """
     notebook = execute.read_notebook(path)
-    editions.learners(notebook)
-    checks = {exercise.cell: exercise.id for exercise in editions.asked(notebook) if exercise.kind == "task"}
+    editions.learner_edition(notebook)
+    checks = {
+        exercise.cell: exercise.id
+        for exercise in editions.find_exercises(notebook)
+        if exercise.kind == "task"
+    }
     cells: list[Any] = []
     attempts, wrong, start = [], [], None
     for number, cell in enumerate(notebook.cells):

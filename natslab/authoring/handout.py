@@ -35,19 +35,19 @@ def hand_out(
     damage: list[str] = []
     chosen = lessons.selection(folder, damage)
     if only:
-        chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, names)]
+        chosen = None if "all" in only else [n for word in only for n in lessons.match_lessons(word, names)]
     if chosen is not None:
         chosen += custom
     to_reset = [folder / _reset_target(folder, word) for word in reset]
     added = {name: json.dumps(notebook, indent=1).encode() for name, notebook in custom.items()}
     before = set(folder.glob("*.ipynb"))
     try:
-        (folder / course.ADDED if custom else folder).mkdir(parents=True, exist_ok=True)
+        (folder / course.ADDED_FOLDER if custom else folder).mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:
             for name, content in added.items():
-                batch.write(folder / course.ADDED / name, content)
+                batch.write(folder / course.ADDED_FOLDER / name, content)
             if only or not damage:  # a guess does not replace the teacher's choice
-                course.choose(folder, chosen, batch)
+                course.write_selection(folder, chosen, batch)
             skipped: list[str] = []
             kept_names = lessons.stage_copies(batch, lessons.shipped(), folder, chosen, added, skipped)
     except OSError as e:
@@ -56,7 +56,7 @@ def hand_out(
         ) from None
     lines = []
     for path in to_reset:
-        backup = lessons.start_over(path)
+        backup = lessons.reset_lesson(path)
         lines.append(f"Reset: {path.name}" + (f"; what was written is in {backup.name}" if backup else ""))
     if to_reset:  # a lesson that was reset is no longer damaged or changed
         skipped = [problem for problem in skipped if lessons.MANIFEST in problem]
@@ -65,10 +65,12 @@ def hand_out(
     lines += [f"Kept as it was left: {name}" for name in kept_names]
     lines += [f"{name}: {notice}" for name, notebook in custom.items() for notice in _notices(notebook)]
     if any(marks.is_marked(cell) for notebook in custom.values() for cell in notebook.cells):
-        lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
+        lines.append(
+            f"The copies have no solutions; yours are in {folder / course.ADDED_FOLDER}, readable by all."
+        )
     if removed := before - set(folder.glob("*.ipynb")):
         lines.append(f"Took away {pluralize(len(removed), 'untouched lesson')}; --only all brings all back.")
-    return [*lines, f"{folder} has {pluralize(len(lessons.listed(folder)), 'lesson')}."]
+    return [*lines, f"{folder} has {pluralize(len(lessons.lesson_names(folder)), 'lesson')}."]
 
 
 def _notices(notebook: Any) -> Iterator[str]:
@@ -88,9 +90,9 @@ def _notices(notebook: Any) -> Iterator[str]:
 def _reset_target(folder: Path, word: str) -> str:
     """Return the file name that a `--reset` value means: a copy's current name, or a lesson's number."""
     name = Path(word).name.removesuffix(".ipynb") + ".ipynb"
-    if (folder / name).is_file() and course.name_of(folder / name) in lessons.catalogue(folder):
+    if (folder / name).is_file() and course.original_name(folder / name) in lessons.catalogue(folder):
         return name
-    return lessons.named(word, folder)
+    return lessons.resolve_lesson(word, folder)
 
 
 def _read_added(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:

@@ -18,7 +18,7 @@ from natslab.authoring import execute, kernels, nbval_marks
 from natslab.authoring.attempts import attempt_tasks
 from natslab.errors import CommandError
 from natslab.learning import marks
-from natslab.learning.lessons import find, shipped
+from natslab.learning.lessons import find_notebook, shipped
 
 
 def run_notebook_tests(
@@ -34,7 +34,7 @@ def run_notebook_tests(
     The tasks of lessons that are not shipped are tried too. The options are those of `natslab test`.
     """
     source = shipped()
-    chosen = [find(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
+    chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
     if not chosen:
         raise CommandError(f"There are no notebooks in {source}.", "Name one: natslab test my.ipynb")
     with tempfile.TemporaryDirectory(prefix="natslab-test-") as folder:

@@ -65,7 +65,7 @@ def run_lesson(path: Path, timeout: int = 60) -> Any:
     notebook.metadata.pop("widgets", None)
     for key in ("ran", "lesson"):
         notebook.metadata.get("natslab", {}).pop(key, None)
-    editions.mark_for_others(notebook)
+    editions.add_tool_metadata(notebook)
     for cell in notebook.cells:
         cell.metadata.pop("execution", None)
         for output in cell.get("outputs", []):

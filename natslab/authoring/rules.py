@@ -15,7 +15,7 @@ from natslab.learning import course, editions, lessons
 
 def check_name(name: str) -> None:
     """Raise CommandError unless `name` is a valid lesson file name that no shipped lesson has."""
-    if not course.NAME.fullmatch(name):
+    if not course.LESSON_NAME.fullmatch(name):
         raise CommandError(
             f"{name} is no name for a lesson.",
             "Call it by two digits and words, with hyphens between them: 60-parking-garage.ipynb",
@@ -31,15 +31,15 @@ def read_lesson(path: Path) -> Any:
     """
     notebook = execute.read_notebook(path)
     try:
-        editions.learners(notebook)
+        editions.learner_edition(notebook)
     except CommandError as e:
         raise CommandError(f"{path.name}: {e.what}", e.hint) from None
     for (kind, name), times in Counter(
-        (exercise.kind, exercise.id) for exercise in editions.asked(notebook)
+        (exercise.kind, exercise.id) for exercise in editions.find_exercises(notebook)
     ).items():
         if times > 1:
             raise CommandError(f"{path.name} has {times} {kind}s called {name}.", "Give each its own name.")
-    number = path.name[:3] if course.NAME.fullmatch(path.name) else ""
+    number = path.name[:3] if course.LESSON_NAME.fullmatch(path.name) else ""
     notebook.nbformat_minor = max(notebook.nbformat_minor, 5)  # the first version with cell ids
     for cell in notebook.cells:
         if not cell.setdefault("id", secrets.token_hex(4)).startswith(number):
@@ -55,12 +55,12 @@ def check_distinct(name: str, notebook: Any, others: Mapping[str, Path]) -> None
 
     Progress is recorded by lesson number, so the two would be mixed up.
     """
-    keys = {(exercise.kind, exercise.id) for exercise in editions.asked(notebook)}
+    keys = {(exercise.kind, exercise.id) for exercise in editions.find_exercises(notebook)}
     for other_name, path in others.items():
         if other_name == name or other_name[:2] != name[:2]:
             continue
         try:
-            exercises = editions.asked(execute.read_notebook(path))
+            exercises = editions.find_exercises(execute.read_notebook(path))
         except CommandError:
             continue  # it is reported when the copies are made
         for exercise in exercises:

@@ -63,7 +63,7 @@ class Learner(Member):
 
     def vote(self, bet: Bet) -> None:
         """Record the learner's guess on a bet, to be sent with the next report; callable from any thread."""
-        self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.said), time.time())
+        self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.guess), time.time())
 
     async def connect(self) -> None:
         """Start the leafnode, which reconnects to the hub by itself; connect and subscribe. Raises

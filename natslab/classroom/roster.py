@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 
 from natslab.classroom import protocol
 from natslab.classroom.protocol import Outcome, Report, Vote
-from natslab.learning.bets import Bet, plain
+from natslab.learning.bets import Bet, normalize_answer
 
 _MAX_BARS = 8  # for answers that are typed or put in order
 
@@ -95,7 +95,10 @@ class Roster:
 def _answers(bet: Bet, guess: list[str]) -> set[str]:
     """Return the labels of the bars that a guess adds to; only options and numbers reach the projector."""
     if bet.kind == "number":
-        return {plain(value) if _is_number(plain(value)) else "not a number" for value in guess[:1]}
+        return {
+            normalize_answer(value) if _is_number(normalize_answer(value)) else "not a number"
+            for value in guess[:1]
+        }
     if bet.kind == "order":
         return {" → ".join(guess)} if sorted(guess) == sorted(bet.options) else set()
     return set(guess if bet.kind == "several" else guess[:1]) & set(bet.options)

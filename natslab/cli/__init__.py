@@ -89,7 +89,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     import tempfile
 
     from natslab._util.files import write_atomic
-    from natslab.learning.lessons import lay_out, listed, shipped
+    from natslab.learning.lessons import lay_out, lesson_names, shipped
 
     _require_module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
@@ -100,7 +100,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         click.echo(escape_line(problem), err=True)
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
-    if names := listed(folder):
+    if names := lesson_names(folder):
         command.append(f"--LabApp.default_url=/lab/tree/{names[0]}")
     if not browser:
         command.append("--no-browser")
@@ -175,11 +175,11 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
     """
     from natslab import frontend
-    from natslab.learning.lessons import find
+    from natslab.learning.lessons import find_notebook
     from natslab.magics.waiting import Waiting
 
     frontend.use(frontend.Frontend(show_progress=Waiting(None)))
-    path = find(notebook)
+    path = find_notebook(notebook)
     output = output or Path(path.with_suffix(".html").name)
     if not output.parent.is_dir():
         raise CommandError(
@@ -235,7 +235,7 @@ def progress(folders: tuple[Path, ...]) -> None:
     from natslab.commands.learning.roster_report import format_report
     from natslab.learning import roster
 
-    learners = roster.read(folders)
+    learners = roster.read_roster(folders)
     click.echo(escape_controls(format_report(learners)))
     for problem in learners.partly_read + learners.unread:
         click.echo(one_line(problem, 999), err=True)
@@ -250,17 +250,21 @@ def progress(folders: tuple[Path, ...]) -> None:
 def summary(lessons: tuple[Path, ...], output: Path) -> None:
     """Write the terminal tables of lessons on one sheet: of numbers, notebooks, a folder, or of all."""
     from natslab._util.text import pluralize
-    from natslab.learning.lessons import find, shipped
-    from natslab.learning.summary import write
+    from natslab.learning.lessons import find_notebook, shipped
+    from natslab.learning.summary import write_summary
 
     chosen = []
     for lesson in lessons or (shipped(),):
         numbered = [
             path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(lesson).zfill(2)
         ]
-        chosen += sorted(lesson.glob("[0-9][0-9]-*.ipynb")) if lesson.is_dir() else numbered or [find(lesson)]
+        chosen += (
+            sorted(lesson.glob("[0-9][0-9]-*.ipynb"))
+            if lesson.is_dir()
+            else numbered or [find_notebook(lesson)]
+        )
     problems: list[str] = []
-    click.echo(f"{pluralize(write(chosen, output, problems), 'lesson')} → {output}")
+    click.echo(f"{pluralize(write_summary(chosen, output, problems), 'lesson')} → {output}")
     authoring.fail_with(problems)
 
 

@@ -27,11 +27,11 @@ from typing import Any
 from natslab.errors import CommandError
 from natslab.learning import bets
 from natslab.learning.bets import Bet
-from natslab.learning.editions import AGAIN, bet_of, source_of, tags_of
+from natslab.learning.editions import AGAIN, find_bet, source_of, tags_of
 
-_HEAD = re.compile(r"([\w-]+):\s+(for\s.+)")
-_LINE = re.compile(r"^---[ \t]*(?:\n|\Z)", re.MULTILINE)
-_VALUE = re.compile(r"\{([^{}]+)\}")
+_HEADER = re.compile(r"([\w-]+):\s+(for\s.+)")
+_SEPARATOR = re.compile(r"^---[ \t]*(?:\n|\Z)", re.MULTILINE)
+_PLACEHOLDER = re.compile(r"\{([^{}]+)\}")
 
 
 @dataclass(frozen=True)
@@ -49,19 +49,19 @@ def questions(notebook: dict[str, Any], name: str) -> list[Question]:
 
     Raises CommandError if the lesson has no such bet, or if one of those cells is malformed.
     """
-    body, answer, band = bet_of(notebook, name)
-    original = Question(bets.read(name, body), answer, band)
+    body, answer, band = find_bet(notebook, name)
+    original = Question(bets.parse_bet(name, body), answer, band)
     variants = [original]
     for cell in notebook["cells"]:
         if AGAIN in tags_of(cell) and source_of(cell).partition(":")[0].strip() == name:
-            variants += [_with_reasons(variant, original) for variant in read(source_of(cell))]
+            variants += [_inherit_reasons(variant, original) for variant in parse_variants(source_of(cell))]
     return variants
 
 
-def read(source: str) -> list[Question]:
+def parse_variants(source: str) -> list[Question]:
     """Return the questions of an `again` cell, one for each of its values. Raises CommandError."""
     head, _, rest = source.partition("\n")
-    match, parts = _HEAD.fullmatch(head.strip()), _LINE.split(rest)
+    match, parts = _HEADER.fullmatch(head.strip()), _SEPARATOR.split(rest)
     if match is None:
         raise CommandError(
             f"{head!r} names no bet with its values.", "Begin with a line like: copies: for n in 3, 4, 7"
@@ -74,13 +74,13 @@ def read(source: str) -> list[Question]:
         )
     question, code, answer = [*parts, ""][:3]
     variants = []
-    for assignment, names in _values(name, match[2]):
-        bet = bets.read(name, _filled(name, question, names))
-        variants.append(Question(bet, _filled(name, answer, names), cell=f"{assignment}\n{code}"))
+    for assignment, names in _loop_bindings(name, match[2]):
+        bet = bets.parse_bet(name, _interpolate(name, question, names))
+        variants.append(Question(bet, _interpolate(name, answer, names), cell=f"{assignment}\n{code}"))
     return variants
 
 
-def _values(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
+def _loop_bindings(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
     """Return, for each round of a header like `for n in 3, 4`, its assignment as code and its variables.
 
     Raises CommandError unless it loops over a literal tuple.
@@ -102,7 +102,7 @@ def _values(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
     return bindings
 
 
-def _filled(name: str, text: str, names: dict[str, Any]) -> str:
+def _interpolate(name: str, text: str, names: dict[str, Any]) -> str:
     """Return `text` with each {expression} evaluated in `names`. Raises CommandError, naming the bet."""
 
     def evaluate(match: re.Match[str]) -> str:
@@ -114,10 +114,10 @@ def _filled(name: str, text: str, names: dict[str, Any]) -> str:
                 f"{match[0]} in the question {name} has no value: {e}.", "Use the names of its first line."
             ) from None
 
-    return _VALUE.sub(evaluate, text)
+    return _PLACEHOLDER.sub(evaluate, text)
 
 
-def _with_reasons(variant: Question, original: Question) -> Question:
+def _inherit_reasons(variant: Question, original: Question) -> Question:
     """Return `variant` with the original's explanations, matched by position, unless it has its own.
 
     Raises CommandError if the number of options differs.

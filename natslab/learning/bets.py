@@ -11,10 +11,10 @@ from natslab.errors import CommandError
 
 Kind = Literal["one", "several", "order", "number"]
 
-_ITEM = re.compile(r"\s*(?:(?P<tick>[-*] \[ ?\])|(?P<dash>[-*])|(?P<number>\d+[.)]))\s+(?P<text>.*\S)\s*")
+_OPTION = re.compile(r"\s*(?:(?P<tick>[-*] \[ ?\])|(?P<dash>[-*])|(?P<number>\d+[.)]))\s+(?P<text>.*\S)\s*")
 _KINDS: dict[str, Kind] = {"tick": "several", "dash": "one", "number": "order"}
-_SHAPE = "Write the question, then what can be said: a line each, beginning with a dash."
-_REASONS = 2  # explanations shown for a wrong guess
+_FORMAT_HINT = "Write the question, then what can be said: a line each, beginning with a dash."
+_MAX_REASONS = 2  # explanations shown for a wrong guess
 
 
 @dataclass
@@ -29,31 +29,31 @@ class Bet:
     setting: str = ""
     kind: Kind = "one"
     options: list[str] = field(default_factory=list)
-    said: list[str] = field(default_factory=list)
+    guess: list[str] = field(default_factory=list)
 
-    def goes_on(self, previous: Bet) -> None:
+    def carry_over(self, previous: Bet) -> None:
         """Copy the guess from `previous` if it asked the same question, as when a cell is run twice."""
         if (previous.text, previous.kind, previous.options) == (self.text, self.kind, self.options):
-            self.said = previous.said
+            self.guess = previous.guess
 
     @property
     def text(self) -> str:
         """The setting and the question together, understandable without the lesson."""
         return f"{self.setting} {self.question}".strip()
 
-    def say(self, choice: str) -> None:
+    def choose(self, choice: str) -> None:
         """Add an option to the guess, or remove it if already chosen; an unknown option is ignored.
 
         It replaces the previous guess if only one option, or a typed number, is expected.
         """
         if self.options and choice not in self.options:
             return
-        if self.options and choice in self.said:
-            self.said.remove(choice)
+        if self.options and choice in self.guess:
+            self.guess.remove(choice)
         elif self.kind in ("several", "order"):
-            self.said.append(choice)
+            self.guess.append(choice)
         else:
-            self.said = [choice] if choice else []
+            self.guess = [choice] if choice else []
 
 
 @dataclass
@@ -69,15 +69,17 @@ class Answer:
     @property
     def right(self) -> bool:
         """Whether the guess matches the result, or is within `band`; False without a guess."""
-        guess = self.bet.said
+        guess = self.bet.guess
         if self.band is not None:
             low, high = self.band
-            return len(guess) == 1 and low <= _number(guess[0]) <= high
+            return len(guess) == 1 and low <= _parse_number(guess[0]) <= high
         if self.bet.kind == "several":
             return bool(guess) and set(guess) == set(self.seen)
-        return bool(guess) and [plain(s) for s in guess] == [plain(s) for s in self.seen]
+        return bool(guess) and [normalize_answer(s) for s in guess] == [
+            normalize_answer(s) for s in self.seen
+        ]
 
-    def facts(self) -> str:
+    def describe_result(self) -> str:
         """Return the result as a sentence that is the same in every run; a band replaces a random value."""
         seen = f"{self.band[0]:g} to {self.band[1]:g}" if self.band else join_names(self.seen) or "nothing"
         if "{}" in self.sentence:
@@ -87,22 +89,22 @@ class Answer:
     def verdict(self) -> str:
         """Return the guess, if any, and the result: "You said 1. The server sent 5."."""
         guess = join_names(
-            [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.said]
+            [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.guess]
         )
-        return f"You said {guess}. {self.facts()}" if guess else self.facts()
+        return f"You said {guess}. {self.describe_result()}" if guess else self.describe_result()
 
-    def why(self) -> list[str]:
+    def explanations(self) -> list[str]:
         """Return up to two explanations: of the wrong choices or, without any, of the actual result."""
-        if self.bet.kind == "several" and self.bet.said and not self.right:
-            wrong = [o for o in self.bet.options if (o in self.bet.said) != (o in self.seen)]
+        if self.bet.kind == "several" and self.bet.guess and not self.right:
+            wrong = [o for o in self.bet.options if (o in self.bet.guess) != (o in self.seen)]
             reasons = [f"{o}: {self.reasons[o]}" for o in wrong if o in self.reasons]
         else:
-            choices = self.bet.said if self.bet.said and not self.right else self.seen
+            choices = self.bet.guess if self.bet.guess and not self.right else self.seen
             reasons = [self.reasons[choice] for choice in choices if choice in self.reasons]
-        return reasons[:_REASONS]
+        return reasons[:_MAX_REASONS]
 
 
-def read(name: str, body: str) -> Bet:
+def parse_bet(name: str, body: str) -> Bet:
     """Return the bet in a cell body: a question, then one option per line.
 
     `- 5` is an option to choose, `- [ ] billing` one to tick, and `1. sent` one to put in order; without
@@ -112,34 +114,34 @@ def read(name: str, body: str) -> Bet:
     options: list[str] = []
     kinds: set[Kind] = set()
     for line in body.splitlines():
-        if match := _ITEM.fullmatch(line):
+        if match := _OPTION.fullmatch(line):
             kinds.add(next(kind for group, kind in _KINDS.items() if match[group]))
             options.append(match["text"])
         elif line.strip():
             if options:
-                raise CommandError(f"Behind the options stands {line.strip()!r}.", _SHAPE)
+                raise CommandError(f"Behind the options stands {line.strip()!r}.", _FORMAT_HINT)
             lines.append(line.strip())
     if not lines:
-        raise CommandError(f"The bet {name} has no question.", _SHAPE)
+        raise CommandError(f"The bet {name} has no question.", _FORMAT_HINT)
     if len(kinds) > 1:
         raise CommandError(
             "Some options are to be chosen, and some to be ticked or ordered.",
             "Begin each alike: `- 5` to choose, `- [ ] billing` to tick, `1. sent` to order.",
         )
     if len(options) == 1 or len(set(options)) < len(options):
-        raise CommandError(f"The bet {name} has fewer than two different options.", _SHAPE)
-    setting, question = _parted(" ".join(lines))
+        raise CommandError(f"The bet {name} has fewer than two different options.", _FORMAT_HINT)
+    setting, question = _split_last_sentence(" ".join(lines))
     return Bet(name, question, setting, kinds.pop() if kinds else "number", options)
 
 
-def parted(body: str) -> tuple[list[str], list[str]]:
+def split_options(body: str) -> tuple[list[str], list[str]]:
     """Split a bet's body into the lines of the question and the lines from the first option on."""
     lines = body.splitlines()
-    index = next((i for i, line in enumerate(lines) if _ITEM.fullmatch(line)), len(lines))
+    index = next((i for i, line in enumerate(lines) if _OPTION.fullmatch(line)), len(lines))
     return lines[:index], lines[index:]
 
 
-def answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer:
+def parse_answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer:
     """Return the `Answer` for a cell body: a sentence with {} for the result, and `option: why` lines.
 
     `band` is an accepted range such as "40-60". Raises CommandError if that is malformed.
@@ -151,16 +153,16 @@ def answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer:
             reasons[option] = text.strip()
         elif line.strip():
             lines.append(line.strip())
-    return Answer(bet, seen, " ".join(lines), reasons, _band(band) if band else None)
+    return Answer(bet, seen, " ".join(lines), reasons, _parse_band(band) if band else None)
 
 
-def _parted(text: str) -> tuple[str, str]:
+def _split_last_sentence(text: str) -> tuple[str, str]:
     """Return the text before the last sentence, and the last sentence."""
     sentences = re.split(r"(?<=[.?!:])\s+", text)
     return " ".join(sentences[:-1]), sentences[-1]
 
 
-def _band(text: str) -> tuple[float, float]:
+def _parse_band(text: str) -> tuple[float, float]:
     """Return the bounds of a range such as "40-60" or "40..60". Raises CommandError if it is malformed."""
     match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
     if match is None or float(match[1]) > float(match[2]):
@@ -168,13 +170,13 @@ def _band(text: str) -> tuple[float, float]:
     return float(match[1]), float(match[2])
 
 
-def plain(text: str) -> str:
+def normalize_answer(text: str) -> str:
     """Return a number in canonical form ("1,000" gives "1000"), and any other text stripped."""
-    number = _number(text)
+    number = _parse_number(text)
     return f"{number:g}" if number == number else text.strip()
 
 
-def _number(text: str) -> float:
+def _parse_number(text: str) -> float:
     """Return `text` as a float, ignoring spaces and commas; NaN if it is not a number."""
     try:
         return float(text.replace(" ", "").replace(",", ""))

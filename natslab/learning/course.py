@@ -13,16 +13,16 @@ from natslab._util.files import MB, Batch, read_json, write_atomic
 from natslab.errors import CommandError
 
 FILE = "natslab-course.json"  # not hidden: the panel finds a folder by it, and Jupyter serves no dot files
-ADDED = ".natslab-authors"  # the authors' editions of the lessons that a teacher added
+ADDED_FOLDER = ".natslab-authors"  # the authors' editions of the lessons that a teacher added
 FORMAT = 1
-NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # the file names that the panel lists
+LESSON_NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # the file names that the panel lists
 
 
 class DamagedError(CommandError):
     """The file that lists a folder's lessons cannot be read."""
 
 
-def chosen(folder: Path) -> list[str] | None:
+def read_selection(folder: Path) -> list[str] | None:
     """Return the file names of the lessons that were selected for the folder; None for all lessons.
 
     Raises DamagedError if the course file is damaged, and CommandError if a newer natslab wrote it.
@@ -45,22 +45,22 @@ def chosen(folder: Path) -> list[str] | None:
         ) from None
 
 
-def choose(folder: Path, names: Iterable[str] | None, batch: Batch | None = None) -> None:
+def write_selection(folder: Path, names: Iterable[str] | None, batch: Batch | None = None) -> None:
     """Record which lessons the folder has (None for all), at once or as part of `batch`. Raises OSError."""
     fields = {"format": FORMAT, "only": None if names is None else sorted(set(names))}
     write = write_atomic if batch is None else batch.write
     write(folder / FILE, f"{json.dumps(fields, indent=1)}\n")
 
 
-def added(folder: Path) -> dict[str, Path]:
+def added_lessons(folder: Path) -> dict[str, Path]:
     """Return the paths of the authors' editions that a teacher added to the folder, by file name."""
-    return {path.name: path for path in (folder / ADDED).glob("*.ipynb")}
+    return {path.name: path for path in (folder / ADDED_FOLDER).glob("*.ipynb")}
 
 
-def name_of(copy: Path) -> str:
+def original_name(copy: Path) -> str:
     """Return the file name under which a learner's copy was handed out; its current name if unknown."""
     try:
         name = read_json(copy)["metadata"]["natslab"]["lesson"]
-        return str(name) if NAME.fullmatch(name) else copy.name
+        return str(name) if LESSON_NAME.fullmatch(name) else copy.name
     except (OSError, ValueError, KeyError, TypeError):
         return copy.name

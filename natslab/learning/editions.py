@@ -18,21 +18,21 @@ from natslab.learning.notebook_file import tags_of as tags_of
 #: nbgrader's marks, which teachers and their tools know.
 BEGIN, END = "### BEGIN SOLUTION", "### END SOLUTION"
 GAP = marks.GAP
-SHORT = 66  # characters of a line in JupyterLab at 1000 pixels
+MAX_WIDTH = 66  # characters of a line in JupyterLab at 1000 pixels
 RECALL = "%natslab recall  # asks again what you missed in other lessons"
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
 AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
 
-_AUTHORS = {WRONG, AGAIN}  # learners do not get these
-_ASKED = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
+_AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
+_EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
 
 # cells whose source reveals what their output shows
-_TELLS = re.compile(r"%%natslab (answer|check|proves)\b")
+_SPOILER = re.compile(r"%%natslab (answer|check|proves)\b")
 
 
 @dataclass(frozen=True)
-class Asked:
+class Exercise:
     """A bet or a task of a lesson."""
 
     kind: Literal["bet", "task"]
@@ -41,7 +41,7 @@ class Asked:
     about: str  # the question, or the heading above the task
 
 
-def learners(
+def learner_edition(
     notebook: dict[str, Any], annotate: Callable[[dict[str, Any]], dict[str, Any]] | None = None
 ) -> dict[str, Any]:
     """Return a copy of the lesson with gaps for its solutions, without outputs and author-only cells.
@@ -52,21 +52,21 @@ def learners(
     edition.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
     for number, cell in enumerate(edition["cells"], 1):
         try:
-            if _AUTHORS.isdisjoint(tags_of(cell)):
+            if _AUTHOR_TAGS.isdisjoint(tags_of(cell)):
                 marks.hide(cell)
         except CommandError as e:
             raise CommandError(e.what.replace("A cell", f"Cell {number}", 1), e.hint) from None
-    edition["cells"] = [cell for cell in edition["cells"] if _AUTHORS.isdisjoint(tags_of(cell))]
+    edition["cells"] = [cell for cell in edition["cells"] if _AUTHOR_TAGS.isdisjoint(tags_of(cell))]
     if annotate is not None:
         edition = annotate(edition)
-    _ask_again(edition["cells"])
+    _insert_recall(edition["cells"])
     for cell in edition["cells"]:
         if cell["cell_type"] != "code":
             cell.pop("outputs", None)  # left by a tool that changed the cell's type
             continue
         cell["outputs"], cell["execution_count"] = [], None
-        cell["source"] = _in_short_lines(source_of(cell))
-        if CHECK in tags_of(cell) or _TELLS.match(cell["source"]):
+        cell["source"] = _wrap_question(source_of(cell))
+        if CHECK in tags_of(cell) or _SPOILER.match(cell["source"]):
             cell["metadata"]["jupyter"] = {**cell["metadata"].get("jupyter", {}), "source_hidden": True}
             if cell["source"].startswith("%%natslab proves"):
                 # A collapsed cell shows its first line, which would give away the bet above it.
@@ -74,29 +74,31 @@ def learners(
     return edition
 
 
-def _in_short_lines(source: str) -> str:
+def _wrap_question(source: str) -> str:
     """Return a `predict` cell's source with its question wrapped to MAX_WIDTH; other source unchanged."""
     from natslab.learning import bets
 
     line, _, body = source.partition("\n")
     if not line.startswith("%%natslab predict"):
         return source
-    question, options = bets.parted(body)
-    for width in range(SHORT, SHORT - 20, -1):
+    question, options = bets.split_options(body)
+    for width in range(MAX_WIDTH, MAX_WIDTH - 20, -1):
         lines = textwrap.wrap(" ".join(question), width, break_long_words=False, break_on_hyphens=False)
         wrapped = "\n".join([*lines, *options])
-        if bets.parted(wrapped)[1] == options:  # no wrapped line may look like an option: "5. How many"
+        if (
+            bets.split_options(wrapped)[1] == options
+        ):  # no wrapped line may look like an option: "5. How many"
             return f"{line}\n{wrapped}"
     return source
 
 
-def _ask_again(cells: list[dict[str, Any]]) -> None:
+def _insert_recall(cells: list[dict[str, Any]]) -> None:
     """Insert a `%natslab recall` cell after `%load_ext`, if the lesson has bets or tasks and is not 00."""
     first = next((i for i, cell in enumerate(cells) if "%load_ext natslab" in source_of(cell)), None)
     if first is None:
         return
     number = str(cells[first].get("id", ""))[:2]
-    if number != "00" and any(_ASKED.match(source_of(cell)) for cell in cells):  # nothing comes before 00
+    if number != "00" and any(_EXERCISE.match(source_of(cell)) for cell in cells):  # nothing comes before 00
         cell = {"cell_type": "code", "id": f"{number}-recall", "metadata": {}, "source": RECALL}
         cells.insert(first + 1, cell)
 
@@ -111,7 +113,7 @@ def solution_in(source: str) -> str:
     return marks.solution_lines(source)
 
 
-def bet_of(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
+def find_bet(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
     """Return the question body, answer body and `--band` value of the bet `name`; each "" if missing."""
     question = answer = band = ""
     for cell in notebook["cells"]:
@@ -124,13 +126,13 @@ def bet_of(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
     return question, answer, band
 
 
-def solution_of(notebook: dict[str, Any], task: str) -> str:
+def find_solution(notebook: dict[str, Any], task: str) -> str:
     """Return the author's solution of a task, which is the last one above its check; "" if there is none."""
     solution = ""
     for cell in notebook["cells"]:
         source = source_of(cell)
         if cell["cell_type"] == "code":
-            match = _ASKED.match(source)
+            match = _EXERCISE.match(source)
             if match and match[1] == "check" and match[2] == task:
                 return solution
             if marks.is_solution(cell):
@@ -138,7 +140,7 @@ def solution_of(notebook: dict[str, Any], task: str) -> str:
     return ""
 
 
-def asked(notebook: dict[str, Any]) -> list[Asked]:
+def find_exercises(notebook: dict[str, Any]) -> list[Exercise]:
     """Return the bets and tasks of a lesson, in order."""
     from natslab.learning import bets
 
@@ -149,21 +151,21 @@ def asked(notebook: dict[str, Any]) -> list[Asked]:
             with contextlib.suppress(CommandError):  # `learner_edition` reports it
                 source = marks.learner_source(cell)  # a mark looks like a heading
             heading = next(iter(re.findall(r"^#+ (.+)$", source, re.MULTILINE)[-1:]), heading)
-        elif match := _ASKED.match(source):
+        elif match := _EXERCISE.match(source):
             is_bet = match[1] == "predict"
-            about = bets.read(match[2], source.partition("\n")[2]).text if is_bet else heading
-            exercises.append(Asked("bet" if is_bet else "task", match[2], number, about))
+            about = bets.parse_bet(match[2], source.partition("\n")[2]).text if is_bet else heading
+            exercises.append(Exercise("bet" if is_bet else "task", match[2], number, about))
     return exercises
 
 
-def mark_for_others(notebook: dict[str, Any]) -> None:
+def add_tool_metadata(notebook: dict[str, Any]) -> None:
     """Add cell metadata for other tools, in place.
 
     nbgrader gets the roles of solutions and checks. Author-only raw cells get a MIME type that exported pages
     and code hosts do not show.
     """
     for cell in notebook["cells"]:
-        if not _AUTHORS.isdisjoint(tags_of(cell)):
+        if not _AUTHOR_TAGS.isdisjoint(tags_of(cell)):
             cell["metadata"]["raw_mimetype"] = "text/x-python"
-    checks = {exercise.cell: exercise.id for exercise in asked(notebook) if exercise.kind == "task"}
+    checks = {exercise.cell: exercise.id for exercise in find_exercises(notebook) if exercise.kind == "task"}
     grading.add_metadata(notebook["cells"], checks)

@@ -14,14 +14,14 @@ from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, wr
 from natslab._util.text import available_hint
 from natslab.errors import CommandError
 from natslab.learning import course, notebook_file
-from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
+from natslab.learning.editions import RECALL, find_bet, find_exercises, learner_edition, source_of
 from natslab.learning.sections import with_minutes
 
 MANIFEST = ".natslab-lessons.json"
-KEPT = "mine"  # the file name prefix of a learner's work after the lesson is reset
+BACKUP_PREFIX = "mine"  # the file name prefix of a learner's work after the lesson is reset
 
-_NEXT = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
-_LINK = re.compile(rf"\[([^\]]+)\]\(({course.NAME.pattern})(?:#[^)]*)?\)")
+_NEXT_LINK = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
+_LINK = re.compile(rf"\[([^\]]+)\]\(({course.LESSON_NAME.pattern})(?:#[^)]*)?\)")
 
 
 def shipped() -> Path:
@@ -42,18 +42,24 @@ def catalogue(folder: Path | None = None) -> dict[str, Path]:
     """
     paths = {path.name: path for path in shipped().glob("*.ipynb")}
     if folder is not None:
-        paths |= course.added(folder)
+        paths |= course.added_lessons(folder)
         for path in folder.glob("[0-9][0-9]-*.ipynb"):
-            if path.name not in paths and course.name_of(path) == path.name and _is_authors(path):
+            if (
+                path.name not in paths
+                and course.original_name(path) == path.name
+                and _is_author_edition(path)
+            ):
                 paths[path.name] = path
     return dict(sorted(paths.items()))
 
 
-def _is_authors(path: Path) -> bool:
+def _is_author_edition(path: Path) -> bool:
     """Return whether a notebook has bets or tasks, but not the recall cell of a learner's copy."""
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
         notebook = notebook_file.read(path)
-        return bool(asked(notebook)) and not any(source_of(cell) == RECALL for cell in notebook["cells"])
+        return bool(find_exercises(notebook)) and not any(
+            source_of(cell) == RECALL for cell in notebook["cells"]
+        )
     return False
 
 
@@ -63,7 +69,7 @@ def selection(folder: Path, problems: list[str] | None = None) -> list[str] | No
     If the course file is damaged, infers them from the folder's files and adds a sentence to `problems`.
     """
     try:
-        return course.chosen(folder)
+        return course.read_selection(folder)
     except course.DamagedError as e:
         if problems is not None:
             problems.append(f"{e.what} {e.hint}")
@@ -72,7 +78,7 @@ def selection(folder: Path, problems: list[str] | None = None) -> list[str] | No
         return present if 0 < len(present) < len(lessons) else None
 
 
-def listed(folder: Path, problems: list[str] | None = None) -> list[str]:
+def lesson_names(folder: Path, problems: list[str] | None = None) -> list[str]:
     """Return the file names of a folder's lessons: those selected for it, and others with a copy there."""
     chosen = selection(folder, problems)
     return [
@@ -80,7 +86,7 @@ def listed(folder: Path, problems: list[str] | None = None) -> list[str]:
     ]
 
 
-def matching(number: str, names: list[str]) -> list[str]:
+def match_lessons(number: str, names: list[str]) -> list[str]:
     """Return the `names` that a number or prefix such as "1", "01" or "01-pub" matches.
 
     Raises CommandError if there are none.
@@ -97,30 +103,30 @@ def matching(number: str, names: list[str]) -> list[str]:
     return matches
 
 
-def named(number: str, folder: Path | None = None) -> str:
+def resolve_lesson(number: str, folder: Path | None = None) -> str:
     """Return the file name of the one lesson that a number or prefix matches, in `folder` if given.
 
     Raises CommandError if there is none, or more than one.
     """
-    matches = matching(number, listed(folder) if folder else list(catalogue()))
+    matches = match_lessons(number, lesson_names(folder) if folder else list(catalogue()))
     if len(matches) > 1:
         stems = " or ".join(name.removesuffix(".ipynb") for name in matches)
         raise CommandError(f"More than one lesson begins with {number}.", f"Say which: {stems}")
     return matches[0]
 
 
-def find(notebook: Path) -> Path:
+def find_notebook(notebook: Path) -> Path:
     """Return the absolute path of a notebook, or of the shipped lesson with that file name.
 
     Raises CommandError, listing the lessons, if there is neither.
     """
-    for candidate in (notebook.expanduser(), _lesson(notebook)):
+    for candidate in (notebook.expanduser(), _shipped_path(notebook)):
         if candidate is not None and candidate.is_file():
             return candidate.absolute()
     raise CommandError(f"There is no notebook {notebook}.", _lessons_hint())
 
 
-def _lesson(notebook: Path) -> Path | None:
+def _shipped_path(notebook: Path) -> Path | None:
     """Return a bare file name's path in the shipped folder; None for other paths, or without that folder."""
     try:
         return shipped() / notebook.name if notebook.name == str(notebook) else None
@@ -137,7 +143,7 @@ def _lessons_hint() -> str:
     return f"Lessons: {', '.join(names)}" if names else "Name a file that ends in .ipynb."
 
 
-def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
+def read_author_edition(name: str, folder: Path | None = None) -> dict[str, Any] | None:
     """Return the author's edition of a lesson, with its solutions; None if it is unknown or unreadable."""
     try:
         return notebook_file.read(catalogue(folder)[name])
@@ -145,11 +151,11 @@ def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
         return None
 
 
-def asking(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
+def lesson_with_bet(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
     """Return the author's edition of the lesson `number` that has `bet`; a notebook without cells if none."""
     for name in catalogue(folder):
-        notebook = authors(name, folder) if name[:2] == number else None
-        if notebook is not None and bet_of(notebook, bet)[0]:
+        notebook = read_author_edition(name, folder) if name[:2] == number else None
+        if notebook is not None and find_bet(notebook, bet)[0]:
             return notebook
     return {"cells": []}
 
@@ -186,16 +192,16 @@ def stage_copies(
     `chosen` are the selected lessons (None: all). `added` has the authors' editions, by file name, that the
     same batch adds to the folder. Raises OSError.
     """
-    copied = _copied(folder, problems)
+    copied = _read_manifest(folder, problems)
     kept = []
-    originals = {path.name: path for path in source.glob("*.ipynb")} | course.added(folder)
+    originals = {path.name: path for path in source.glob("*.ipynb")} | course.added_lessons(folder)
     for name in sorted({*originals, *added}):
         target = folder / name
         try:
             fresh = None
             if chosen is None or name in chosen:
-                fresh = _fresh(originals.get(name, target), chosen, added.get(name))
-            content = _content(target) if target.exists() else None
+                fresh = _fresh_copy(originals.get(name, target), chosen, added.get(name))
+            content = _read_content(target) if target.exists() else None
         except CommandError as e:
             problems.append(f"{e.what} {e.hint}")
             continue
@@ -218,32 +224,34 @@ def stage_copies(
         elif content is not None:
             batch.remove(target)
             copied.pop(name, None)
-    _note(batch, folder, copied)
+    _write_manifest(batch, folder, copied)
     return kept
 
 
-def start_over(target: Path) -> Path | None:
+def reset_lesson(target: Path) -> Path | None:
     """Replace a learner's copy with a fresh one; return the path of the old work's backup, or None if
     unchanged.
 
     Raises CommandError if there is no such lesson, or if it cannot be written.
     """
-    lesson = catalogue(target.parent).get(course.name_of(target))
+    lesson = catalogue(target.parent).get(course.original_name(target))
     if lesson is None:
         raise CommandError(f"There is no lesson {target.name}.", "Name one by its number: %natslab lesson 01")
     if target.resolve() == lesson.resolve():
         raise CommandError(
             f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
         )
-    fresh = _fresh(lesson, selection(target.parent))
+    fresh = _fresh_copy(lesson, selection(target.parent))
     backup = None
     try:
         with writing_together() as batch:
-            if target.exists() and (content := _content(target)) != fresh:
-                backup = _free(target)
+            if target.exists() and (content := _read_content(target)) != fresh:
+                backup = _backup_path(target)
                 batch.write(backup, content)
             batch.write(target, fresh)
-            _note(batch, target.parent, {**_copied(target.parent, []), target.name: _digest(fresh)})
+            _write_manifest(
+                batch, target.parent, {**_read_manifest(target.parent, []), target.name: _digest(fresh)}
+            )
     except OSError as e:
         raise CommandError(
             f"{target} cannot be written: {e.strerror}.", "Check the free disk space and permissions."
@@ -251,15 +259,15 @@ def start_over(target: Path) -> Path | None:
     return backup
 
 
-def _free(target: Path) -> Path:
+def _backup_path(target: Path) -> Path:
     """Return the first unused path `mine-N-<name>` beside `target`."""
     number = 1
-    while (backup := target.with_name(f"{KEPT}-{number}-{target.name}")).exists():
+    while (backup := target.with_name(f"{BACKUP_PREFIX}-{number}-{target.name}")).exists():
         number += 1
     return backup
 
 
-def _content(path: Path) -> bytes:
+def _read_content(path: Path) -> bytes:
     """Return a file's bytes. Raises CommandError if it is unreadable or too large."""
     try:
         return read_bytes(path)
@@ -277,7 +285,7 @@ def _is_damaged(content: bytes) -> bool:
     return False
 
 
-def _copied(folder: Path, problems: list[str]) -> dict[str, str]:
+def _read_manifest(folder: Path, problems: list[str]) -> dict[str, str]:
     """Return each lesson's digest at the time it was copied; {} if the manifest is missing or damaged.
 
     Damage is described in `problems`.
@@ -293,7 +301,7 @@ def _copied(folder: Path, problems: list[str]) -> dict[str, str]:
         return {}
 
 
-def _note(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
+def _write_manifest(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
     """Add the folder's manifest, with these digests by file name, to `batch`."""
     batch.write(folder / MANIFEST, json.dumps(copied, indent=1, sort_keys=True))
 
@@ -313,7 +321,7 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 
-def _next(name: str, chosen: list[str], link: str) -> str:
+def _next_link(name: str, chosen: list[str], link: str) -> str:
     """Return the "Next" link of the lesson `name`, pointing to the next chosen lesson, or a closing line."""
     following = min((lesson for lesson in chosen if lesson > name), default=None)
     if following is None:
@@ -322,15 +330,15 @@ def _next(name: str, chosen: list[str], link: str) -> str:
     return link if f"({following})" in link else f"**Next:** [{title}]({following})"
 
 
-def _fresh(lesson: Path, chosen: list[str] | None, content: bytes | None = None) -> bytes:
+def _fresh_copy(lesson: Path, chosen: list[str] | None, content: bytes | None = None) -> bytes:
     """Return the file content of the learner's edition of the author's file `lesson`, or of `content`.
 
     Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
     plain copy would give away its solutions.
     """
-    content = _content(lesson) if content is None else content
+    content = _read_content(lesson) if content is None else content
     try:
-        notebook = learners(notebook_file.parse(content), with_minutes)
+        notebook = learner_edition(notebook_file.parse(content), with_minutes)
     except (ValueError, CommandError) as e:
         reason = e.what if isinstance(e, CommandError) else f"{e}."
         raise CommandError(
@@ -344,6 +352,6 @@ def _fresh(lesson: Path, chosen: list[str] | None, content: bytes | None = None)
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(
                 lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
-                _NEXT.sub(lambda link: _next(lesson.name, chosen, link[0]), source_of(cell)),
+                _NEXT_LINK.sub(lambda link: _next_link(lesson.name, chosen, link[0]), source_of(cell)),
             )
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")

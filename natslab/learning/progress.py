@@ -36,7 +36,7 @@ Standing = Literal["sure", "shaky", "new"]
 
 
 @dataclass
-class Note:
+class Record:
     """One line of the progress file: an answered bet, or a check of a task.
 
     `said` is the learner's guess, and `t` the Unix time. The field names are the file's keys.
@@ -61,18 +61,18 @@ def current_notebook() -> Path:
 def current_lesson() -> Path | None:
     """Return the path of this kernel's lesson under its original name; None elsewhere, as in a test."""
     notebook = current_notebook()
-    path = notebook.parent / course.name_of(notebook)
+    path = notebook.parent / course.original_name(notebook)
     return path if re.match(r"\d\d-.+\.ipynb$", path.name) else None
 
 
-def add(folder: Path, record: Note) -> str:
+def append_record(folder: Path, record: Record) -> str:
     """Append a record to the folder's progress file; return "", or a warning instead of raising an error."""
     path = folder / FILE
     fields = {k: v for k, v in vars(record).items() if v not in ("", [])} | {
         "t": round(record.t or time.time(), 3)
     }
     try:
-        read(folder)
+        read_records(folder)
         header = json.dumps({"kind": "progress", "format": FORMAT})
         append_line(path, json.dumps(fields, ensure_ascii=False), header)
     except CommandError as e:
@@ -82,7 +82,7 @@ def add(folder: Path, record: Note) -> str:
     return ""
 
 
-def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
+def read_records(folder: Path, problems: list[str] | None = None) -> list[Record]:
     """Return the records in a folder's progress file, oldest first; [] if there is no file.
 
     Damaged lines are skipped and described in `problems`. Raises CommandError if the file cannot be read, or
@@ -101,14 +101,14 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
         raise CommandError(f"{path} cannot be read: {e}.", "Take it away, or bring back a copy.") from None
     records = []
     damaged: list[int] = []
-    for number, fields in _records(text):
+    for number, fields in _json_objects(text):
         if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
             if fields["format"] > FORMAT:
                 raise CommandError(
                     f"{path} was written by a newer natslab (format {fields['format']}).",
                     "Bring natslab up to date: pip install --upgrade natslab",
                 )
-        elif (record := _note(fields)) is not None:
+        elif (record := _parse_record(fields)) is not None:
             records.append(record)
         elif len(damaged) < MAX_DAMAGED_LINES:
             damaged.append(number)
@@ -120,7 +120,7 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
     return records
 
 
-def _records(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
+def _json_objects(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
     """Yield each JSON object of a progress file with its line number, and {} for what is damaged.
 
     Besides one object per line, this reads what JSON tools make of the file: a list, or indented objects.
@@ -145,25 +145,25 @@ def _records(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
         number += text.count("\n", start.start(), position)
 
 
-def _note(fields: dict[str, Any]) -> Note | None:
+def _parse_record(fields: dict[str, Any]) -> Record | None:
     """Return the record for a JSON object, ignoring unknown keys; None if it is not a valid one."""
     if fields.get("kind") not in ("bet", "task") or not all(
         isinstance(fields.get(k), str) for k in ("lesson", "id")
     ):
         return None
-    values = {k: v for k, v in fields.items() if k in Note.__dataclass_fields__}
+    values = {k: v for k, v in fields.items() if k in Record.__dataclass_fields__}
     try:
-        return msgspec.convert({"right": False, **values}, Note)
+        return msgspec.convert({"right": False, **values}, Record)
     except msgspec.ValidationError:
         return None
 
 
-def standings(records: list[Note]) -> dict[tuple[str, str, str], tuple[Standing, Note]]:
+def standings(records: list[Record]) -> dict[tuple[str, str, str], tuple[Standing, Record]]:
     """Return ("sure" or "shaky", the deciding record) by (lesson, kind, id); anything missing is "new".
 
     A bet is sure if its last answer was right, and a task if it was solved without looking up the solution.
     """
-    results: dict[tuple[str, str, str], tuple[Standing, Note]] = {}
+    results: dict[tuple[str, str, str], tuple[Standing, Record]] = {}
     for record in records:
         key = record.lesson, record.kind, record.id
         before = results.get(key)

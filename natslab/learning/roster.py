@@ -14,7 +14,7 @@ from natslab._util.text import natural_key
 from natslab.errors import CommandError
 from natslab.learning import editions, notebook_file, progress
 
-_BREAK = 20 * 60  # seconds between two answers that count as a break
+_MIN_BREAK = 20 * 60  # seconds between two answers that count as a break
 
 
 @dataclass
@@ -26,12 +26,12 @@ class Work:
 
     cells: set[str] = field(default_factory=set)
     ran: set[str] = field(default_factory=set)
-    asked: dict[tuple[str, str], None] = field(default_factory=dict)  # kind and id, in order
-    notes: list[progress.Note] = field(default_factory=list)
+    exercises: dict[tuple[str, str], None] = field(default_factory=dict)  # kind and id, in order
+    records: list[progress.Record] = field(default_factory=list)
 
-    def counting(self, kind: str, id: str) -> progress.Note | None:
+    def scored_record(self, kind: str, id: str) -> progress.Record | None:
         """Return a bet's first answer, or a task's first success or else last try; None if there is none."""
-        records = [record for record in self.notes if (record.kind, record.id) == (kind, id)]
+        records = [record for record in self.records if (record.kind, record.id) == (kind, id)]
         return next(
             (record for record in records if kind == "bet" or record.right), records[-1] if records else None
         )
@@ -39,9 +39,9 @@ class Work:
     @property
     def minutes(self) -> float | None:
         """The minutes from the first bet or check to the last, without breaks; None with fewer than two."""
-        times = sorted(record.t for key in self.asked if (record := self.counting(*key)))
+        times = sorted(record.t for key in self.exercises if (record := self.scored_record(*key)))
         gaps = [later - earlier for earlier, later in pairwise(times)]
-        return sum(gap for gap in gaps if gap < _BREAK) / 60 if gaps else None
+        return sum(gap for gap in gaps if gap < _MIN_BREAK) / 60 if gaps else None
 
 
 @dataclass
@@ -59,23 +59,25 @@ class Roster:
     def begun(self) -> list[str]:
         """The sorted numbers of the lessons in which any learner has run a cell or given an answer."""
         works = (pair for lessons in self.learners.values() for pair in lessons.items())
-        return sorted({lesson for lesson, work in works if work.ran or work.notes})
+        return sorted({lesson for lesson, work in works if work.ran or work.records})
 
-    def of(self, lesson: str) -> dict[str, Work]:
+    def work_in(self, lesson: str) -> dict[str, Work]:
         """Return each learner's work in a lesson by name; it is empty for those who have not begun."""
         return {name: lessons.get(lesson, Work()) for name, lessons in self.learners.items()}
 
-    def asked(self, lesson: str, kind: str) -> list[str]:
+    def exercise_ids(self, lesson: str, kind: str) -> list[str]:
         """Return the ids of a lesson's bets or tasks, as `kind` selects, in lesson order."""
-        works = sorted(self.of(lesson).values(), key=lambda work: -len(work.asked))
+        works = sorted(self.work_in(lesson).values(), key=lambda work: -len(work.exercises))
         return list(
-            dict.fromkeys(id for work in works for exercise_kind, id in work.asked if exercise_kind == kind)
+            dict.fromkeys(
+                id for work in works for exercise_kind, id in work.exercises if exercise_kind == kind
+            )
         )
 
-    def split(self) -> list[list[progress.Note]]:
+    def missed_bets(self) -> list[list[progress.Record]]:
         """Return the learners' answers to each bet that anyone missed, the most divisive bet first."""
 
-        def disagreement(records: list[progress.Note]) -> int:
+        def disagreement(records: list[progress.Record]) -> int:
             """Return the number of ordered pairs of learners whose answers differ."""
             return sum(
                 n * (len(records) - n)
@@ -83,46 +85,46 @@ class Roster:
             )
 
         bets = [
-            [record for work in self.of(lesson).values() if (record := work.counting("bet", id))]
+            [record for work in self.work_in(lesson).values() if (record := work.scored_record("bet", id))]
             for lesson in self.begun
-            for id in self.asked(lesson, "bet")
+            for id in self.exercise_ids(lesson, "bet")
         ]
         return sorted(
             (records for records in bets if not all(n.right for n in records)), key=disagreement, reverse=True
         )
 
 
-def read(folders: Sequence[Path]) -> Roster:
+def read_roster(folders: Sequence[Path]) -> Roster:
     """Return the roster of these learners' folders, or of the learners' folders inside them.
 
     Raises CommandError if there are none.
     """
     roster, all_homes = Roster(), set()
     for folder in folders:
-        if not (homes := _homes(folder.expanduser(), 2)):
+        if not (homes := _find_homes(folder.expanduser(), 2)):
             problem = "has no lessons that you may read" if os.path.isdir(folder) else "is no folder"
             roster.unread.append(f"{folder} {problem}.")
         all_homes |= {home.resolve() for home in homes}
     if not all_homes:
         raise CommandError(roster.unread[0], "Name the learners' folders: natslab progress class/*")
     for home in sorted(all_homes, key=lambda home: natural_key(str(home))):
-        roster.learners[_name(home, all_homes)] = _works(home, roster.unread, roster.partly_read)
+        roster.learners[_learner_name(home, all_homes)] = _read_work(home, roster.unread, roster.partly_read)
     return roster
 
 
-def _homes(folder: Path, depth: int) -> list[Path]:
+def _find_homes(folder: Path, depth: int) -> list[Path]:
     """Return the learners' folders in `folder`, up to `depth` levels down: those with progress or lessons."""
     try:
         entries = [entry for entry in folder.iterdir() if not entry.name.startswith(".")]
     except OSError:
         return []
-    below = [home for entry in entries for home in _homes(entry, depth - 1)] if depth else []
+    below = [home for entry in entries for home in _find_homes(entry, depth - 1)] if depth else []
     if folder / progress.FILE in entries:
         return [folder, *(home for home in below if (home / progress.FILE).exists())]
     return below or ([folder] if any(re.match(r"\d\d-.*\.ipynb$", entry.name) for entry in entries) else [])
 
 
-def _name(home: Path, homes: set[Path]) -> str:
+def _learner_name(home: Path, homes: set[Path]) -> str:
     """Return the part of a folder's path that distinguishes it: "ann" for /home/ann/natslab-lessons."""
     if len(homes) == 1:
         return home.name
@@ -130,7 +132,7 @@ def _name(home: Path, homes: set[Path]) -> str:
     return str(relative.parent if all(path.name == home.name for path in homes) else relative)
 
 
-def _works(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, Work]:
+def _read_work(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, Work]:
     """Return a learner's work by lesson number; describe bad files in `unread` and `partly_read`."""
     works: dict[str, Work] = {}
     for path in sorted(home.glob("*.ipynb")):
@@ -140,12 +142,12 @@ def _works(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, W
             unread.append(f"{path} cannot be read as a lesson.")
     try:
         damage: list[str] = []
-        records = progress.read(home, damage)
+        records = progress.read_records(home, damage)
         (partly_read if records else unread).extend(damage)
         for record in records:
             work = works.setdefault(record.lesson, Work())
-            work.notes.append(record)
-            work.asked[record.kind, record.id] = None
+            work.records.append(record)
+            work.exercises[record.kind, record.id] = None
     except CommandError as e:
         unread.append(e.what)
     return works
@@ -162,4 +164,6 @@ def _add_notebook(path: Path, works: dict[str, Work]) -> None:
         )  # by the workbench; outputs may be cleared
         work.cells |= {cell["id"] for cell in cells}
         work.ran |= {cell["id"] for cell in cells if cell.get("execution_count") or cell["id"] in recorded}
-        work.asked |= dict.fromkeys((exercise.kind, exercise.id) for exercise in editions.asked(notebook))
+        work.exercises |= dict.fromkeys(
+            (exercise.kind, exercise.id) for exercise in editions.find_exercises(notebook)
+        )

@@ -15,13 +15,13 @@ from natslab.learning.editions import CHECK, source_of, tags_of, without_solutio
 SKIPPABLE = "skippable"  # the tag of a heading's cell; with several headings it applies to the last
 
 #: Seconds. Only RUN_TIME is measured; the others are assumptions about readers.
-WORD, WORD_OF_CODE = 60 / 180, 60 / 100
-RUN, OUTPUT, PICTURE, BET, TASK = 1, 5, 20, 30, 180
+WORD_TIME, CODE_WORD_TIME = 60 / 180, 60 / 100
+RUN_TIME, OUTPUT_TIME, PICTURE_TIME, BET_TIME, TASK_TIME = 1, 5, 20, 30, 180
 
 # A fenced block is matched too, so that a comment in it is not taken for a heading.
 _HEADING = re.compile(r"^(```|~~~)(?s:.*?)^\1|^#{1,2} +(?P<title>\S.*)$", re.MULTILINE)
 # The panel reads this line: labextension/src/panel/minutes.ts.
-_LABEL = re.compile(r"\n\n\*About \d+ min\b.*\*\n")
+_MINUTES_LINE = re.compile(r"\n\n\*About \d+ min\b.*\*\n")
 
 
 @dataclass
@@ -46,16 +46,16 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
     for number, cell in enumerate(notebook["cells"]):
         if cell["cell_type"] == "code":
             parts[-1].code.append(number)
-            parts[-1].seconds += _seconds(cell)
+            parts[-1].seconds += _cell_seconds(cell)
         elif cell["cell_type"] == "markdown":
-            text, offset = _unlabelled(cell), 0
+            text, offset = _without_minutes(cell), 0
             for heading in (match for match in _HEADING.finditer(text) if match["title"]):
-                parts[-1].seconds += WORD * _words(text[offset : heading.start()])
+                parts[-1].seconds += WORD_TIME * _count_words(text[offset : heading.start()])
                 if parts[-1].title:
                     parts.append(Section())
                 offset = heading.end()
                 parts[-1].title, parts[-1].heading = heading["title"].strip(), (number, offset)
-            parts[-1].seconds += WORD * _words(text[offset:])
+            parts[-1].seconds += WORD_TIME * _count_words(text[offset:])
             parts[-1].skippable |= SKIPPABLE in tags_of(cell)
     return parts if parts[0].title else []
 
@@ -66,7 +66,7 @@ def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
     total = sum(part.minutes for part in parts)
     shortest = sum(part.minutes for part in parts if not part.skippable)
     for number in {part.heading[0] for part in parts}:
-        cells[number]["source"] = _unlabelled(cells[number])
+        cells[number]["source"] = _without_minutes(cells[number])
     for section in reversed(parts):  # so that the offsets of earlier headings in a cell stay valid
         line = f"About {section.minutes} min" + (" · can be skipped" if section.skippable else "")
         if section is parts[0] and len(parts) > 1:
@@ -78,26 +78,26 @@ def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
     return {**notebook, "cells": cells}
 
 
-def _unlabelled(cell: dict[str, Any]) -> str:
+def _without_minutes(cell: dict[str, Any]) -> str:
     """Return a cell's text without time estimates, which a lesson begun from a learner's copy would have."""
-    return _LABEL.sub("", source_of(cell))
+    return _MINUTES_LINE.sub("", source_of(cell))
 
 
-def _seconds(cell: dict[str, Any]) -> float:
+def _cell_seconds(cell: dict[str, Any]) -> float:
     """Return the estimated seconds that a learner needs for a code cell, including its run and output."""
     source = without_solution(source_of(cell)).strip()
     if source.startswith("%%natslab predict"):
-        work = BET + WORD * _words(source)
+        work = BET_TIME + WORD_TIME * _count_words(source)
     elif source.startswith("%%natslab check"):
-        work = TASK
+        work = TASK_TIME
     elif source.startswith(("%%natslab answer", "%%natslab proves")) or CHECK in tags_of(cell):
         work = 0  # collapsed: only its output is read
     else:
         pictures = re.findall(r"^%natslab (?:picture|view)\b", source, re.MULTILINE)
-        work = WORD_OF_CODE * _words(source) + PICTURE * len(pictures)
-    return RUN + OUTPUT + work
+        work = CODE_WORD_TIME * _count_words(source) + PICTURE_TIME * len(pictures)
+    return RUN_TIME + OUTPUT_TIME + work
 
 
-def _words(text: str) -> int:
+def _count_words(text: str) -> int:
     """Return the number of words in `text` that contain a letter or digit."""
     return sum(any(map(str.isalnum, word)) for word in text.split())

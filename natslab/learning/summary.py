@@ -14,7 +14,7 @@ from natslab.learning import marks, notebook_file
 
 _SECTION = re.compile(r"^## At the terminal\n.*?(?=^##? |\Z)", re.DOTALL | re.MULTILINE)
 _TABLE = re.compile(r"(?:^\|.*\n)+", re.MULTILINE)
-_HEAD = """<!doctype html>
+_HTML_HEAD = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <title>NATS at the terminal</title>
 <style>
@@ -29,7 +29,7 @@ code { font: .92em ui-monospace, monospace; overflow-wrap: anywhere }
 """
 
 
-def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = None) -> int:
+def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | None = None) -> int:
     """Write the lessons' terminal tables to `output`, an .html or .md file; return how many lessons had one.
 
     Damaged notebooks are skipped and described in `problems`. Raises CommandError if there is no table, or if
@@ -40,7 +40,7 @@ def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = No
     parts, failures = [], []
     for lesson in lessons:
         try:
-            if part := _part(lesson):
+            if part := _terminal_tables(lesson):
                 parts.append(part)
         except CommandError as e:
             failures.append(e)
@@ -54,7 +54,9 @@ def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = No
         )
     text = "\n".join(["# NATS at the terminal\n", *parts])
     if output.suffix.lower() == ".html":
-        text = _HEAD + str(mistune.create_markdown(escape=True, plugins=["table"])(text)).replace("\\|", "|")
+        text = _HTML_HEAD + str(mistune.create_markdown(escape=True, plugins=["table"])(text)).replace(
+            "\\|", "|"
+        )
     try:
         with rewriting(output) as out:
             out.write(text.encode(errors="replace"))
@@ -63,7 +65,7 @@ def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = No
     return len(parts)
 
 
-def _part(lesson: Path) -> str:
+def _terminal_tables(lesson: Path) -> str:
     """Return a lesson's title and terminal tables as Markdown; "" if it has none. Raises CommandError."""
     try:
         cells = notebook_file.read(lesson)["cells"]

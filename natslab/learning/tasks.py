@@ -21,9 +21,9 @@ from natslab.learning.editions import GAP, source_of
 
 State = Literal["done", "not yet", "nothing tried", "no lab"]
 SIGNS: dict[State, str] = {"done": "[x]", "not yet": "[/]", "nothing tried": "[ ]", "no lab": "[!]"}
-TRIES = 2
+TRIES_BEFORE_SOLUTION = 2
 
-_NOTE = re.compile(r"^#[ \t]*(done|hint):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
+_DIRECTIVE = re.compile(r"^#[ \t]*(done|hint):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
 
 
 @dataclass
@@ -35,8 +35,8 @@ class Task:
     done: str = ""
     hints: list[str] = field(default_factory=list)
     tries: int = 0
-    open: int = 0  # how many hints the learner has opened
-    looked: bool = False  # the learner looked at the solution before solving it
+    hints_shown: int = 0  # how many hints the learner has opened
+    saw_solution: bool = False  # the learner looked at the solution before solving it
     state: State = "nothing tried"
 
 
@@ -47,10 +47,10 @@ class Verdict:
     state: State
     sentence: str
     detail: str = ""
-    muddled: str = ""  # a possible cause that is not the learner's mistake
+    warning: str = ""  # a possible cause that is not the learner's mistake
 
 
-def read(name: str, body: str) -> Task:
+def parse_task(name: str, body: str) -> Task:
     """Return the task for a check cell's body. Raises CommandError for bad Python, or without an assert."""
     try:
         code = ast.parse(body)
@@ -60,25 +60,27 @@ def read(name: str, body: str) -> Task:
         ) from None
     if not any(isinstance(node, ast.Assert) for node in ast.walk(code)):
         raise CommandError(f"The check {name} asserts nothing.", 'Write: assert CONDITION, "what is missing"')
-    directives = _NOTE.findall(body)
+    directives = _DIRECTIVE.findall(body)
     done = " ".join(text for kind, text in directives if kind == "done")
     return Task(name, code, done, [text for kind, text in directives if kind == "hint"])
 
 
-def judge(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verdict:
+def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verdict:
     """Run a task's check once on a copy of the learner's variables `names`, and return the verdict.
 
     `ran` is the source of the cells run so far; the last is the check. The task is not changed.
     """
     namespace = dict(names)
-    if _untouched(ran):
+    if _is_untouched(ran):
         return Verdict("nothing tried", "the cell above has no lines of yours yet")
     for node in task.code.body:
         try:
             exec(compile(ast.Module([node], []), f"<check {task.id}>", "exec"), namespace)
         except AssertionError as e:
-            values = _compared(node, namespace)
-            return Verdict("not yet", str(e) or f"{ast.unparse(_test(node))} does not hold", values)
+            values = _describe_mismatch(node, namespace)
+            return Verdict(
+                "not yet", str(e) or f"{ast.unparse(_assert_condition(node))} does not hold", values
+            )
         except NameError as e:
             return Verdict("nothing tried", f"there is no {e.name} yet")
         except LabError as e:
@@ -86,13 +88,13 @@ def judge(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verd
         except NatslabError as e:
             return Verdict("not yet", e.what, e.hint)
         except Exception as e:
-            if _gap(node, namespace):
-                return Verdict("nothing tried", f"{_gap(node, namespace)} is still empty")
+            if _empty_name(node, namespace):
+                return Verdict("nothing tried", f"{_empty_name(node, namespace)} is still empty")
             return Verdict("not yet", f"{type(e).__name__}: {e}")
     return Verdict("done", task.done or "it is as it should be")
 
 
-def muddled(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
+def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     """Return a warning if a cell with NATS commands ran more often than the lesson has it; else "".
 
     Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored.
@@ -110,31 +112,31 @@ def muddled(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     return ""
 
 
-def _untouched(ran: Sequence[str]) -> bool:
+def _is_untouched(ran: Sequence[str]) -> bool:
     """Return whether the cell that ran before the check still has its gap, and no code."""
     if len(ran) < 2 or GAP not in ran[-2]:
         return False
     return not any(line.strip() and not line.lstrip().startswith("#") for line in ran[-2].splitlines())
 
 
-def _gap(node: ast.stmt, namespace: dict[str, Any]) -> str:
+def _empty_name(node: ast.stmt, namespace: dict[str, Any]) -> str:
     """Return the first variable in the statement that is still `...` or None; "" if there is none."""
     names = [n.id for n in ast.walk(node) if isinstance(n, ast.Name)]
     return next((name for name in names if name in namespace and namespace[name] in (None, ...)), "")
 
 
-def _test(node: ast.stmt) -> ast.expr:
+def _assert_condition(node: ast.stmt) -> ast.expr:
     """Return the condition of the first assert in a statement; the constant None if it has none."""
     statement = next((n for n in ast.walk(node) if isinstance(n, ast.Assert)), None)
     return statement.test if statement is not None else ast.Constant(None)
 
 
-def _compared(node: ast.stmt, namespace: dict[str, Any]) -> str:
+def _describe_mismatch(node: ast.stmt, namespace: dict[str, Any]) -> str:
     """Evaluate both sides of an `assert a == b` again, and return "expected <b>, found <a>".
 
     Returns "" for other asserts, for those with `await` or `:=`, and if the evaluation fails.
     """
-    test = _test(node)
+    test = _assert_condition(node)
     if not (isinstance(test, ast.Compare) and len(test.ops) == 1 and isinstance(test.ops[0], ast.Eq)):
         return ""
     if any(isinstance(n, (ast.Await, ast.NamedExpr)) for n in ast.walk(test)):
@@ -144,13 +146,13 @@ def _compared(node: ast.stmt, namespace: dict[str, Any]) -> str:
         return eval(compile(ast.Expression(side), "<check>", "eval"), namespace)
 
     try:
-        actual, expected = _short(evaluate(test.left)), _short(evaluate(test.comparators[0]))
+        actual, expected = _short_repr(evaluate(test.left)), _short_repr(evaluate(test.comparators[0]))
     except Exception:
         return ""
     return f"expected {expected}, found {actual}"
 
 
-def _short(value: Any) -> str:
+def _short_repr(value: Any) -> str:
     """Return the repr of `value`, cut to 120 characters."""
     text = repr(value)
     return text if len(text) <= 120 else text[:119] + "…"

@@ -58,7 +58,7 @@ def test_damaged_course_file_keeps_the_present_lessons(typed: Typed, damage: byt
     typed("natslab lessons w --only 00")
     Path("w", course.FILE).write_bytes(damage)
     assert course.FILE in typed("natslab lessons w", 1)
-    assert numbers() == ["00"] and lessons.listed(Path("w")) == [FIRST.name]
+    assert numbers() == ["00"] and lessons.lesson_names(Path("w")) == [FIRST.name]
     assert Path("w", course.FILE).read_bytes() == damage
     typed("natslab lessons w --only 01")
     assert numbers() == ["01"]
@@ -66,8 +66,8 @@ def test_damaged_course_file_keeps_the_present_lessons(typed: Typed, damage: byt
 
 @DAMAGE
 def test_damaged_authors_edition_is_not_handed_out(typed: Typed, damage: bytes) -> None:
-    Path("w", course.ADDED).mkdir(parents=True)
-    Path("w", course.ADDED, "60-a.ipynb").write_bytes(damage)
+    Path("w", course.ADDED_FOLDER).mkdir(parents=True)
+    Path("w", course.ADDED_FOLDER, "60-a.ipynb").write_bytes(damage)
     assert "60-a.ipynb" in typed("natslab lessons w --only 00,60", 1)
     assert numbers() == ["00"]
 

@@ -38,7 +38,7 @@ def test_the_lines_of_the_teachers_page(typed: Typed) -> None:
     assert numbers("workshop") == ["00", "01", "03", "30"]
     assert "](02-" not in Path("workshop/01-publish-subscribe.ipynb").read_text(encoding="utf-8")
     assert "**Next:** [30 parking garage](30-" in Path("workshop", REPLY.name).read_text(encoding="utf-8")
-    assert lessons.named("30", Path("workshop")) == "30-parking-garage.ipynb"
+    assert lessons.resolve_lesson("30", Path("workshop")) == "30-parking-garage.ipynb"
 
 
 def test_another_choice_takes_away_only_what_is_untouched(typed: Typed) -> None:

@@ -46,7 +46,7 @@ def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> Non
     hint, solution, counted, over = (str(cell.outputs) for cell in mine.cells[-4:])
     assert "Which word" in hint and "garage.north.*" in solution
     assert mentions(counted, "3 lessons", 1) and mentions(over, 30) and "ename" not in over
-    assert [note.about for note in progress.read(copy.parent)] == ["Your turn: the guard"]
+    assert [note.about for note in progress.read_records(copy.parent)] == ["Your turn: the guard"]
 
 
 @pytest.mark.soak

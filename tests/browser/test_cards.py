@@ -7,7 +7,7 @@ from collections.abc import Callable
 from playwright.sync_api import expect
 
 from natslab.learning import progress
-from natslab.learning.progress import Note
+from natslab.learning.progress import Record
 from tests.browser.jupyter import READY, Jupyter, Notebook
 
 BET = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"
@@ -56,7 +56,7 @@ def test_what_was_missed_is_shown_by_a_key_and_skipped_by_another(
     folder = jupyter.docs / "learner"
     folder.mkdir()
     for name, seen in (("copies", "5"), ("late", "1")):
-        progress.add(folder, Note("01", "bet", name, False, values=[seen]))
+        progress.append_record(folder, Record("01", "bet", name, False, values=[seen]))
     one = notebook("learner/02-next.ipynb", ["%load_ext natslab", "%natslab recall"])
     card = one.page.locator(".nl-card:visible")
     one.run(0)

@@ -99,8 +99,8 @@ def join(teacher, tmp_path):
 @pytest.fixture
 def vote():
     def send(learner, choice):
-        prediction = bets.read("copies", BET)
-        prediction.say(choice)
+        prediction = bets.parse_bet("copies", BET)
+        prediction.choose(choice)
         learner.vote(prediction)
 
     return send

@@ -80,7 +80,7 @@ def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join, vot
     run(curious.client.publish(protocol.FROM_LEARNERS, b"no report"))
     for voted, learner in enumerate((curious, other), 1):
         vote(learner, "5")
-        until(lambda n=voted: teacher.roster.tally(bets.read("copies", BET)).voted == n)
+        until(lambda n=voted: teacher.roster.tally(bets.parse_bet("copies", BET)).voted == n)
     so_far = len(overheard)
     until(lambda: len(overheard) > so_far + 1)
     assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
@@ -119,7 +119,7 @@ def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote)
     until(lambda: "cannot draw" in card.html(True) and teacher._draw is None)
     run(teacher._broker.stop())  # one of the two teachers rebinds the port
     vote(card.member, "5")
-    until(lambda: all(one.roster.tally(bets.read("copies", BET)).voted for one in (teacher, second)))
+    until(lambda: all(one.roster.tally(bets.parse_bet("copies", BET)).voted for one in (teacher, second)))
     run(Member.leave(second))
     until(lambda: teacher.over)
 
@@ -139,7 +139,7 @@ def test_bars_of_each_kind_of_bet(options, votes, counts):
             Report(str(n), "new", "A", n, [Vote("x", "What?", said, 2), Vote("x", "Who?", ["a"], 3)])
         )
         roster.add_report(Report(str(n), "old", "A", n, [Vote("x", "What?", ["b"], 1)]))
-    assert roster.tally(bets.read("x", f"What?\n{options}")).counts == counts
+    assert roster.tally(bets.parse_bet("x", f"What?\n{options}")).counts == counts
 
 
 @pytest.mark.parametrize(

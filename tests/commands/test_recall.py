@@ -14,7 +14,7 @@ from natslab.commands.learning import own_run
 from natslab.commands.learning.recall import RecallCard
 from natslab.errors import CommandError
 from natslab.learning import progress
-from natslab.learning.progress import Note
+from natslab.learning.progress import Record
 from tests.kit.refusals import assert_message, raises
 from tests.kit.wording import mentions, stable
 
@@ -23,7 +23,9 @@ from tests.kit.wording import mentions, stable
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / "02-subjects-and-wildcards.ipynb"))
     for name in ("copies", "late", "gone"):
-        progress.add(tmp_path, Note("01", "bet", name, False, "?", said="0", seen="x", values=["5"]))
+        progress.append_record(
+            tmp_path, Record("01", "bet", name, False, "?", said="0", seen="x", values=["5"])
+        )
     return tmp_path
 
 
@@ -38,7 +40,7 @@ def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Pa
     card.say("\tnext")
     card.say("\tskip")
     assert text_of(card) == snapshot
-    standing = {key[2]: how for key, (how, _) in progress.standings(progress.read(folder)).items()}
+    standing = {key[2]: how for key, (how, _) in progress.standings(progress.read_records(folder)).items()}
     assert standing == {"copies": "sure", "late": "shaky", "gone": "shaky"}
 
 
@@ -63,7 +65,7 @@ def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
     assert isinstance(card, RecallCard)
     card.say("3")
     assert_message(text_of(card), snapshot, 5)
-    assert len(progress.read(folder)) == 3  # no answer to that question was recorded
+    assert len(progress.read_records(folder)) == 3  # no answer to that question was recorded
 
 
 def done(what: list[str] | Exception) -> Future[list[str]]:

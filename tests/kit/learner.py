@@ -68,7 +68,7 @@ class Learner:
 
     def _bet(self, client: NotebookClient, cell: nbformat.NotebookNode) -> None:
         """Send the comm message that a click on the bet's card sends."""
-        options = bets.read("bet", cell.source.partition("\n")[2]).options or ["0", "1"]
+        options = bets.parse_bet("bet", cell.source.partition("\n")[2]).options or ["0", "1"]
         data = {"method": "custom", "content": {"say": options[self.option % len(options)]}}
         content = {"comm_id": cell.outputs[-1].data[WIDGET]["model_id"], "data": data}
         assert client.kc is not None

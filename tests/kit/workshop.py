@@ -60,10 +60,10 @@ def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None
 
 def _row(name: str, seat: str) -> str:
     """Return a regex for a learner's row in the report: everything is done except the skipped sections."""
-    book = editions.learners(lessons.authors(name) or {})
+    book = editions.learner_edition(lessons.read_author_edition(name) or {})
     code = sum(len(one.code) for one in sections(book))
     ran = {number for one in sections(book) if one.title not in CUTS[name] for number in one.code}
     done = {"bet": "[+x]", "task": "[+]" if "right" in _TRIES[seat] else "x"}
-    asked = sorted(editions.asked(book), key=lambda one: one.kind)
+    asked = sorted(editions.find_exercises(book), key=lambda one: one.kind)
     signs = [done[one.kind] if one.cell in ran else "[.]" for one in asked]
     return r"[ │|]+".join([seat, f"{len(ran)} of {code}", *signs, r"\d"])

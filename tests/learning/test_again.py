@@ -39,7 +39,7 @@ def test_a_reason_of_the_lesson_serves_the_option_at_its_place() -> None:
 
 def test_values_may_be_words_and_pairs() -> None:
     cell = "x: for who, n in ('ann', 1), ('ben', 2)\nHow often does {who} get it?\n---\nn"
-    assert [one.bet.text for one in again.read(cell)] == [
+    assert [one.bet.text for one in again.parse_variants(cell)] == [
         "How often does ann get it?",  # not a message
         "How often does ben get it?",  # not a message
     ]
@@ -66,4 +66,4 @@ def test_invalid_variant_is_refused(was: str, now: str, snapshot) -> None:
 
 def test_a_cell_that_names_no_bet_is_refused() -> None:
     with pytest.raises(CommandError, match="names no bet"):
-        again.read("How many?\n- 1\n- 2\n---\n1")
+        again.parse_variants("How many?\n- 1\n- 2\n---\n1")

@@ -21,7 +21,7 @@ COPIES = (
 
 
 def test_a_question_and_its_setting() -> None:
-    bet = bets.read("copies", COPIES)
+    bet = bets.parse_bet("copies", COPIES)
     assert (bet.kind, bet.options) == ("one", ["1", "5", "6"])
     assert bet.question == "How many copies leave the server?"  # not a message
     assert bet.setting == "Five clients listen. The publisher sends one message."
@@ -37,7 +37,7 @@ def test_a_question_and_its_setting() -> None:
     ],
 )
 def test_what_can_be_said(body: str, kind: str) -> None:
-    assert bets.read("x", body).kind == kind
+    assert bets.parse_bet("x", body).kind == kind
 
 
 @pytest.mark.parametrize(
@@ -45,80 +45,86 @@ def test_what_can_be_said(body: str, kind: str) -> None:
 )
 def test_what_is_no_bet(body: str) -> None:
     with pytest.raises(CommandError) as e:
-        bets.read("x", body)
+        bets.parse_bet("x", body)
     assert e.value.hint
 
 
 def test_a_choice_can_be_changed_and_taken_back() -> None:
-    bet = bets.read("copies", COPIES)
+    bet = bets.parse_bet("copies", COPIES)
     for said, now in (("1", ["1"]), ("5", ["5"]), ("7", ["5"]), ("5", [])):
-        bet.say(said)
-        assert bet.said == now
-    several = bets.read("who", "Who?\n- [ ] a\n- [ ] b")
-    several.say("b")
-    several.say("a")
-    assert several.said == ["b", "a"]
+        bet.choose(said)
+        assert bet.guess == now
+    several = bets.parse_bet("who", "Who?\n- [ ] a\n- [ ] b")
+    several.choose("b")
+    several.choose("a")
+    assert several.guess == ["b", "a"]
 
 
 def test_a_verdict_has_both_and_a_reason_for_what_was_said(snapshot) -> None:
-    bet = bets.read("copies", COPIES)
+    bet = bets.parse_bet("copies", COPIES)
     body = "The server sent {}.\n1: One copy leaves the publisher.\n5: One for each."
-    alone = bets.answer(bet, ["5"], body)
-    assert (alone.verdict(), alone.why(), alone.right) == ("The server sent 5.", ["One for each."], False)
-    bet.say("1")
-    wrong = bets.answer(bet, ["5"], body)
+    alone = bets.parse_answer(bet, ["5"], body)
+    assert (alone.verdict(), alone.explanations(), alone.right) == (
+        "The server sent 5.",
+        ["One for each."],
+        False,
+    )
+    bet.choose("1")
+    wrong = bets.parse_answer(bet, ["5"], body)
     assert mentions(wrong.verdict(), 1, "The server sent 5.") and not wrong.right
     assert wrong.verdict() == snapshot
-    assert wrong.why() == ["One copy leaves the publisher."]  # not a message
-    bet.say("5")
-    assert bets.answer(bet, ["5"], body).right
+    assert wrong.explanations() == ["One copy leaves the publisher."]  # not a message
+    bet.choose("5")
+    assert bets.parse_answer(bet, ["5"], body).right
 
 
 def test_words_that_were_said_stand_out() -> None:
-    bet = bets.read("gone", "What becomes of it?\n- kept for later\n- gone")
-    bet.say("kept for later")
-    assert mentions(bets.answer(bet, ["gone"], "It was {}.").verdict(), '"kept for later"', "It was gone.")
+    bet = bets.parse_bet("gone", "What becomes of it?\n- kept for later\n- gone")
+    bet.choose("kept for later")
+    assert mentions(
+        bets.parse_answer(bet, ["gone"], "It was {}.").verdict(), '"kept for later"', "It was gone."
+    )
 
 
 def test_of_several_each_wrong_name_has_its_reason() -> None:
-    bet = bets.read("who", "Who gets it?\n- [ ] stats\n- [ ] billing\n- [ ] audit")
-    bet.say("stats")
-    bet.say("audit")
-    answer = bets.answer(
+    bet = bets.parse_bet("who", "Who gets it?\n- [ ] stats\n- [ ] billing\n- [ ] audit")
+    bet.choose("stats")
+    bet.choose("audit")
+    answer = bets.parse_answer(
         bet,
         ["billing", "audit"],
         "It went to {}.\nstats: one token.\nbilling: a * in the middle.\naudit: all.",
     )
     assert mentions(answer.verdict(), "stats and audit", "It went to billing and audit")
-    assert answer.why() == ["stats: one token.", "billing: a * in the middle."]  # not a message
-    bet.said = ["audit", "billing"]
-    assert answer.why() == ["a * in the middle.", "all."]  # not a message
+    assert answer.explanations() == ["stats: one token.", "billing: a * in the middle."]  # not a message
+    bet.guess = ["audit", "billing"]
+    assert answer.explanations() == ["a * in the middle.", "all."]  # not a message
 
 
 def test_chance_is_held_against_its_band() -> None:
-    bet = bets.read("share", "How many of 100 does one worker of two get?")
-    bet.say("48")
-    answer = bets.answer(bet, ["53"], "It got {}.", "35-65")
-    assert answer.right and answer.facts() == "It got 35 to 65."  # not a message
-    bet.say("100")
+    bet = bets.parse_bet("share", "How many of 100 does one worker of two get?")
+    bet.choose("48")
+    answer = bets.parse_answer(bet, ["53"], "It got {}.", "35-65")
+    assert answer.right and answer.describe_result() == "It got 35 to 65."  # not a message
+    bet.choose("100")
     assert not answer.right
     with pytest.raises(CommandError):
-        bets.answer(bet, ["53"], "", "about 50")
+        bets.parse_answer(bet, ["53"], "", "about 50")
 
 
 def test_a_number_may_be_typed_in_any_way() -> None:
-    bet = bets.read("n", "How many?")
-    bet.say("1,000")
-    bet.say("1,000")  # an input field submits on Enter, and again on blur
-    assert bets.answer(bet, ["1000"], "").right
+    bet = bets.parse_bet("n", "How many?")
+    bet.choose("1,000")
+    bet.choose("1,000")  # an input field submits on Enter, and again on blur
+    assert bets.parse_answer(bet, ["1000"], "").right
 
 
 def test_how_a_card_looks_may_change_and_no_lesson_fails_of_it() -> None:
     rules = configparser.RawConfigParser()
     rules.read(lessons.shipped() / "sanitize.cfg")
     rule = next(rules[name] for name in rules if name.startswith("card"))
-    card = BetCard(bets.read("copies", COPIES))
-    answered = AnswerCard(card, bets.answer(card.bet, ["5"], "{} copies"))
+    card = BetCard(bets.parse_bet("copies", COPIES))
+    answered = AnswerCard(card, bets.parse_answer(card.bet, ["5"], "{} copies"))
     checked = TaskCard(Task("radio", ast.parse("")), Verdict("not yet", "the radio is silent"))
     for shown in (card, answered, checked):
         stored = f'<div class="natslab-result">{shown.html(False)}</div>'

@@ -37,14 +37,14 @@ def test_wrong_solutions_what_comes_back_and_outputs_stay_with_the_author() -> N
     book = notebook(SOLVED)
     for tag in ("wrong", "again"):
         book["cells"].append({"cell_type": "raw", "source": "%nats pub a", "metadata": {"tags": [tag]}})
-    made = editions.learners(book)
+    made = editions.learner_edition(book)
     assert len(made["cells"]) == 1 and made["cells"][0]["outputs"] == []
     assert "pub" not in json.dumps(made)
 
 
 def test_a_folded_proof_does_not_tell_what_a_bet_above_it_asks() -> None:
     proof = "%%natslab proves A late subscriber gets nothing.\nassert late.count == 0"
-    (cell,) = editions.learners(notebook(proof))["cells"]
+    (cell,) = editions.learner_edition(notebook(proof))["cells"]
     assert cell["metadata"]["jupyter"]["source_hidden"]
     assert cell["source"].split("\n")[0] == "", "its first line is all that JupyterLab shows of it"
     assert cell["source"].strip() == proof
@@ -52,13 +52,13 @@ def test_a_folded_proof_does_not_tell_what_a_bet_above_it_asks() -> None:
 
 def test_the_solution_of_a_task_is_the_last_above_its_check() -> None:
     book = notebook(SOLVED, "%%natslab check one\nassert 1", "%%natslab check two\nassert 1")
-    assert editions.solution_of(book, "one").strip() == "%nats pub a b"
-    assert editions.solution_of(book, "three") == ""
+    assert editions.find_solution(book, "one").strip() == "%nats pub a b"
+    assert editions.find_solution(book, "three") == ""
 
 
 def test_what_a_lesson_asks_is_understood_without_it() -> None:
     bet = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
-    assert [one.about for one in editions.asked(notebook(bet))] == [
+    assert [one.about for one in editions.find_exercises(notebook(bet))] == [
         "Five clients listen. How many copies leave the server?"  # not a message
     ]
 
@@ -68,49 +68,53 @@ def test_started_over_a_lesson_is_as_it_came_and_what_was_written_is_kept(tmp_pa
     lesson = tmp_path / "01-publish-subscribe.ipynb"
     fresh = lesson.read_bytes()
     assert b"BEGIN SOLUTION" not in fresh
-    assert lessons.start_over(lesson) is None
+    assert lessons.reset_lesson(lesson) is None
     for number in (1, 2):
         lesson.write_bytes(b"what I wrote")
-        kept = lessons.start_over(lesson)
+        kept = lessons.reset_lesson(lesson)
         assert kept is not None and kept.name == f"mine-{number}-{lesson.name}"
         assert (kept.read_bytes(), lesson.read_bytes()) == (b"what I wrote", fresh)
     assert lessons.lay_out(lessons.shipped(), tmp_path) == []
     with pytest.raises(CommandError, match="author"):
-        lessons.start_over(lessons.shipped() / lesson.name)
+        lessons.reset_lesson(lessons.shipped() / lesson.name)
 
 
 def test_a_lesson_is_named_by_its_number_and_where_two_share_it_by_more() -> None:
-    assert lessons.named("1") == lessons.named("01") == lessons.named("01-publish-subscribe.ipynb")
-    assert lessons.named("15-s") == "15-silence.ipynb"
+    assert (
+        lessons.resolve_lesson("1")
+        == lessons.resolve_lesson("01")
+        == lessons.resolve_lesson("01-publish-subscribe.ipynb")
+    )
+    assert lessons.resolve_lesson("15-s") == "15-silence.ipynb"
     with pytest.raises(CommandError, match="More than one") as two:
-        lessons.named("15")
+        lessons.resolve_lesson("15")
     assert two.value.hint == "Say which: 15-acknowledgement or 15-silence"
     with pytest.raises(CommandError, match="no lesson 99"):
-        lessons.named("99")
+        lessons.resolve_lesson("99")
 
 
 def test_a_bet_is_found_with_its_answer() -> None:
     book = notebook(
         "%%natslab predict share\nHow many?\n- 1\n- 2", "%%natslab answer --band 1-2 share {=n}\nIt was {}."
     )
-    assert editions.bet_of(book, "share") == ("How many?\n- 1\n- 2", "It was {}.", "1-2")
-    assert editions.bet_of(book, "shares") == ("", "", "")
+    assert editions.find_bet(book, "share") == ("How many?\n- 1\n- 2", "It was {}.", "1-2")
+    assert editions.find_bet(book, "shares") == ("", "", "")
 
 
 def test_a_lesson_that_asks_begins_with_what_was_missed() -> None:
     book = notebook("%load_ext natslab", "%%natslab predict a\nWho?\n- b\n- c")
-    assert [cell["source"] for cell in editions.learners(book)["cells"]][1] == editions.RECALL
-    assert len(editions.learners(notebook("%load_ext natslab"))["cells"]) == 1
+    assert [cell["source"] for cell in editions.learner_edition(book)["cells"]][1] == editions.RECALL
+    assert len(editions.learner_edition(notebook("%load_ext natslab"))["cells"]) == 1
 
 
 def test_a_question_in_short_lines_is_the_same_question() -> None:
     for path in sorted(lessons.shipped().glob("*.ipynb")):
-        book = lessons.authors(path.name) or {}
-        short = editions.learners(book)
-        assert [(one.id, one.about) for one in editions.asked(short)] == [
-            (one.id, one.about) for one in editions.asked(book)
+        book = lessons.read_author_edition(path.name) or {}
+        short = editions.learner_edition(book)
+        assert [(one.id, one.about) for one in editions.find_exercises(short)] == [
+            (one.id, one.about) for one in editions.find_exercises(book)
         ]
         for cell in short["cells"]:
             source = editions.source_of(cell)
             if source.startswith("%%natslab predict"):
-                assert max(map(len, bets.parted(source)[0])) <= editions.SHORT, source
+                assert max(map(len, bets.split_options(source)[0])) <= editions.MAX_WIDTH, source

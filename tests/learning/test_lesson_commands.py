@@ -36,7 +36,7 @@ def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
     assert answer.json() == {
         "question": "How many?", "options": ["1", "5"], "said": ["1"], "seen": ["5"], "right": False,
     }  # fmt: skip
-    (note,) = progress.read(lesson_folder)
+    (note,) = progress.read_records(lesson_folder)
     assert (note.lesson, note.kind, note.id, note.right, note.said) == ("01", "bet", "copies", False, "1")
     assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "shaky bet")]
 
@@ -44,14 +44,14 @@ def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
 def test_unanswered_bet_is_not_recorded(lesson_folder):
     go("natslab predict copies", BET)
     go("natslab answer copies 5")
-    assert progress.read(lesson_folder) == []
+    assert progress.read_records(lesson_folder) == []
 
 
 def test_rerunning_a_bet_keeps_the_choice_until_it_is_answered():
     go("natslab predict copies", BET).say("5")
-    assert go("natslab predict copies", BET).bet.said == ["5"]
+    assert go("natslab predict copies", BET).bet.guess == ["5"]
     go("natslab answer copies 5")
-    assert go("natslab predict copies", BET).bet.said == []
+    assert go("natslab predict copies", BET).bet.guess == []
 
 
 @pytest.mark.parametrize(
@@ -74,7 +74,7 @@ def test_bet_card_before_and_after_its_answer(body, choice, values, snapshot):
         pages.append(card.html(True))
     answer = go(f"natslab answer copies {values}")
     card.say("1")
-    assert card.bet.said == ([choice] if choice else [])
+    assert card.bet.guess == ([choice] if choice else [])
     assert "\n".join([*pages, answer.html(True), answer.html(False)]) == snapshot
 
 
@@ -86,15 +86,23 @@ def test_unwritable_progress_file_is_a_warning(lesson_folder):
 
 
 def test_solution_opens_after_two_failed_tries(lesson_folder, snapshot):
-    name = next(item.id for item in editions.asked(lessons.authors(LESSON)) if item.kind == "task")
+    name = next(
+        item.id
+        for item in editions.find_exercises(lessons.read_author_edition(LESSON))
+        if item.kind == "task"
+    )
     cards = [check(1, name=name).html(True)]
     assert mentions(refusal(f"natslab solution {name}"), 1, f"%natslab hint {name}")
     hints = [repr(go(f"natslab hint {name}")) for _ in range(3)]
     assert [hint.rpartition(" ")[2] for hint in hints] == ["Count.", "Five.", "Five."]
     cards.append(check(2, name=name).html(True))
-    assert repr(go(f"natslab solution {name}")) == editions.solution_of(lessons.authors(LESSON), name) != ""
+    assert (
+        repr(go(f"natslab solution {name}"))
+        == editions.find_solution(lessons.read_author_edition(LESSON), name)
+        != ""
+    )
     cards.append(check(5, name=name).html(True))
-    notes = [(note.right, note.seen) for note in progress.read(lesson_folder)]
+    notes = [(note.right, note.seen) for note in progress.read_records(lesson_folder)]
     assert notes == [(False, ""), (False, ""), (True, "solution")]
     assert "\n".join(cards).replace(name, "TASK") == snapshot
 
@@ -129,7 +137,7 @@ def test_check_finds_a_subscription_by_its_name(lab):
 
 def test_lesson_command_counts_bets_and_tasks_and_changes_nothing(lesson_folder):
     (lesson_folder / LESSON).write_text(work := (lesson_folder / LESSON).read_text().replace("news", "mine"))
-    kinds = [item.kind for item in editions.asked(lessons.authors(LESSON))]
+    kinds = [item.kind for item in editions.find_exercises(lessons.read_author_edition(LESSON))]
     assert mentions(go("natslab lesson"), LESSON, f"{kinds.count('bet')} bets", kinds.count("task"))
     assert (lesson_folder / LESSON).read_text() == work
     assert mentions(go("natslab lesson 15-silence"), "15-silence.ipynb")

@@ -23,7 +23,7 @@ def cell(source: str, cell_type: str = "code", **nbgrader: Any) -> dict[str, Any
 
 
 def learners(*cells: dict[str, Any]) -> list[dict[str, Any]]:
-    return editions.learners({"cells": list(cells)}, with_minutes)["cells"]
+    return editions.learner_edition({"cells": list(cells)}, with_minutes)["cells"]
 
 
 def test_regions_are_hidden_in_any_spelling_and_cell_type() -> None:
@@ -62,19 +62,21 @@ def test_bad_marks_are_refused_with_their_cell(source: str, kind: str) -> None:
 def test_metadata_alone_makes_the_whole_cell_a_solution() -> None:
     cells = [cell("x = 1", solution=True), cell("42", "markdown", solution=True), cell("y", solution=False)]
     assert [c["source"] for c in learners(*cells)] == [marks.GAP, marks.TEXT_GAP, "y"]
-    assert editions.solution_of({"cells": [*cells, cell("%%natslab check t")]}, "t") == "x = 1"
+    assert editions.find_solution({"cells": [*cells, cell("%%natslab check t")]}, "t") == "x = 1"
 
 
 def test_attachments_and_widget_state_of_solutions_are_removed() -> None:
     text = cell("![](attachment:a%20b.png)\nBEGIN SOLUTION\n![](attachment:a)\nEND SOLUTION", "markdown")
     text["attachments"] = {"a b.png": {"image/png": "question"}, "a": {"image/png": "secret"}}
-    result = json.dumps(editions.learners({"cells": [text], "metadata": {"widgets": {"state": "secret"}}}))
+    result = json.dumps(
+        editions.learner_edition({"cells": [text], "metadata": {"widgets": {"state": "secret"}}})
+    )
     assert "question" in result and "secret" not in result
 
 
 def test_a_mark_is_not_the_heading_of_a_task() -> None:
     text = cell("## Your turn\n### BEGIN SOLUTION\n# secret\n### END SOLUTION", "markdown")
-    assert editions.asked({"cells": [text, cell("%%natslab check t")]})[0].about == "Your turn"
+    assert editions.find_exercises({"cells": [text, cell("%%natslab check t")]})[0].about == "Your turn"
 
 
 def test_nbgrader_metadata_is_valid_and_stable() -> None:
@@ -87,7 +89,7 @@ def test_nbgrader_metadata_is_valid_and_stable() -> None:
         cell("# BEGIN HIDDEN TESTS\n# END HIDDEN TESTS", grade_id="_-solution"),
         cell("BEGIN MARK SCHEME\nEND MARK SCHEME", "markdown"),
     ]
-    editions.mark_for_others({"cells": cells})
+    editions.add_tool_metadata({"cells": cells})
     metadata = [c["metadata"]["nbgrader"] for c in cells]
     assert len({m["grade_id"] for m in metadata}) == len(cells)
     assert all(re.fullmatch(r"[\w-]+", m["grade_id"], re.ASCII) for m in metadata)
@@ -95,7 +97,7 @@ def test_nbgrader_metadata_is_valid_and_stable() -> None:
     assert roles == ["solution", "solution", "grade", "solution grade", "solution", "grade", "task"]
     assert (metadata[3]["grade_id"], metadata[3]["points"]) == ("mine", 5)
     before = copy.deepcopy(cells)
-    editions.mark_for_others({"cells": cells})
+    editions.add_tool_metadata({"cells": cells})
     assert cells == before
 
 

@@ -9,57 +9,57 @@ import pytest
 
 from natslab.errors import CommandError
 from natslab.learning import progress
-from natslab.learning.progress import FILE, Note
+from natslab.learning.progress import FILE, Record
 
 
-def bet(right: bool, name: str = "copies") -> Note:
-    return Note("01", "bet", name, right, "How many?", said="1", seen="The server sent 5.")
+def bet(right: bool, name: str = "copies") -> Record:
+    return Record("01", "bet", name, right, "How many?", said="1", seen="The server sent 5.")
 
 
 def test_what_was_right_last_is_sure(tmp_path: Path) -> None:
     for right in (False, True, False):
-        assert progress.add(tmp_path, bet(right)) == ""
-    assert progress.add(tmp_path, bet(True, "late")) == ""
-    found = progress.standings(progress.read(tmp_path))
+        assert progress.append_record(tmp_path, bet(right)) == ""
+    assert progress.append_record(tmp_path, bet(True, "late")) == ""
+    found = progress.standings(progress.read_records(tmp_path))
     assert {key[2]: standing for key, (standing, _) in found.items()} == {"copies": "shaky", "late": "sure"}
 
 
 def test_a_task_that_is_done_stays_done(tmp_path: Path) -> None:
     for right, seen in ((False, ""), (True, ""), (False, "")):
-        progress.add(tmp_path, Note("01", "task", "radio", right, seen=seen))
-    progress.add(tmp_path, Note("01", "task", "looked", True, seen="solution"))
-    found = progress.standings(progress.read(tmp_path))
+        progress.append_record(tmp_path, Record("01", "task", "radio", right, seen=seen))
+    progress.append_record(tmp_path, Record("01", "task", "looked", True, seen="solution"))
+    found = progress.standings(progress.read_records(tmp_path))
     assert [standing for standing, _ in found.values()] == ["sure", "shaky"]
 
 
 def test_a_line_that_was_cut_off_costs_only_itself(tmp_path: Path) -> None:
     path = tmp_path / FILE
-    progress.add(tmp_path, bet(True))
-    progress.add(tmp_path, bet(True, "late"))
+    progress.append_record(tmp_path, bet(True))
+    progress.append_record(tmp_path, bet(True, "late"))
     path.write_bytes(path.read_bytes()[:-20])
-    progress.add(tmp_path, bet(True, "echo"))
-    assert [note.id for note in progress.read(tmp_path)] == ["copies", "echo"]
+    progress.append_record(tmp_path, bet(True, "echo"))
+    assert [note.id for note in progress.read_records(tmp_path)] == ["copies", "echo"]
 
 
 def test_a_newer_file_is_left_as_it_is(tmp_path: Path) -> None:
     path = tmp_path / FILE
     path.write_text(json.dumps({"kind": "progress", "format": 2}) + "\n")
-    assert "newer natslab" in progress.add(tmp_path, bet(True))
+    assert "newer natslab" in progress.append_record(tmp_path, bet(True))
     with pytest.raises(CommandError, match="newer natslab"):
-        progress.read(tmp_path)
+        progress.read_records(tmp_path)
     assert path.read_text().count("\n") == 1
 
 
 def test_where_nothing_can_be_written_there_is_a_sentence(tmp_path: Path) -> None:
     (tmp_path / FILE).mkdir()
-    assert "not kept" in progress.add(tmp_path, bet(True))
+    assert "not kept" in progress.append_record(tmp_path, bet(True))
     with pytest.raises(CommandError, match="cannot be read"):
-        progress.read(tmp_path)
+        progress.read_records(tmp_path)
 
 
 def test_a_file_of_format_1_opens_whole(tmp_path: Path) -> None:
     (tmp_path / FILE).write_bytes((Path(__file__).parents[1] / "data" / "progress-1.jsonl").read_bytes())
-    notes = progress.read(tmp_path)
+    notes = progress.read_records(tmp_path)
     assert [(note.id, note.right, note.values) for note in notes] == [
         ("copies", False, ["5"]), ("late", True, ["1"]), ("radio", True, []),
     ]  # fmt: skip
@@ -77,7 +77,7 @@ def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -
     good = json.dumps(RECORD).encode()
     (tmp_path / FILE).write_bytes(b"\n".join([good, b"", damage, good]))
     problems: list[str] = []
-    assert len(progress.read(tmp_path, problems)) == 2
+    assert len(progress.read_records(tmp_path, problems)) == 2
     assert len(problems) == 1 and "line 3." in problems[0]
 
 
@@ -88,7 +88,11 @@ def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -
 )
 def test_a_reformatted_file_is_read_and_continued(tmp_path: Path, text: str) -> None:
     (tmp_path / FILE).write_text(text, encoding="utf-16")
-    assert progress.add(tmp_path, bet(True, "a\N{LINE SEPARATOR}b")) == ""
+    assert progress.append_record(tmp_path, bet(True, "a\N{LINE SEPARATOR}b")) == ""
     problems: list[str] = []
-    assert [n.id for n in progress.read(tmp_path, problems)] == ["copies", "copies", "a\N{LINE SEPARATOR}b"]
+    assert [n.id for n in progress.read_records(tmp_path, problems)] == [
+        "copies",
+        "copies",
+        "a\N{LINE SEPARATOR}b",
+    ]
     assert problems == []

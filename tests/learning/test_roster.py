@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from natslab.cli import main
 from natslab.learning import editions, progress
-from natslab.learning.lessons import authors, named, shipped
+from natslab.learning.lessons import read_author_edition, resolve_lesson, shipped
 from tests.kit.wording import mentions
 
 PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
@@ -24,14 +24,18 @@ def natslab(line):
 @pytest.fixture(autouse=True)
 def room(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    book = editions.learners(authors(named("01")))
+    book = editions.learner_edition(read_author_edition(resolve_lesson("01")))
     for who, copies, late in ("ann", "5", "1"), ("ben", "1", "1"), ("cem", "1", "1"), ("dora", "5", "2"):
         folder = Path("class", who, "natslab-lessons")
         folder.mkdir(parents=True)
-        (folder / ("renamed.ipynb" if who == "ben" else named("01"))).write_text(json.dumps(book))
-        progress.add(folder, progress.Note("01", "bet", "copies", copies == "5", "How many?", copies, t=60))
-        progress.add(folder, progress.Note("01", "bet", "late", late == "1", "\x1b[2J", late, t=240))
-        progress.add(folder, progress.Note("01", "bet", "copies", True, "Again?", "7", t=900))
+        (folder / ("renamed.ipynb" if who == "ben" else resolve_lesson("01"))).write_text(json.dumps(book))
+        progress.append_record(
+            folder, progress.Record("01", "bet", "copies", copies == "5", "How many?", copies, t=60)
+        )
+        progress.append_record(
+            folder, progress.Record("01", "bet", "late", late == "1", "\x1b[2J", late, t=240)
+        )
+        progress.append_record(folder, progress.Record("01", "bet", "copies", True, "Again?", "7", t=900))
 
 
 def test_first_answers_count_and_the_even_split_comes_first():
@@ -44,7 +48,7 @@ def test_first_answers_count_and_the_even_split_comes_first():
 
 
 def test_what_cannot_be_read_is_named_and_hides_nobody():
-    Path("class/ann/natslab-lessons", named("01")).write_text('{"cells": [')
+    Path("class/ann/natslab-lessons", resolve_lesson("01")).write_text('{"cells": [')
     Path("class/ben/natslab-lessons", progress.FILE).write_text(
         '{"kind":"bet","lesson":"01","id":"a","said":[]}'
     )
@@ -74,7 +78,7 @@ def test_a_torn_line_is_reported_without_failing():
     folder = Path("class/ann/natslab-lessons")
     with (folder / progress.FILE).open("a") as file:
         file.write('{"lesson": "01", "ki')
-    progress.add(folder, progress.Note("01", "task", "radio", True, t=950))
+    progress.append_record(folder, progress.Record("01", "task", "radio", True, t=950))
     result = natslab("progress class")
     assert result.exit_code == 0 and "line 5" in result.stderr
     (folder / progress.FILE).write_text("no record at all")

@@ -54,7 +54,7 @@ def test_other_rates_renew_untouched_copies_and_keep_changed_ones(
         (tmp_path / path.name).write_text(json.dumps(OWN))
     lessons.lay_out(tmp_path, mine)
     changed.write_bytes(written := changed.read_bytes().replace(b"x = 1", b"x = 2"))
-    monkeypatch.setattr(sections, "TASK", 600)
+    monkeypatch.setattr(sections, "TASK_TIME", 600)
     assert lessons.lay_out(tmp_path, mine) == [changed.name]
     assert b"About 10 min" in untouched.read_bytes()
     assert changed.read_bytes() == written

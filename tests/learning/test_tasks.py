@@ -21,7 +21,7 @@ class Radio:
 
 
 def judged(*ran: str, **names: Any) -> tuple[str, str, str]:
-    found = tasks.judge(tasks.read("radio", CHECK), names, ran)
+    found = tasks.run_check(tasks.parse_task("radio", CHECK), names, ran)
     return found.state, found.sentence, found.detail
 
 
@@ -43,38 +43,38 @@ def test_without_a_lab() -> None:
     def look() -> None:
         raise LabError("There is no lab.", "Start one: %natslab up")  # not a message
 
-    found = tasks.judge(tasks.read("x", "assert look()"), {"look": look})
+    found = tasks.run_check(tasks.parse_task("x", "assert look()"), {"look": look})
     assert (found.state, found.detail) == ("no lab", "Start one: %natslab up")
 
 
 def test_a_check_leaves_the_names_alone() -> None:
     names = {"a": 1}
-    assert tasks.judge(tasks.read("x", "a = 2\nassert a == 2"), names).state == "done"
+    assert tasks.run_check(tasks.parse_task("x", "a = 2\nassert a == 2"), names).state == "done"
     assert names == {"a": 1}
 
 
 def test_hints_and_what_it_shows_are_comments() -> None:
-    task = tasks.read("radio", CHECK)
+    task = tasks.parse_task("radio", CHECK)
     assert (task.done, task.hints) == ("it speaks", ["one", "two"])
 
 
 @pytest.mark.parametrize("body", ["assert (", "x = 1", ""])
 def test_what_is_no_check(body: str) -> None:
     with pytest.raises(CommandError):
-        tasks.read("x", body)
+        tasks.parse_task("x", body)
 
 
 def test_a_cell_that_ran_twice_is_named_as_a_cause() -> None:
     pub = "%nats pub a b"
     book = {"cells": [{"source": pub}, {"source": [pub]}]}
-    assert tasks.muddled(["", pub, "x = 1", "x = 1"], {}) == ""
+    assert tasks.rerun_warning(["", pub, "x = 1", "x = 1"], {}) == ""
     for cell in (pub, f"import x\n{pub}"):
-        assert "ran twice: `%nats pub a b`" in tasks.muddled(["", cell, "x = 1", cell], {})
-    assert tasks.muddled(["", pub, pub], book) == "", "it stands there twice"
-    assert "ran twice" in tasks.muddled(["", pub, pub, pub], book)
-    assert tasks.muddled(["", *["%%natslab proves That.\n%js stream ls"] * 2], {}) == ""
+        assert "ran twice: `%nats pub a b`" in tasks.rerun_warning(["", cell, "x = 1", cell], {})
+    assert tasks.rerun_warning(["", pub, pub], book) == "", "it stands there twice"
+    assert "ran twice" in tasks.rerun_warning(["", pub, pub, pub], book)
+    assert tasks.rerun_warning(["", *["%%natslab proves That.\n%js stream ls"] * 2], {}) == ""
     card = TaskCard(
-        tasks.read("n", "assert n"), tasks.Verdict("not yet", "no n", muddled="A cell ran twice.")
+        tasks.parse_task("n", "assert n"), tasks.Verdict("not yet", "no n", warning="A cell ran twice.")
     )
     assert "A cell ran twice." in card.html(True) and "A cell ran twice." in card.text()
 

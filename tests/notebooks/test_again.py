@@ -41,9 +41,9 @@ def test_the_server_answers_what_comes_back(path: Path, shell: InteractiveShell)
         for one in questions[1:]:
             with capture_output() as said:
                 seen = own_run.evaluate_cell(shell, one.cell)
-            answer = bets.answer(one.bet, seen, one.answer, one.band)
+            answer = bets.parse_answer(one.bet, seen, one.answer, one.band)
             assert not one.bet.options or {*seen} <= {*one.bet.options}, (
                 f"{one.bet.text} {seen} {said.stdout}"
             )
-            one.bet.say(seen[0]) if one.bet.kind in ("one", "number") else one.bet.said.extend(seen)
+            one.bet.choose(seen[0]) if one.bet.kind in ("one", "number") else one.bet.guess.extend(seen)
             assert answer.right, f"{one.bet.text} {seen}"

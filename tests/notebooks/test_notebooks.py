@@ -87,7 +87,7 @@ def test_every_lesson_leads_to_the_next() -> None:
 
 def test_progress_can_tell_every_bet_and_task_from_the_others() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
-    keys = [(path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.asked(read(path))]
+    keys = [(path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.find_exercises(read(path))]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 
 

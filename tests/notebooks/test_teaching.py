@@ -15,14 +15,14 @@ from natslab.learning.lessons import shipped
 LESSONS = [
     path
     for path in sorted(shipped().glob("*.ipynb"))
-    if any(one.kind == "task" for one in editions.asked(json.loads(path.read_bytes())))
+    if any(one.kind == "task" for one in editions.find_exercises(json.loads(path.read_bytes())))
 ]
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
 def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
     signs = {"gap": "[ ]", "wrong solution": "[/]", "solution": "[x]"}
-    tasks = [one.id for one in editions.asked(json.loads(path.read_bytes())) if one.kind == "task"]
+    tasks = [one.id for one in editions.find_exercises(json.loads(path.read_bytes())) if one.kind == "task"]
     attempts = attempt_tasks(path)
     assert {(one.task, one.kind) for one in attempts} == {(task, kind) for task in tasks for kind in signs}
     for one in attempts:
@@ -34,7 +34,7 @@ def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
 def test_nbgrader_is_told_which_cells_are_graded(path: Path) -> None:
     book = json.loads(path.read_bytes())
     marked = copy.deepcopy(book)
-    editions.mark_for_others(marked)
+    editions.add_tool_metadata(marked)
     assert marked == book, "run `make pictures`"
     ids = [
         cell["metadata"]["nbgrader"]["grade_id"] for cell in book["cells"] if "nbgrader" in cell["metadata"]

@@ -15,7 +15,7 @@ from tests.kit import workshop
 def test_the_page_has_the_lessons_minutes_and_only_cuts_that_they_allow() -> None:
     shortest = 0
     for name, cuts in workshop.CUTS.items():
-        parts = sections(lessons.authors(name) or {})
+        parts = sections(lessons.read_author_edition(name) or {})
         assert set(cuts) <= {one.title for one in parts if one.skippable}
         assert workshop.MINUTES[name] == sum(one.minutes for one in parts if one.title not in cuts), name
         shortest += sum(one.minutes for one in parts if not one.skippable)

@@ -58,7 +58,7 @@ class BetCard(Card):
     def say(self, what: str) -> None:
         """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll."""
         if self.answer is None and not what.startswith("\t"):
-            self.bet.say(what)
+            self.bet.choose(what)
         if poll := self.poll():
             poll.on_choice(what)
 
@@ -73,7 +73,7 @@ class BetCard(Card):
         return {
             "question": self.bet.question,
             "options": self.bet.options,
-            "said": self.bet.said,
+            "said": self.bet.guess,
             "seen": seen,
         }
 
@@ -86,7 +86,7 @@ class BetCard(Card):
         bet, answer = self.bet, self.answer
         if answer is not None and live:
             intro, headline = bet.question, answer.verdict()
-            footer = "".join(f"<p>{inline_markdown(reason)}</p>" for reason in answer.why())
+            footer = "".join(f"<p>{inline_markdown(reason)}</p>" for reason in answer.explanations())
         else:
             intro, headline = bet.setting, bet.question
             footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
@@ -100,7 +100,7 @@ class BetCard(Card):
 
     def _instructions(self) -> str:
         """Return the HTML that tells the learner what to do next: choose, or run the next cell."""
-        if not self.bet.said:
+        if not self.bet.guess:
             return f"{_INSTRUCTIONS[self.bet.kind]} The answer will come from the server."
         return "<strong>Now run the next cell.</strong> Until then you can change your mind."
 
@@ -115,9 +115,9 @@ class BetCard(Card):
 
     def _input_html(self) -> str:
         """Return the HTML of the number field, disabled once answered; "" if answered while empty."""
-        if self.answer and not self.bet.said:
+        if self.answer and not self.bet.guess:
             return ""
-        value, name = html.escape("".join(self.bet.said)), html.escape(self.bet.question)
+        value, name = html.escape("".join(self.bet.guess)), html.escape(self.bet.question)
         disabled = " disabled" if self.answer else ""
         return (
             f'<li><input data-say="" inputmode="decimal" value="{value}" aria-label="{name}"{disabled}></li>'
@@ -127,12 +127,12 @@ class BetCard(Card):
         """Return the HTML button for option `i`, marked if it was predicted or observed."""
         bet, answer, option = self.bet, self.answer, self.bet.options[i]
         all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
-        chosen, observed = option in bet.said, answer is not None and option in answer.seen
+        chosen, observed = option in bet.guess, answer is not None and option in answer.seen
         classes = {"nl-figure": all_numeric, "nl-said": chosen, "nl-seen": observed}
-        position = f"{bet.said.index(option) + 1}." if bet.kind == "order" and chosen else str(i + 1)
+        position = f"{bet.guess.index(option) + 1}." if bet.kind == "order" and chosen else str(i + 1)
         key = "" if all_numeric or (answer is not None and bet.kind != "order") else f"<kbd>{position}</kbd>"
         caption = ""
-        if answer is not None and bet.said and (chosen or observed):
+        if answer is not None and bet.guess and (chosen or observed):
             label = "said and seen" if chosen and observed else "you said" if chosen else "seen"
             caption = f"<small>{label}</small>"
         return (
@@ -158,7 +158,7 @@ class AnswerCard(Card):
 
     def text(self) -> str:
         """Return the verdict, with the result and any prediction, followed by the reasons."""
-        return "\n".join([self.answer.verdict(), *self.answer.why()])
+        return "\n".join([self.answer.verdict(), *self.answer.explanations()])
 
     def json(self) -> dict[str, object]:
         """Return the bet's JSON, plus whether the prediction was "right"."""
@@ -169,7 +169,8 @@ class AnswerCard(Card):
         if live:
             return self.bet_card.without_votes(True) + self._picture_html()
         paragraphs = "".join(
-            f"<p>{inline_markdown(line)}</p>" for line in (self.answer.facts(), *self.answer.why())
+            f"<p>{inline_markdown(line)}</p>"
+            for line in (self.answer.describe_result(), *self.answer.explanations())
         )
         return f"<details><summary>Answer</summary>{paragraphs}</details>"
 
@@ -197,9 +198,9 @@ def predict(context: Context, name: str) -> BetCard:
     if context.body is None:
         raise CommandError("A bet needs a question.", f"Write it as the cell body: %%natslab predict {name}")
     cards = context.session.state(BetCards)
-    bet, previous = bets.read(name, context.body), cards.get(name)
+    bet, previous = bets.parse_bet(name, context.body), cards.get(name)
     if previous is not None and previous.answer is None:
-        bet.goes_on(previous.bet)
+        bet.carry_over(previous.bet)
     card = cards[name] = BetCard(bet, _describe_position(name))
     card.poll()
     return card
@@ -207,7 +208,7 @@ def predict(context: Context, name: str) -> BetCard:
 
 def _describe_position(name: str) -> str:
     """Return "N of M in this lesson" for a bet; "" if no lesson is running, as in a test."""
-    names = [item.id for item in editions.asked(current_author_edition()) if item.kind == "bet"]
+    names = [item.id for item in editions.find_exercises(current_author_edition()) if item.kind == "bet"]
     return f"{names.index(name) + 1} of {len(names)} in this lesson" if name in names else ""
 
 
@@ -234,15 +235,15 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
         raise CommandError(
             f"The answer of {name} has no value.", f"Write what was seen: %%natslab answer {name} {{=count}}"
         )
-    card.answer = bets.answer(card.bet, _flatten_values(seen), context.body or "", band or "")
+    card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     card.again()
     result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))
-    if card.bet.said and (lesson := progress.current_lesson()) is not None:
-        note = progress.Note(
+    if card.bet.guess and (lesson := progress.current_lesson()) is not None:
+        note = progress.Record(
             lesson.name[:2], "bet", name, card.answer.right, card.bet.text,
-            said=", ".join(card.bet.said), seen=card.answer.facts(), values=card.answer.seen,
+            said=", ".join(card.bet.guess), seen=card.answer.describe_result(), values=card.answer.seen,
         )  # fmt: skip
-        if problem := progress.add(lesson.parent, note):
+        if problem := progress.append_record(lesson.parent, note):
             result.warn(problem)
     return result
 

@@ -127,7 +127,7 @@ class Poll:
         self.opened = False  # visible bars would sway those who have not voted yet
         if isinstance(member, Teacher):
             member.ticks.add(card.again)
-        elif bet.said:
+        elif bet.guess:
             member.vote(bet)
 
     def on_choice(self, choice: str) -> None:

@@ -20,7 +20,9 @@ from natslab.learning.progress import Standing
 def current_author_edition() -> dict[str, Any]:
     """Return the author's edition of the running lesson as a notebook dict; without cells if none runs."""
     path = progress.current_lesson()
-    return (lessons.authors(path.name, path.parent) if path is not None else None) or {"cells": []}
+    return (lessons.read_author_edition(path.name, path.parent) if path is not None else None) or {
+        "cells": []
+    }
 
 
 def lesson_folder() -> Path:
@@ -33,15 +35,15 @@ def lesson_folder() -> Path:
 def show(context: Context) -> Rows:
     """List the bets and tasks of the lessons that you are not sure of, and count the others."""
     folder = lesson_folder()
-    standings = progress.standings(progress.read(folder, context.problems))
+    standings = progress.standings(progress.read_records(folder, context.problems))
     rows, entries = [], []
     counts: dict[Standing, int] = {"sure": 0, "shaky": 0, "new": 0}
-    names = lessons.listed(folder, context.problems)
+    names = lessons.lesson_names(folder, context.problems)
     for name in names:
-        notebook = lessons.authors(name, folder)
+        notebook = lessons.read_author_edition(name, folder)
         if notebook is None:
             context.problems.append(f"The author's edition of {name} cannot be read; it is not counted.")
-        for item in editions.asked(notebook or {"cells": []}):
+        for item in editions.find_exercises(notebook or {"cells": []}):
             key = name[:2], item.kind, item.id
             standing: Standing = standings[key][0] if key in standings else "new"
             counts[standing] += 1
@@ -75,12 +77,12 @@ def lesson(context: Context, number: str | None, start_over: bool) -> Text:
     """
     path = _find_lesson(number)
     if not start_over:
-        notebook = lessons.authors(course.name_of(path), path.parent)
-        kinds = [item.kind for item in editions.asked(notebook or {"cells": []})]
+        notebook = lessons.read_author_edition(course.original_name(path), path.parent)
+        kinds = [item.kind for item in editions.find_exercises(notebook or {"cells": []})]
         summary = f"{pluralize(kinds.count('bet'), 'bet')} and {pluralize(kinds.count('task'), 'task')}"
         return Text(f"{path.name} asks for {summary}.")
-    backup = lessons.start_over(path)
-    lines = [f"Lesson {course.name_of(path)[:2]} is as it was on the first day."]
+    backup = lessons.reset_lesson(path)
+    lines = [f"Lesson {course.original_name(path)[:2]} is as it was on the first day."]
     if backup is not None:
         lines.append(f"What you wrote lies beside it: {backup.name}. What you know stays known.")
     lines.append("If it is open, load it again: File, Reload Notebook from Disk.")
@@ -94,4 +96,4 @@ def _find_lesson(number: str | None) -> Path:
         if running is None:
             raise CommandError("This notebook is no lesson.", "Name one by its number: %natslab lesson 01")
         return progress.current_notebook()
-    return lesson_folder() / lessons.named(number, lesson_folder())
+    return lesson_folder() / lessons.resolve_lesson(number, lesson_folder())

@@ -50,7 +50,7 @@ class Proof(Result):
             self.holds = True
             print(self)
         elif isinstance(error, Exception) and not isinstance(error, NatslabError):
-            cause = tasks.muddled(current_session().cells(), current_author_edition())
+            cause = tasks.rerun_warning(current_session().cells(), current_author_edition())
             raise NotProved(_describe_failure(error, trace), cause or _RESTART_HINT) from error
 
 

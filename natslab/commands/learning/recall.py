@@ -15,7 +15,7 @@ from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
 from natslab.learning import again, bets, lessons, progress
-from natslab.learning.progress import Note
+from natslab.learning.progress import Record
 
 MAX_QUESTIONS = 3  # per recall
 _RUN_TIMEOUT = 3.0  # seconds that a click waits for a run
@@ -28,11 +28,11 @@ class RecallQuestion(BetCard):
     If it has no variant, or the run fails, the original question and its recorded result are used.
     """
 
-    def __init__(self, note: Note) -> None:
+    def __init__(self, note: Record) -> None:
         """Choose the next variant of the bet in `note`. Raises CommandError if its lesson lacks it."""
         self.note = note
         self.original, *variants = again.questions(
-            lessons.asking(note.lesson, note.id, lesson_folder()), note.id
+            lessons.lesson_with_bet(note.lesson, note.id, lesson_folder()), note.id
         )
         # Use the variant after the one that was asked last.
         last = next((i for i, variant in enumerate(variants, 1) if variant.bet.text == note.about), 0)
@@ -76,14 +76,14 @@ class RecallQuestion(BetCard):
             except Exception:  # no failure of the run may hold up the lesson
                 self.leave()
                 self.late, self.question, self.bet = True, self.original, self.original.bet
-        self.answer = bets.answer(self.bet, values, self.question.answer, self.question.band)
-        prediction, lesson = ", ".join(self.bet.said), progress.current_lesson()
+        self.answer = bets.parse_answer(self.bet, values, self.question.answer, self.question.band)
+        prediction, lesson = ", ".join(self.bet.guess), progress.current_lesson()
         if not prediction or lesson is None:
             return ""
-        right, result = self.answer.right, self.answer.facts()
+        right, result = self.answer.right, self.answer.describe_result()
         # `values` keeps the original lesson's result.
         note = replace(self.note, right=right, about=self.bet.text, said=prediction, seen=result, t=0.0)
-        return progress.add(lesson.parent, note)
+        return progress.append_record(lesson.parent, note)
 
 
 class RecallCard(Card):
@@ -118,7 +118,7 @@ class RecallCard(Card):
         elif question is not None and question.answer is None:
             if what != _ANSWER:
                 question.say(what)
-            if what == _ANSWER or (question.bet.kind in ("one", "number") and question.bet.said):
+            if what == _ANSWER or (question.bet.kind in ("one", "number") and question.bet.guess):
                 question.settle()
                 for following in self.questions[self.at + 1 : self.at + 2]:
                     following.begin()
@@ -162,7 +162,7 @@ def recall(context: Context) -> RecallCard | Text | None:
         return None
     questions: list[RecallQuestion] = []
     try:
-        standings = progress.standings(progress.read(current.parent))
+        standings = progress.standings(progress.read_records(current.parent))
     except CommandError as e:
         return Text(f"{e.what} {e.hint}")  # the lesson continues without a recall
     for (lesson, kind, _), (standing, note) in standings.items():

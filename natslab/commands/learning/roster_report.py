@@ -7,7 +7,7 @@ from collections import Counter
 
 from natslab._util.text import pluralize
 from natslab.commands.common.results import format_table, one_line
-from natslab.learning.progress import Note
+from natslab.learning.progress import Record
 from natslab.learning.roster import Roster
 
 _LEGEND = "+ right or solved   x missed or not solved yet   s solved after a look at the solution   . not yet"
@@ -22,21 +22,21 @@ def format_report(roster: Roster) -> str:
     if not roster.begun:
         return f"Of {pluralize(len(roster.learners), 'learner')} nobody has begun."
     parts = [*(_format_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
-    if split := roster.split()[:_MAX_SPLIT_BETS]:
+    if split := roster.missed_bets()[:_MAX_SPLIT_BETS]:
         parts += ["The bets that split the room most:", *map(_format_votes, split)]
     return "\n\n".join(parts)
 
 
 def _format_lesson(roster: Roster, lesson: str) -> str:
     """Return a lesson's heading and a table of each learner's cells run, bets, tasks and minutes."""
-    works = roster.of(lesson)
-    ids_by_kind = {kind: roster.asked(lesson, kind) for kind in ("bet", "task")}
+    works = roster.work_in(lesson)
+    ids_by_kind = {kind: roster.exercise_ids(lesson, kind) for kind in ("bet", "task")}
     rows = [
         [
             name,
             f"{len(work.ran)} of {len(work.cells)}" if work.cells else "",
             *(
-                " ".join(_status_symbol(work.counting(kind, id)) for id in ids)
+                " ".join(_status_symbol(work.scored_record(kind, id)) for id in ids)
                 for kind, ids in ids_by_kind.items()
             ),
             "" if work.minutes is None else f"{work.minutes:.0f}",
@@ -51,14 +51,14 @@ def _format_lesson(roster: Roster, lesson: str) -> str:
     )
 
 
-def _status_symbol(note: Note | None) -> str:
+def _status_symbol(note: Record | None) -> str:
     """Return "." for no attempt, "x" for wrong, "s" for solved after seeing the solution, else "+"."""
     if note is None:
         return "."
     return "x" if not note.right else "s" if note.seen == "solution" else "+"
 
 
-def _format_votes(notes: list[Note]) -> str:
+def _format_votes(notes: list[Record]) -> str:
     """Return one bet's question and a text bar for each distinct prediction, the most frequent first."""
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
     for (prediction, right), votes in Counter((note.said, note.right) for note in notes).most_common():

@@ -48,7 +48,7 @@ class TaskCard(Card):
         """Return the verdict, its details and the opened hints, as deterministic text."""
         verdict = self._current_verdict()
         symbol, prefix = SIGNS[verdict.state], "" if verdict.state == "no lab" else f"{verdict.state}: "
-        details = [verdict.detail, self._next_step(), verdict.muddled, *self._hints()]
+        details = [verdict.detail, self._next_step(), verdict.warning, *self._hints()]
         return "\n".join(
             [f"{symbol} {prefix}{verdict.sentence}", *(f"    {line}" for line in details if line)]
         )
@@ -76,7 +76,9 @@ class TaskCard(Card):
         hints = self.task.hints
         if self.verdict.state == "done":
             return []
-        return [f"Hint {i} of {len(hints)}: {hint}" for i, hint in enumerate(hints[: self.task.open], 1)]
+        return [
+            f"Hint {i} of {len(hints)}: {hint}" for i, hint in enumerate(hints[: self.task.hints_shown], 1)
+        ]
 
     def html(self, live: bool) -> str:
         """Return the HTML of the verdict, opened hints and any solution; if `live`, with icon and buttons."""
@@ -88,7 +90,7 @@ class TaskCard(Card):
         parts = [f'<p class="nl-main">{icon}{inline_markdown(prefix + sentence)}</p>']
         parts += [
             f'<p class="nl-soft">{inline_markdown(line)}</p>'
-            for line in (verdict.detail, self._next_step(), verdict.muddled)
+            for line in (verdict.detail, self._next_step(), verdict.warning)
             if line
         ]
         parts += [f'<p class="nl-hint">{inline_markdown(hint)}</p>' for hint in self._hints()]
@@ -108,11 +110,11 @@ class TaskCard(Card):
                 else []
             )
         buttons = []
-        if state != "done" and task.open < len(task.hints):
+        if state != "done" and task.hints_shown < len(task.hints):
             buttons.append(
-                command_button("Next hint" if task.open else "First hint", f"%natslab hint {task.id}")
+                command_button("Next hint" if task.hints_shown else "First hint", f"%natslab hint {task.id}")
             )
-        if not self.solution and (state == "done" or task.tries >= tasks.TRIES):
+        if not self.solution and (state == "done" or task.tries >= tasks.TRIES_BEFORE_SOLUTION):
             buttons.append(command_button("A solution beside mine", f"%natslab solution {task.id}"))
         return buttons
 
@@ -133,19 +135,25 @@ def check(context: Context, name: str) -> TaskCard:
         raise CommandError(
             "A check needs something to look at.", f"Write asserts as the cell body: %%natslab check {name}"
         )
-    task, cards = tasks.read(name, context.body), context.session.state(TaskCards)
+    task, cards = tasks.parse_task(name, context.body), context.session.state(TaskCards)
     if (previous := cards.get(name)) is not None:
-        task.tries, task.open, task.looked = previous.task.tries, previous.task.open, previous.task.looked
+        task.tries, task.hints_shown, task.saw_solution = (
+            previous.task.tries,
+            previous.task.hints_shown,
+            previous.task.saw_solution,
+        )
     verdict = _judge_when_settled(task, context.variables)
     if verdict.state == "not yet":
         task.tries += 1
-        verdict.muddled = tasks.muddled(current_session().cells(), current_author_edition())
+        verdict.warning = tasks.rerun_warning(current_session().cells(), current_author_edition())
     card = cards[name] = TaskCard(task, verdict)
     if verdict.state in ("done", "not yet") and (lesson := progress.current_lesson()) is not None:
-        title = next((a.about for a in editions.asked(current_author_edition()) if a.id == name), name)
-        looked = "solution" if task.looked else ""
-        note = progress.Note(lesson.name[:2], "task", name, verdict.state == "done", title, seen=looked)
-        if problem := progress.add(lesson.parent, note):
+        title = next(
+            (a.about for a in editions.find_exercises(current_author_edition()) if a.id == name), name
+        )
+        looked = "solution" if task.saw_solution else ""
+        note = progress.Record(lesson.name[:2], "task", name, verdict.state == "done", title, seen=looked)
+        if problem := progress.append_record(lesson.parent, note):
             card.warn(problem)
     if os.environ.get("NBGRADER_EXECUTION") and verdict.state != "done":
         # fail the cell
@@ -161,7 +169,7 @@ def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:
             current_session().target().settle()
         except LabError:
             deadline = 0.0
-        verdict = tasks.judge(task, _with_jobs(variables), current_session().cells())
+        verdict = tasks.run_check(task, _with_jobs(variables), current_session().cells())
         if verdict.state != "not yet" or time.monotonic() > deadline:
             return verdict
         time.sleep(0.05)
@@ -202,9 +210,9 @@ def hint(context: Context, name: str) -> Text:
     task = card.task
     if not task.hints:
         return Text(f"There are no hints for {name}.")
-    task.open = min(task.open + 1, len(task.hints))
+    task.hints_shown = min(task.hints_shown + 1, len(task.hints))
     card.again()
-    return Text(f"Hint {task.open} of {len(task.hints)}: {task.hints[task.open - 1]}")
+    return Text(f"Hint {task.hints_shown} of {len(task.hints)}: {task.hints[task.hints_shown - 1]}")
 
 
 @NATSLAB.verb("solution", example="%natslab solution everything", records="")
@@ -213,12 +221,12 @@ def solution(context: Context, name: str) -> Text:
     """Show a solution of a task that was tried twice, or is done."""
     card = _get_card(name)
     task, done = card.task, card.verdict.state == "done"
-    if not done and task.tries < tasks.TRIES:
-        remaining = pluralize(tasks.TRIES - task.tries, "more try", "more tries")
+    if not done and task.tries < tasks.TRIES_BEFORE_SOLUTION:
+        remaining = pluralize(tasks.TRIES_BEFORE_SOLUTION - task.tries, "more try", "more tries")
         raise CommandError(
             f"The solution of {name} comes after {remaining}.", f"A hint helps: %natslab hint {name}"
         )
-    task.looked = task.looked or not done
-    card.solution = editions.solution_of(current_author_edition(), name)
+    task.saw_solution = task.saw_solution or not done
+    card.solution = editions.find_solution(current_author_edition(), name)
     card.again()
     return Text(card.solution or f"There is no solution of {name} here.", task=name)

@@ -198,7 +198,7 @@ def test_a_cell_that_is_there_to_fail_counts_and_one_that_somebody_adds_does_not
 
 @pytest.mark.usefixtures("own_page")
 def test_a_learners_copy_shows_its_minutes(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
-    book = with_minutes(lessons.authors("04-queue-groups.ipynb") or {})
+    book = with_minutes(lessons.read_author_edition("04-queue-groups.ipynb") or {})
     (jupyter.docs / "04-queue-groups.ipynb").write_text(json.dumps(book), encoding="utf-8")
     lesson, parts = bench("04-queue-groups.ipynb").row("lesson-04"), sections(book)
     expect(lesson).to_contain_text(f"about {sum(one.minutes for one in parts)} min", timeout=60_000)
