@@ -176,9 +176,9 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     """
     from natslab import frontend
     from natslab.learning.lessons import find_notebook
-    from natslab.magics.waiting import Waiting
+    from natslab.magics.waiting import ProgressLine
 
-    frontend.use(frontend.Frontend(show_progress=Waiting(None)))
+    frontend.use(frontend.Frontend(show_progress=ProgressLine(None)))
     path = find_notebook(notebook)
     output = output or Path(path.with_suffix(".html").name)
     if not output.parent.is_dir():

@@ -10,21 +10,21 @@ import ast
 from collections.abc import Callable
 from typing import Any, Literal
 
-_LONGEST = 200  # characters of the expression, and of each value
-_HARMLESS = set("abs all any dict len list max min repr round set sorted str sum tuple type".split())
+_MAX_LENGTH = 200  # characters of the expression, and of each value
+_PURE_BUILTINS = set("abs all any dict len list max min repr round set sorted str sum tuple type".split())
 
 
-class Explained(ast.NodeTransformer):
+class AssertExplainer(ast.NodeTransformer):
     """An AST transformer that adds a message to each `assert` that has none."""
 
     def visit_Assert(self, node: ast.Assert) -> ast.Assert:
         """Give the node a message that is computed on failure, unless it has one, and return the node."""
         if node.msg is None:
-            node.msg = message(node, "why")
+            node.msg = message_call(node, "why")
         return node
 
 
-def message(node: ast.Assert, function: Literal["why", "found"]) -> ast.expr:
+def message_call(node: ast.Assert, function: Literal["why", "found"]) -> ast.expr:
     """Return the AST of a call to `function`, `why` or `found`, that builds an assert's message."""
     module = ast.Call(
         ast.Name("__import__", ast.Load()),
@@ -32,8 +32,8 @@ def message(node: ast.Assert, function: Literal["why", "found"]) -> ast.expr:
         [ast.keyword("fromlist", ast.List([ast.Constant(function)], ast.Load()))],
     )
     operands = [
-        ast.Tuple([ast.Constant(ast.unparse(operand)), _later(operand)], ast.Load())
-        for operand in _sides(node.test)
+        ast.Tuple([ast.Constant(ast.unparse(operand)), _as_lambda(operand)], ast.Load())
+        for operand in _operands(node.test)
     ]
     keywords = [] if node.msg is None else [ast.keyword("said", node.msg)]
     call = ast.Call(
@@ -59,41 +59,41 @@ def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = ""
     values = []
     for text, value in operands:
         try:
-            values.append(f"{_short(text)} is {_short(repr(value()))}")
+            values.append(f"{_truncate(text)} is {_truncate(repr(value()))}")
         except Exception:
             continue
     remark = f" ({said})" if said else ""
     if not values:
-        return f"This does not hold: {_short(test)}{remark}."
-    return f"Expected {_short(test)}{remark}, but {' and '.join(values)}."
+        return f"This does not hold: {_truncate(test)}{remark}."
+    return f"Expected {_truncate(test)}{remark}, but {' and '.join(values)}."
 
 
-def _short(text: str) -> str:
+def _truncate(text: str) -> str:
     """Return `text` cut to _MAX_LENGTH characters, ending in an ellipsis if it was longer."""
-    return text if len(text) <= _LONGEST else text[: _LONGEST - 1] + "…"
+    return text if len(text) <= _MAX_LENGTH else text[: _MAX_LENGTH - 1] + "…"
 
 
-def _later(node: ast.expr) -> ast.Lambda:
+def _as_lambda(node: ast.expr) -> ast.Lambda:
     """Return the AST of `lambda: <node>`."""
     no_arguments = ast.arguments(posonlyargs=[], args=[], kwonlyargs=[], kw_defaults=[], defaults=[])
     return ast.Lambda(no_arguments, node)
 
 
-def _sides(test: ast.expr) -> list[ast.expr]:
+def _operands(test: ast.expr) -> list[ast.expr]:
     """Return the operands of the comparisons in `test`, except constants and those with side effects."""
     if isinstance(test, ast.BoolOp):
-        return [operand for part in test.values for operand in _sides(part)]
+        return [operand for part in test.values for operand in _operands(part)]
     if not isinstance(test, ast.Compare):
         return []
     return [
         operand
         for operand in (test.left, *test.comparators)
-        if any(isinstance(n, ast.Name) for n in ast.walk(operand)) and all(map(_harmless, ast.walk(operand)))
+        if any(isinstance(n, ast.Name) for n in ast.walk(operand)) and all(map(_is_pure, ast.walk(operand)))
     ]
 
 
-def _harmless(node: ast.AST) -> bool:
+def _is_pure(node: ast.AST) -> bool:
     """Return whether an AST node itself is safe to evaluate again: no await, yield, `:=` or unknown call."""
     if isinstance(node, ast.Call):
-        return isinstance(node.func, ast.Name) and node.func.id in _HARMLESS
+        return isinstance(node.func, ast.Name) and node.func.id in _PURE_BUILTINS
     return not isinstance(node, (ast.Await, ast.NamedExpr, ast.Yield, ast.YieldFrom))

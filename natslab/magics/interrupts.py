@@ -17,17 +17,17 @@ from typing import Any
 
 from natslab.errors import Cancelled
 
-_OURS = re.compile(r"run_(?:line|cell)_magic\('(?:nats|js|natslab)'")
+_MAGIC_CALL = re.compile(r"run_(?:line|cell)_magic\('(?:nats|js|natslab)'")
 
 
-def take_on(ip: Any) -> Callable[[], None]:
+def install(ip: Any) -> Callable[[], None]:
     """Patch the shell to show interrupts without a traceback, and return a function that undoes this."""
     original = ip.showtraceback
 
     def showtraceback(exc_tuple: Any = None, *args: Any, **options: Any) -> None:
         """Show the exception as IPython does, or a short Cancelled message if it is an interrupt."""
         _, error, trace = exc_tuple or sys.exc_info()
-        cancelled = None if isinstance(error, Cancelled) else _told(ip, error, trace)
+        cancelled = None if isinstance(error, Cancelled) else _as_cancelled(ip, error, trace)
         original(exc_tuple if cancelled is None else (Cancelled, cancelled, trace), *args, **options)
 
     def uninstall() -> None:
@@ -38,7 +38,7 @@ def take_on(ip: Any) -> Callable[[], None]:
     return uninstall
 
 
-def _told(ip: Any, error: BaseException | None, trace: TracebackType | None) -> Cancelled | None:
+def _as_cancelled(ip: Any, error: BaseException | None, trace: TracebackType | None) -> Cancelled | None:
     """Return a Cancelled error that describes an interrupt.
 
     Returns None for other exceptions, and for interrupts in the user's own code, where the traceback helps.
@@ -60,7 +60,7 @@ def _told(ip: Any, error: BaseException | None, trace: TracebackType | None) -> 
         return Cancelled(f"Interrupted: the cell waited in {line!r}.", "What came before that is done.")
     if below and "display" in below[0]:
         return Cancelled("Interrupted while the result was being shown.", "The line itself is done.")
-    in_natslab = _OURS.search(line) or any(name.startswith("natslab.") for name in below)
+    in_natslab = _MAGIC_CALL.search(line) or any(name.startswith("natslab.") for name in below)
     return Cancelled() if in_natslab else None
 
 

@@ -8,29 +8,29 @@ from __future__ import annotations
 import ast
 import re
 
-from natslab.magics.asserts import message
+from natslab.magics.asserts import message_call
 
 #: Matches the text after `%%natslab` in a proof's first line, but not `proves --help`.
-LINE = re.compile(r"\s*proves\s+[^\s-]")
+PROOF_LINE = re.compile(r"\s*proves\s+[^\s-]")
 
 
-class Proofs(ast.NodeTransformer):
+class ProofTransformer(ast.NodeTransformer):
     """An AST transformer that wraps a proof's body in a `with` block, and adds values to its asserts."""
 
     def visit_Module(self, node: ast.Module) -> ast.Module:
         """If the cell is a proof, move its body into a `with` block on the magic's call; return the node."""
-        if len(node.body) > 1 and (proof := _proof(node.body[0])) is not None:
+        if len(node.body) > 1 and (proof := _proof_call(node.body[0])) is not None:
             body = [self.visit(part) for part in node.body[1:]]
             node.body = [ast.copy_location(ast.With([ast.withitem(proof)], body), node.body[0])]
         return ast.fix_missing_locations(node)
 
     def visit_Assert(self, node: ast.Assert) -> ast.Assert:
         """Replace the assert's message with one that also shows the compared values; return the node."""
-        node.msg = message(node, "found")
+        node.msg = message_call(node, "found")
         return node
 
 
-def _proof(node: ast.stmt) -> ast.Call | None:
+def _proof_call(node: ast.stmt) -> ast.Call | None:
     """Return the call if the statement runs `%%natslab proves`, else None; see `register.CellTransformer`."""
     if not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)):
         return None

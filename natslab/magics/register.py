@@ -16,15 +16,15 @@ from typing import TYPE_CHECKING, Any
 from IPython.core.magic import needs_local_scope, no_var_expand
 
 from natslab.magics import interrupts
-from natslab.magics.asserts import Explained
-from natslab.magics.proofs import LINE, Proofs
+from natslab.magics.asserts import AssertExplainer
+from natslab.magics.proofs import PROOF_LINE, ProofTransformer
 
 if TYPE_CHECKING:
     from natslab.magics.panel.comm_targets import CommTargets
 
-_NAMES = ("nats", "js", "natslab")
-_CELL = re.compile(r"%%(nats|natslab|js)(?![\w?])[^\S\n]?(.*)")
-_TICK = 200
+_MAGICS = ("nats", "js", "natslab")
+_CELL_MAGIC = re.compile(r"%%(nats|natslab|js)(?![\w?])[^\S\n]?(.*)")
+_TICK_MS = 200
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -42,7 +42,7 @@ def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None 
 
     All verbs and flags: %nats --help, %nats pub --help
     """
-    return _run("nats", line, cell, local_ns)
+    return _run_magic("nats", line, cell, local_ns)
 
 
 def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -60,10 +60,10 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
     after it is JavaScript, as without natslab.
     """
     if cell is not None and not line.strip() and _loaded is not None:
-        original = _loaded.before("cell", "js")
+        original = _loaded.original_magic("cell", "js")
         if original is not None:
             return original(line, cell)
-    return _run("js", line, cell, local_ns)
+    return _run_magic("js", line, cell, local_ns)
 
 
 def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -77,10 +77,10 @@ def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | No
 
     All verbs: %natslab --help
     """
-    return _run("natslab", line, cell, local_ns)
+    return _run_magic("natslab", line, cell, local_ns)
 
 
-def _run(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | None) -> Any:
+def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | None) -> Any:
     """Parse and run the command of the magic `name`, and return its result; an interrupt raises Cancelled."""
     from natslab.errors import Cancelled
 
@@ -92,19 +92,19 @@ def _run(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | N
             _loaded.connect()
             if local_ns is not None and local_ns is not _loaded.ip.user_ns:
                 names = ChainMap(dict(local_ns), _loaded.ip.user_ns)  # a function's locals come first
-        return parse(f"{name} {line}", _body(cell), names=names).run()
+        return parse(f"{name} {line}", _cell_body(cell), names=names).run()
     except Cancelled:
         raise
     except KeyboardInterrupt:  # before or after the command itself
         raise Cancelled() from None
 
 
-def _body(cell: str | None) -> str | None:
+def _cell_body(cell: str | None) -> str | None:
     """Return the cell body without the newline that IPython appends; None for a line magic."""
     return cell if cell is None else cell.removesuffix("\n")
 
 
-class Raw:
+class CellTransformer:
     """An input transformer that passes natslab's cell bodies on before IPython strips `>>>` and empty lines.
 
     An empty body becomes a newline, so that natslab's error appears instead of IPython's.
@@ -116,27 +116,27 @@ class Raw:
     def __call__(self, lines: list[str]) -> list[str]:
         """Return a natslab cell as a call of its magic (plus a proof's body); others unchanged."""
         first = next((i for i, text in enumerate(lines) if text.strip()), 0)
-        match = _CELL.fullmatch(lines[first].rstrip("\r\n")) if lines else None
+        match = _CELL_MAGIC.fullmatch(lines[first].rstrip("\r\n")) if lines else None
         if match is None or (match[1] == "js" and not match[2].strip()):
             return lines  # not a natslab cell: `%%js` alone is IPython's JavaScript
         body = "".join(lines[first + 1 :]).replace("\r\n", "\n") or "\n"  # a notebook saved on Windows
         call = f"get_ipython().run_cell_magic({match[1]!r}, {match[2].rstrip()!r}, {body!r})\n"
-        proves = match[1] == "natslab" and LINE.match(match[2]) is not None
+        proves = match[1] == "natslab" and PROOF_LINE.match(match[2]) is not None
         return [call, *lines[first + 1 :]] if proves else [call]  # a proof's body runs as cell code
 
 
-class ShowEach(ast.NodeTransformer):
+class DisplayTransformer(ast.NodeTransformer):
     """An AST transformer that displays the result of every natslab magic in a cell, not only the last."""
 
     def visit_Module(self, node: ast.Module) -> ast.Module:
         """Wrap the cell's magic calls in `display.show`, except a final one, and return the node."""
-        node.body = [*map(self._shown, node.body[:-1]), *(self._inside(n) for n in node.body[-1:])]
+        node.body = [*map(self._wrap, node.body[:-1]), *(self._wrap_blocks(n) for n in node.body[-1:])]
         return ast.fix_missing_locations(node)
 
-    def _shown(self, node: ast.stmt) -> ast.stmt:
+    def _wrap(self, node: ast.stmt) -> ast.stmt:
         """Return a magic call wrapped in `display.show`; any other statement with its blocks transformed."""
-        if not (isinstance(node, ast.Expr) and _is_ours(node.value)):
-            return self._inside(node)
+        if not (isinstance(node, ast.Expr) and _is_magic_call(node.value)):
+            return self._wrap_blocks(node)
         module = ast.Call(
             ast.Name("__import__", ast.Load()),
             [ast.Constant("natslab.magics.display")],
@@ -145,21 +145,21 @@ class ShowEach(ast.NodeTransformer):
         show = ast.Call(ast.Attribute(module, "show", ast.Load()), [node.value], [])
         return ast.copy_location(ast.Expr(show), node)
 
-    def _inside(self, node: ast.stmt) -> ast.stmt:
+    def _wrap_blocks(self, node: ast.stmt) -> ast.stmt:
         """Wrap the magic calls inside an `if`, `with` or `try` statement in place, and return it."""
         # Only blocks that run once: a loop could display a thousand results.
         if isinstance(node, (ast.If, ast.With, ast.AsyncWith, ast.Try)):
             for name in ("body", "orelse", "finalbody"):
                 block = getattr(node, name, None)
                 if block:
-                    setattr(node, name, [self._shown(n) for n in block])
+                    setattr(node, name, [self._wrap(n) for n in block])
         if isinstance(node, ast.Try):
             for handler in node.handlers:
-                handler.body = [self._shown(n) for n in handler.body]
+                handler.body = [self._wrap(n) for n in handler.body]
         return node
 
 
-def _is_ours(node: ast.expr) -> bool:
+def _is_magic_call(node: ast.expr) -> bool:
     """Return whether an expression is IPython's call of `%nats`, `%js` or `%natslab`, or of a `%%` form."""
     return (
         isinstance(node, ast.Call)
@@ -167,7 +167,7 @@ def _is_ours(node: ast.expr) -> bool:
         and node.func.attr in ("run_line_magic", "run_cell_magic")
         and bool(node.args)
         and isinstance(node.args[0], ast.Constant)
-        and node.args[0].value in _NAMES
+        and node.args[0].value in _MAGICS
     )
 
 
@@ -176,29 +176,29 @@ class Loaded:
 
     def __init__(self, ip: Any) -> None:
         self.ip = ip
-        self._show_text = ip.display_formatter.formatters["text/plain"].lookup_by_type(str)
-        self.raw = Raw()
-        self.each = ShowEach()
-        self.proofs = Proofs()
-        self.asserts = Explained()
-        self._before: dict[tuple[str, str], Any] = {}
+        self._str_formatter = ip.display_formatter.formatters["text/plain"].lookup_by_type(str)
+        self.cell_transformer = CellTransformer()
+        self.display_transformer = DisplayTransformer()
+        self.proofs = ProofTransformer()
+        self.asserts = AssertExplainer()
+        self._original_magics: dict[tuple[str, str], Any] = {}
         self._tick: Any = None
-        self._complete: Callable[..., Any] | None = None
-        self._door: CommTargets | None = None
-        self._interrupts: Callable[[], None] | None = None
+        self._matcher: Callable[..., Any] | None = None
+        self._comm_targets: CommTargets | None = None
+        self._restore_interrupts: Callable[[], None] | None = None
 
-    def take_on(self) -> None:
+    def install(self) -> None:
         """Register the magics, transformers, completer and comm targets, and start warming up natslab."""
         ip = self.ip
         for name, run in (("nats", nats), ("js", js), ("natslab", natslab)):
             for kind in ("line", "cell"):
                 # `find_magic`, not the table: IPython loads its own magics lazily and would overwrite ours.
-                self._before[kind, name] = ip.find_magic(name, kind)
+                self._original_magics[kind, name] = ip.find_magic(name, kind)
             ip.register_magic_function(needs_local_scope(no_var_expand(run)), "line_cell", name)
-        ip.input_transformers_cleanup.insert(0, self.raw)
-        ip.ast_transformers += self._trees()
-        ip.display_formatter.formatters["text/plain"].for_type(str, _without_secrets)
-        self._interrupts = interrupts.take_on(ip)
+        ip.input_transformers_cleanup.insert(0, self.cell_transformer)
+        ip.ast_transformers += self._ast_transformers()
+        ip.display_formatter.formatters["text/plain"].for_type(str, _print_redacted)
+        self._restore_interrupts = interrupts.install(ip)
         completer = getattr(ip, "Completer", None)
         if completer is not None and hasattr(completer, "custom_matchers"):
             from IPython.core.completer import context_matcher
@@ -207,45 +207,45 @@ class Loaded:
             def complete(context: Any) -> Any:
                 """Return natslab's completions for IPython, importing the commands on first use."""
                 import natslab.commands  # noqa: F401
-                from natslab.magics.editor.complete import matches
+                from natslab.magics.editor.complete import ipython_matcher
 
-                return matches(context)
+                return ipython_matcher(context)
 
-            self._complete = complete
+            self._matcher = complete
             completer.custom_matchers.append(complete)
         if getattr(ip, "kernel", None) is not None:
             self._start_tick()
-            self._open_door(ip.kernel)
+            self._register_comms(ip.kernel)
         from natslab.errors import NatslabError
         from natslab.servers.process.supervisor import supervisor
 
-        threading.Thread(target=self._warm, name="natslab warm", daemon=True).start()
+        threading.Thread(target=self._warm_up, name="natslab warm", daemon=True).start()
         try:
             supervisor()  # start it now, so that the first server need not wait for it
         except (OSError, NatslabError):
             return  # the first `up` reports the error
 
-    def _trees(self) -> list[ast.NodeTransformer]:
+    def _ast_transformers(self) -> list[ast.NodeTransformer]:
         """Return the AST transformers in order; a proof's body must be wrapped before the others run."""
-        return [self.proofs, self.each, self.asserts]
+        return [self.proofs, self.display_transformer, self.asserts]
 
     def _start_tick(self) -> None:
         """Start a periodic no-op callback that wakes the kernel's loop, so that interrupts get through."""
         from tornado.ioloop import PeriodicCallback
 
         # Without it an interrupt does not reach a cell that awaits (measured with ipykernel 7).
-        self._tick = PeriodicCallback(lambda: None, _TICK)
+        self._tick = PeriodicCallback(lambda: None, _TICK_MS)
         self._tick.start()
 
-    def _open_door(self, kernel: Any) -> None:
+    def _register_comms(self, kernel: Any) -> None:
         """Register the workbench's comm targets, if the kernel supports comms."""
         if hasattr(kernel, "comm_manager"):
             from natslab.magics.panel.comm_targets import CommTargets
 
-            self._door = CommTargets(kernel, act)
-            self._door.open()
+            self._comm_targets = CommTargets(kernel, run_action)
+            self._comm_targets.open()
 
-    def _warm(self) -> None:
+    def _warm_up(self) -> None:
         """Import and prepare what the first commands need, and rejoin a class; errors are ignored."""
         with contextlib.suppress(Exception):  # the first command reports any error
             # natslab may also be used without a magic, as `natslab.Lab.up()`.
@@ -267,46 +267,49 @@ class Loaded:
         # Every thread imports the package before its submodules; different orders can deadlock.
         import natslab.commands  # noqa: F401
         from natslab import frontend
-        from natslab.magics.waiting import Waiting
+        from natslab.magics.waiting import ProgressLine
         from natslab.session import DEFAULT_SESSION
 
         if _loaded is self:
             DEFAULT_SESSION.namespace = lambda: self.ip.user_ns
             DEFAULT_SESSION.cells = lambda: list(self.ip.history_manager.input_hist_raw)
-            targets = self._door
-            run_command = targets.act if targets is not None else act
+            targets = self._comm_targets
+            run_command = targets.run_action if targets is not None else run_action
             dock = targets.dock if targets is not None else None
-            progress = Waiting(self.ip)
+            progress = ProgressLine(self.ip)
             frontend.use(
                 frontend.Frontend(
-                    run_command=run_command, dock=dock, show_progress=progress, is_interactive=progress.person
+                    run_command=run_command,
+                    dock=dock,
+                    show_progress=progress,
+                    is_interactive=progress.is_interactive,
                 )
             )
 
-    def before(self, kind: str, name: str) -> Any:
+    def original_magic(self, kind: str, name: str) -> Any:
         """Return the "line" or "cell" magic that had this name before natslab; None if there was none."""
-        return self._before.get((kind, name))
+        return self._original_magics.get((kind, name))
 
-    def take_back(self) -> None:
+    def uninstall(self) -> None:
         """Undo `install` and `connect`, restoring the shell's previous magics and hooks."""
         ip = self.ip
         magics = ip.magics_manager.magics
-        for (kind, name), original in self._before.items():
+        for (kind, name), original in self._original_magics.items():
             if original is None:
                 magics[kind].pop(name, None)
             else:
                 magics[kind][name] = original
-        installed: list[tuple[list[Any], Any]] = [(ip.input_transformers_cleanup, self.raw)]
-        installed += [(ip.ast_transformers, transformer) for transformer in self._trees()]
+        installed: list[tuple[list[Any], Any]] = [(ip.input_transformers_cleanup, self.cell_transformer)]
+        installed += [(ip.ast_transformers, transformer) for transformer in self._ast_transformers()]
         for transformers, transformer in installed:
             if transformer in transformers:
                 transformers.remove(transformer)
         matchers = getattr(getattr(ip, "Completer", None), "custom_matchers", [])
-        if self._complete in matchers:
-            matchers.remove(self._complete)
-        ip.display_formatter.formatters["text/plain"].for_type(str, self._show_text)
-        if self._interrupts is not None:
-            self._interrupts()
+        if self._matcher in matchers:
+            matchers.remove(self._matcher)
+        ip.display_formatter.formatters["text/plain"].for_type(str, self._str_formatter)
+        if self._restore_interrupts is not None:
+            self._restore_interrupts()
         if self._tick is not None:
             self._tick.stop()
         from natslab import frontend
@@ -314,11 +317,11 @@ class Loaded:
 
         DEFAULT_SESSION.namespace, DEFAULT_SESSION.cells = None, list
         frontend.use(None)
-        if self._door is not None:
-            self._door.close()
+        if self._comm_targets is not None:
+            self._comm_targets.close()
 
 
-def _without_secrets(text: str, printer: Any, cycle: bool) -> None:
+def _print_redacted(text: str, printer: Any, cycle: bool) -> None:
     """Print a string's repr with registered secrets masked, as IPython's formatter for `str`.
 
     A notebook stores each cell's value, and `lab.url` or `lab.login` would put a password there.
@@ -337,20 +340,20 @@ def load(ip: Any) -> None:
     if _loaded is not None:
         if _loaded.ip is ip:
             return
-        _loaded.take_back()
+        _loaded.uninstall()
     _loaded = Loaded(ip)
-    _loaded.take_on()
+    _loaded.install()
 
 
 def unload(ip: Any) -> None:
     """Uninstall natslab from the shell, for `%unload_ext natslab`. A running lab keeps running."""
     global _loaded
     if _loaded is not None:
-        _loaded.take_back()
+        _loaded.uninstall()
         _loaded = None
 
 
-def act(command: str) -> Any:
+def run_action(command: str) -> Any:
     """Run the command behind a button, without evaluating `{=expr}`, and return its result."""
     from natslab._util.text import ESCAPED_BRACE
     from natslab.commands import parse

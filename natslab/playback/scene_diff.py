@@ -28,7 +28,7 @@ class Deltas:
     def __init__(self, *, controls: bool = True, bounded: bool = True) -> None:
         self._controls = controls
         self._bounded = bounded
-        self.forget()
+        self.reset()
 
     def forget(self) -> None:
         """Forget what the renderer has, so that the next frame is a full scene."""

@@ -84,7 +84,7 @@ class Frames:
 
     def heard(self, message: dict[str, Any]) -> None:
         """Queue a renderer's message for handling on natslab's loop; callable from any thread."""
-        loop().post(self._heard, message)
+        loop().post(self._handle, message)
 
     def look(self, n: int, key: str = "") -> None:
         """Pause at event `n`, highlight the mark `key`, and have the renderers scroll into view."""
@@ -213,7 +213,7 @@ class Frames:
                 self._player.tape.listen(self._awake.set),
                 self._cursor.listen(lambda: loop().post(self._awake.set)),
             ]
-            self._task = loop().spawn(self._pump())
+            self._task = loop().spawn(self._send_loop())
             _drawing += 1
             self._watched(1)
 
@@ -231,7 +231,7 @@ class Frames:
 
     def _forget(self) -> None:
         """Make the next frame a full scene, followed by the timeline."""
-        self._deltas.forget()
+        self._deltas.reset()
         self._track_sent = (0.0, -1)
 
     async def _pump(self) -> None:

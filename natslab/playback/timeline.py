@@ -26,7 +26,7 @@ class Track:
         self._beats: list[list[float]] = []  # n, t of deliveries, acks, drops and RAFT activity
         self._signs: list[dict[str, Any]] = []
         self._states: dict[str, str] = {}  # state of each server
-        self._wires: dict[tuple[str, str], str] = {}  # state of each link
+        self._links: dict[tuple[str, str], str] = {}  # state of each link
         self._changed: list[tuple[str, str]] = []  # links of the newest sign
         self._leads: dict[str, list[dict[str, Any]]] = {}  # group -> bands
         self._t1 = 0.0
@@ -108,11 +108,11 @@ class Track:
     def _wire(self, event: Link) -> None:
         """Add a sign for a link that was cut, held, delayed or healed; simultaneous changes share one."""
         pair = (event.a, event.b)
-        before = self._wires.get(pair, "open")
+        before = self._links.get(pair, "open")
         if event.state == "removed":
-            self._wires.pop(pair, None)
+            self._links.pop(pair, None)
             return
-        self._wires[pair] = event.state
+        self._links[pair] = event.state
         if event.state == before:
             return
         glyph = _WIRES[event.state]

@@ -74,5 +74,5 @@ class Stage(anywidget.AnyWidget):
         """Stop sending frames and close the comm."""
         frames = getattr(self, "frames", None)
         if frames is not None:
-            frames.end()
+            frames.close()
         super().close()

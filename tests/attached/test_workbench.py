@@ -73,7 +73,7 @@ def test_the_panel_is_bounded_begins_with_troubles_and_asks_nothing(shop, hub):
 def test_clicks_and_docked_views_keep_to_their_nats(shop, hub, snapshot):
     def docked(attached):
         comm = Comm()
-        hub.opened_view(comm, {"content": {"data": {"view": "overview", "attached": attached}}})
+        hub.open_view(comm, {"content": {"data": {"view": "overview", "attached": attached}}})
         comm.wait("fresh")
         comm.say(op="hello")
         assert comm.wait("scene")["scene"]["lab"] == (attached or "lab")

@@ -71,4 +71,4 @@ def test_an_open_view_goes_there_and_without_one_the_card_shows_it(names: dict[s
     finally:
         frames.heard({"op": "mode", "mode": "live"})
         frames.heard({"op": "select", "key": ""})
-        frames.end()
+        frames.close()

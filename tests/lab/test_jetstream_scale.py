@@ -77,7 +77,7 @@ def test_many_messages_and_consumers(
     assert lab.view("stream", name).state.streams[name].messages == messages
 
     for stage in stages:
-        stage.end()
+        stage.close()
     took = time.monotonic() - begun
     for view, sent in frames.items():
         scenes = [f for f in sent if f["op"] in ("scene", "delta")]

@@ -59,7 +59,7 @@ def test_a_click_on_a_picture_acts_without_magics(lab: Lab) -> None:
     frames.heard({"op": "act", "key": "srv/n1", "i": 0})
     wait("said")
     assert lab.server("n1").state == "down"
-    frames.end()
+    frames.close()
 
 
 def test_one_lab_per_kernel(lab: Lab) -> None:

@@ -71,7 +71,9 @@ def a_hub() -> PanelSession:
 def opened(hub: PanelSession, client: str = "page", session: str = "tab", watch: bool = True) -> Comm:
     """Connect a new fake panel to the session, and return its comm."""
     comm = Comm()
-    hub.opened(comm, {"header": {"session": session}, "content": {"data": {"version": 1, "client": client}}})
+    hub.open_panel(
+        comm, {"header": {"session": session}, "content": {"data": {"version": 1, "client": client}}}
+    )
     if watch:
         comm.say(op="watch", on=True, hz=2)
     return comm

@@ -6,12 +6,12 @@ import ast
 
 import pytest
 
-from natslab.magics.asserts import Explained
+from natslab.magics.asserts import AssertExplainer
 from tests.kit.wording import mentions
 
 
 def failed(cell: str) -> str:
-    tree = Explained().visit(ast.parse(cell))
+    tree = AssertExplainer().visit(ast.parse(cell))
     with pytest.raises(AssertionError) as e:
         exec(compile(tree, "cell", "exec"), {})
     return str(e.value).partition(" If a cell above")[0]

@@ -11,7 +11,7 @@ from IPython.core.interactiveshell import InteractiveShell
 from natslab.commands import parse
 from natslab.lab import Lab
 from natslab.magics import register
-from natslab.magics.editor.complete import complete, fragment, line_of
+from natslab.magics.editor.complete import complete, split_last_word, split_magic
 from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
 
@@ -129,9 +129,9 @@ def test_completion_of_aliases_choices_and_files() -> None:
 
 
 def test_escaped_space_stays_in_the_word() -> None:
-    assert fragment(r"pub my\ sub") == ("pub ", "my sub")
+    assert split_last_word(r"pub my\ sub") == ("pub ", "my sub")
 
 
 def test_unfinished_magic_name_is_left_to_ipython() -> None:
-    assert line_of("%nats", "%nats", 0) == ("", "")
-    assert line_of("%nats ", "%nats ", 0) == ("nats", "")
+    assert split_magic("%nats", "%nats", 0) == ("", "")
+    assert split_magic("%nats ", "%nats ", 0) == ("nats", "")

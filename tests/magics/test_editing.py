@@ -80,7 +80,7 @@ def test_columns_are_the_browsers() -> None:
     ],
 )
 def test_spans_are_the_words_that_the_shell_would_see(text: str) -> None:
-    found = lines.spans(text)
+    found = lines.word_spans(text)
     assert [word for word, _, _ in found] == shell_words.split(text)
     for _, a, b in found:
         assert text[a:b].strip() == text[a:b] != ""

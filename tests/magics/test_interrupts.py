@@ -22,7 +22,7 @@ class Interrupted:
 @pytest.fixture
 def ip() -> Iterator[Any]:
     ip = ipython()
-    take_back = interrupts.take_on(ip)
+    take_back = interrupts.install(ip)
     yield ip
     take_back()
     assert ip.showtraceback.__func__ is InteractiveShell.showtraceback

@@ -115,7 +115,7 @@ def test_javascript_stays_javascript(shell: Shell) -> None:
 
 def test_unloading_gives_it_back(shell: Shell) -> None:
     magics = shell.ip.magics_manager.magics
-    before = register._loaded.before("cell", "js") if register._loaded is not None else None
+    before = register._loaded.original_magic("cell", "js") if register._loaded is not None else None
     assert before is not None
     shell.run("%unload_ext natslab")
     try:

@@ -337,7 +337,7 @@ def test_a_view_is_asked_for_beside_the_notebook_that_ran_the_line(hub: PanelSes
 def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2", watch=False)
     here.wait("state")
-    frontend.use(frontend.Frontend(run_command=hub.act))
+    frontend.use(frontend.Frontend(run_command=hub.run_action))
     try:
         with natslab.Lab.up() as lab:
             began = here.wait("state", lambda m: m["lab"])["lab"]["started"]
@@ -381,7 +381,7 @@ def marks_of(one: Any) -> Iterator[dict[str, Any]]:
 
 def docked(hub: PanelSession, view: str, *of: str) -> Comm:
     comm = Comm()
-    hub.opened_view(comm, {"content": {"data": {"view": view, "of": list(of)}}})
+    hub.open_view(comm, {"content": {"data": {"view": view, "of": list(of)}}})
     return comm
 
 
@@ -413,7 +413,7 @@ def test_a_docked_view_shows_its_lab_and_the_next_one(hub: PanelSession) -> None
 def test_the_same_place_of_a_page_that_was_loaded_again_is_one(hub: PanelSession, lab: Lab) -> None:
     for client in ("page", "page", "other"):
         comm = Comm()
-        hub.opened_view(comm, {"content": {"data": {"view": "routing", "of": [], "client": client}}})
+        hub.open_view(comm, {"content": {"data": {"view": "routing", "of": [], "client": client}}})
         comm.wait("fresh")
         comm.say(op="hello")
         comm.wait("scene")
@@ -423,7 +423,7 @@ def test_the_same_place_of_a_page_that_was_loaded_again_is_one(hub: PanelSession
 def test_a_page_may_say_on_another_comm_that_a_view_is_closed(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub, "page")
     comm = Comm()
-    hub.opened_view(comm, {"content": {"data": {"view": "routing", "of": ["a.>"], "client": "page"}}})
+    hub.open_view(comm, {"content": {"data": {"view": "routing", "of": ["a.>"], "client": "page"}}})
     comm.wait("fresh")
     comm.say(op="hello")
     comm.wait("scene")
@@ -444,7 +444,9 @@ def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.Mo
         kernel.get_parent.return_value = {"header": {"session": session}}
         came: list[Comm] = []
         if comes:
-            later = threading.Timer(0.3, lambda: came.append(opened(targets.hub(), session, session, False)))
+            later = threading.Timer(
+                0.3, lambda: came.append(opened(targets.panel_session(), session, session, False))
+            )
             later.start()
         done = targets.dock(view, "right")
         if comes:
@@ -456,7 +458,7 @@ def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.Mo
     assert asked("opened", comes=True)
     targets.open()
     assert asked("all at once", comes=True)
-    monkeypatch.setattr(comm_targets, "SOON", 0.2)
+    monkeypatch.setattr(comm_targets, "CONNECT_WAIT", 0.2)
     targets.open()
     assert not asked("another front end", comes=False)
     targets.close()

@@ -163,7 +163,7 @@ def test_windows_line_ends(shell: Shell) -> None:
 
 def test_what_a_button_runs_holds_no_python(shell: Shell) -> None:
     shell.run("hit = []\nh = %nats sub act")
-    register.act("nats pub act '{=hit.append(1)}'")
+    register.run_action("nats pub act '{=hit.append(1)}'")
     shell.ip.user_ns["h"].wait(2, count=1)
     assert shell.ip.user_ns["hit"] == []
     assert shell.ip.user_ns["h"].messages[0].text == "{=hit.append(1)}"

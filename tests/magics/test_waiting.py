@@ -7,14 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from natslab.magics.waiting import Waiting
+from natslab.magics.waiting import ProgressLine
 
 
 def test_on_a_terminal_it_goes_again(monkeypatch: pytest.MonkeyPatch) -> None:
     out = io.StringIO()
     monkeypatch.setattr(out, "isatty", lambda: True, raising=False)
     monkeypatch.setattr("sys.stderr", out)
-    tell = Waiting(SimpleNamespace())
+    tell = ProgressLine(SimpleNamespace())
     tell("Waiting: for n3.")
     tell("Waiting.")
     tell("")
@@ -23,7 +23,7 @@ def test_on_a_terminal_it_goes_again(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_nothing_in_a_file(capsys: pytest.CaptureFixture[str]) -> None:
-    Waiting(SimpleNamespace())("Waiting.")
+    ProgressLine(SimpleNamespace())("Waiting.")
     assert capsys.readouterr() == ("", "")
 
 
@@ -37,7 +37,7 @@ def test_in_a_notebook(monkeypatch: pytest.MonkeyPatch, asked: bool) -> None:
 
     monkeypatch.setattr("IPython.display.display", show)
     monkeypatch.setattr("IPython.display.update_display", show)
-    tell = Waiting(SimpleNamespace(kernel=SimpleNamespace(_allow_stdin=asked)))
+    tell = ProgressLine(SimpleNamespace(kernel=SimpleNamespace(_allow_stdin=asked)))
     for said in ("one", "two", "", "three", ""):
         tell(said)
     assert [said for _, said in shown] == (["one", "two", "", "three", ""] if asked else [])

@@ -113,7 +113,7 @@ def test_watchers_are_counted_from_the_first_hello_to_the_last_bye(open_stage):
     browser.send("bye", stage="unknown")
     browser.send("bye", stage="second")
     assert changes == [1]
-    browser.frames.end()
+    browser.frames.close()
     browser.wait_for(lambda: changes == [1, -1])
     assert browser.view.stages == 0
 

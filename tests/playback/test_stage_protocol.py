@@ -38,7 +38,7 @@ class Wire:
             self.over = frame["cursor"]["over"]
 
     def close(self) -> None:
-        self.frames.end()
+        self.frames.close()
         self.tape.close()
 
 
@@ -88,7 +88,7 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
     monkeypatch.setattr(stage_protocol, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(stage_protocol, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": clock.sleep}))
     yield clock
-    clock.frames.end()
+    clock.frames.close()
     wait_for(lambda: not clock.frames.open)
     clock.tape.close()
 
@@ -140,7 +140,7 @@ def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., f
             assert ("top" in scene) is (narrow and known)
         assert player.at().width == WIDTH, "the room is one person's, and not of the state"
         assert player.scene().width == WIDTH
-        frames.end()
+        frames.close()
     tape.close()
 
 
@@ -174,7 +174,7 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
     del got[:]
     frames.heard({"op": "hello", "stage": "phone"})
     assert width() == WIDTH and frames.open
-    frames.end()
+    frames.close()
     tape.close()
 
 
@@ -210,7 +210,7 @@ def test_a_stage_without_a_lab_has_no_buttons(wait_for: Callable[..., float]) ->
         frames.heard({"op": "hello"})
         wait_for(lambda got=got: got)
         assert bool(got[0]["scene"]["controls"]) is there
-        frames.end()
+        frames.close()
     tape.close()
 
 
@@ -248,7 +248,7 @@ def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
     wait_for(lambda: any(f["op"] == "said" for f in said))
     broken[0] = False
     wait_for(lambda: any(f["op"] == "scene" for f in said))
-    frames.end()
+    frames.close()
     tape.close()
 
 

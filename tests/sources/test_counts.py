@@ -40,7 +40,7 @@ class Wall:
 
     def close(self) -> None:
         for frames in self.frames:
-            loop().post(frames.end)
+            loop().post(frames.close)
 
 
 @pytest.fixture

@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 _LINE = re.compile(r"^\s*(?:[\w.,\s()\[\]]+=\s*)?%{1,2}(nats|natslab|js)(?:\s+(.*))?$", re.DOTALL)
 _SCRIPT = re.compile(r"^\s*%%nats\s+script\b")
 _BUDGET = 0.1  # seconds
-_LOOKED_AT = 2000  # the newest events, which are searched for subjects
-_MOST = 200
+_RECENT_EVENTS = 2000  # the newest events, which are searched for subjects
+_MAX_CANDIDATES = 200
 
-Found = tuple[str, str]  # the word, and its description
+Candidate = tuple[str, str]  # the word, and its description
 
 
-class Kept(Protocol):
+class JetStreamNames(Protocol):
     """A source of the stream and consumer names in the account that a command addresses."""
 
     def streams(self) -> list[str]:
@@ -36,16 +36,16 @@ class Kept(Protocol):
         """Return the names of a stream's consumers."""
 
 
-def matches(context: Any) -> dict[str, Any]:
+def ipython_matcher(context: Any) -> dict[str, Any]:
     """Return IPython's matcher result with the candidates for the word at the cursor."""
     from IPython.core.completer import SimpleCompletion
 
     line = context.line_with_cursor[: context.cursor_position]
-    magic, text = line_of(line, context.full_text, context.cursor_line)
+    magic, text = split_magic(line, context.full_text, context.cursor_line)
     if not magic:
         return {"completions": [], "suppress": False}
     candidates, exclusive = complete(magic, text)
-    typed = fragment(text)[1]
+    typed = split_last_word(text)[1]
     token = context.token
     skip = len(typed) - len(token) if typed.endswith(token) else 0
     completions = [
@@ -56,7 +56,7 @@ def matches(context: Any) -> dict[str, Any]:
     return {"completions": completions, "suppress": exclusive or bool(completions), "ordered": True}
 
 
-def line_of(line: str, cell: str, number: int) -> tuple[str, str]:
+def split_magic(line: str, cell: str, number: int) -> tuple[str, str]:
     """Return the magic's name and the command text of `line`, or ("", "") if it is not a natslab command.
 
     `line` ends at the cursor and is line `number` of `cell`, which may be a `%%nats script`.
@@ -75,7 +75,7 @@ def line_of(line: str, cell: str, number: int) -> tuple[str, str]:
     return "", ""
 
 
-def fragment(text: str) -> tuple[str, str]:
+def split_last_word(text: str) -> tuple[str, str]:
     """Return the text before the last word, and that word as typed so far, without quotes."""
     start, quote, i = 0, "", 0
     word: list[str] = []
@@ -99,7 +99,7 @@ def fragment(text: str) -> tuple[str, str]:
     return text[:start], "".join(word)
 
 
-def complete(magic: str, text: str, source: Kept | None = None) -> tuple[list[Found], bool]:
+def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tuple[list[Candidate], bool]:
     """Return the candidates for the last word of `text`, and whether other completers should be suppressed.
 
     `magic` is "nats", "js" or "natslab". `source` supplies JetStream names if there is no lab, as in a
@@ -112,7 +112,7 @@ def complete(magic: str, text: str, source: Kept | None = None) -> tuple[list[Fo
     from natslab.commands.common.flags import File
     from natslab.errors import CommandError
 
-    before, typed = fragment(text)
+    before, typed = split_last_word(text)
     try:
         words = shell_words.split(before)
     except CommandError:
@@ -125,7 +125,7 @@ def complete(magic: str, text: str, source: Kept | None = None) -> tuple[list[Fo
         if open_option is not None:
             open_option = None
         elif word.startswith("-") and word != "-":
-            option = _option(command, groups, word.partition("=")[0])
+            option = _find_option(command, groups, word.partition("=")[0])
             if option is not None and not option.is_flag and "=" not in word:
                 open_option = option
         elif isinstance(command, trees.Group):
@@ -138,37 +138,39 @@ def complete(magic: str, text: str, source: Kept | None = None) -> tuple[list[Fo
             given.append(word)
     if open_option is None and typed.startswith("--") and "=" in typed:
         flag, _, value = typed.partition("=")
-        open_option = _option(command, groups, flag)
+        open_option = _find_option(command, groups, flag)
         if open_option is None or open_option.is_flag:
             return [], False
-        return [(f"{flag}={w}", k) for w, k in _values(open_option, value, groups, given, source)], False
+        return [
+            (f"{flag}={w}", k) for w, k in _option_values(open_option, value, groups, given, source)
+        ], False
     if open_option is not None:
-        return list(_values(open_option, typed, groups, given, source)), not isinstance(
+        return list(_option_values(open_option, typed, groups, given, source)), not isinstance(
             open_option.type, File
         )
     if typed.startswith("-"):
         return _flags(command, groups, typed), True
     if isinstance(command, trees.Group):
-        return list(_verbs(command, typed)), True
+        return list(_subcommands(command, typed)), True
     arguments = [p for p in command.params if isinstance(p, click.Argument)]
     position = len(given)
     if not arguments or (position >= len(arguments) and arguments[-1].nargs != -1):
         return [], True
     argument = arguments[min(position, len(arguments) - 1)]
     if isinstance(argument.type, click.Choice):
-        return _starting([(str(c), argument.name or "") for c in argument.type.choices], typed), True
+        return _with_prefix([(str(c), argument.name or "") for c in argument.type.choices], typed), True
     if isinstance(argument.type, File):
         return [], False
-    names = _names(command.name or "", argument.name or "", _group(groups), given, source)
-    return list(_starting(names, typed)), True
+    names = _names(command.name or "", argument.name or "", _group_name(groups), given, source)
+    return list(_with_prefix(names, typed)), True
 
 
-def _group(groups: list[Group]) -> str:
+def _group_name(groups: list[Group]) -> str:
     """Return the name of the innermost command group; "" if there is none."""
     return (groups[-1].name or "") if groups else ""
 
 
-def _option(command: Group | Verb, groups: list[Group], flag: str) -> click.Option | None:
+def _find_option(command: Group | Verb, groups: list[Group], flag: str) -> click.Option | None:
     """Return the option `flag` of a command or of its enclosing groups; None if it is unknown."""
     import click
 
@@ -179,7 +181,7 @@ def _option(command: Group | Verb, groups: list[Group], flag: str) -> click.Opti
     return None
 
 
-def _verbs(group: Group, typed: str) -> Iterator[Found]:
+def _subcommands(group: Group, typed: str) -> Iterator[Candidate]:
     """Yield (name or alias, short help) for the group's commands, and "help", that start with `typed`."""
     group.names()  # loads all commands of the group
     for name, command in group.commands.items():
@@ -193,7 +195,7 @@ def _verbs(group: Group, typed: str) -> Iterator[Found]:
         yield "help", "what a verb does"
 
 
-def _flags(command: Group | Verb, groups: list[Group], typed: str) -> list[Found]:
+def _flags(command: Group | Verb, groups: list[Group], typed: str) -> list[Candidate]:
     """Return (flag, help) for the visible long flags of a command and its groups that start with `typed`."""
     import click
 
@@ -209,23 +211,25 @@ def _flags(command: Group | Verb, groups: list[Group], typed: str) -> list[Found
     return list(flags.items())
 
 
-def _values(
-    option: click.Option, typed: str, groups: list[Group], given: list[str], source: Kept | None
-) -> Iterable[Found]:
+def _option_values(
+    option: click.Option, typed: str, groups: list[Group], given: list[str], source: JetStreamNames | None
+) -> Iterable[Candidate]:
     """Return the candidates for an option's value that start with `typed`: its choices, or existing names."""
     import click
 
     if isinstance(option.type, click.Choice):
-        return _starting([(str(c), option.name or "") for c in option.type.choices], typed)
-    return _starting(_names("", option.name or "", _group(groups), given, source), typed)
+        return _with_prefix([(str(c), option.name or "") for c in option.type.choices], typed)
+    return _with_prefix(_names("", option.name or "", _group_name(groups), given, source), typed)
 
 
-def _starting(candidates: Iterable[Found], typed: str) -> list[Found]:
+def _with_prefix(candidates: Iterable[Candidate], typed: str) -> list[Candidate]:
     """Return the first _MAX_CANDIDATES candidates that start with `typed`."""
-    return [(word, kind) for word, kind in candidates if word.startswith(typed)][:_MOST]
+    return [(word, kind) for word, kind in candidates if word.startswith(typed)][:_MAX_CANDIDATES]
 
 
-def _names(command: str, param: str, group: str, given: list[str], source: Kept | None) -> Iterable[Found]:
+def _names(
+    command: str, param: str, group: str, given: list[str], source: JetStreamNames | None
+) -> Iterable[Candidate]:
     """Return the existing names (servers, streams, subjects, ...) that fit the argument or option `param`.
 
     `command` and `group` locate the parameter, and `given` are the arguments before it. `source` supplies
@@ -238,13 +242,13 @@ def _names(command: str, param: str, group: str, given: list[str], source: Kept 
 
     if param == "name" and command in ("view", "picture"):
         return [(name, "view") for name in views.names()]
-    if param == "context" or (command, param, group) in _CONTEXT:
+    if param == "context" or (command, param, group) in _CONTEXT_PARAMS_IN:
         return [(name, "context") for name in stored_context.list_names()]
     if (command, group) == ("use", "natslab"):
         attached = [(DEFAULT_SESSION.attached.name, "attached, not ours")] if DEFAULT_SESSION.attached else []
         return [("lab", "the lab"), *attached] if DEFAULT_SESSION.lab else attached
     if (remote := DEFAULT_SESSION.remote) is not None:
-        source = _Reported(remote.survey.round)
+        source = _AttachedNames(remote.survey.round)
     is_jetstream = group in ("stream", "consumer", "kv", "object", "counter") or param in (
         "stream",
         "consumer",
@@ -252,12 +256,16 @@ def _names(command: str, param: str, group: str, given: list[str], source: Kept 
     try:
         lab = DEFAULT_SESSION.require_lab()
     except LabError:
-        return (_kept(source, param, group, given) or []) if is_jetstream and source is not None else []
+        return (
+            (_jetstream_names(source, param, group, given) or [])
+            if is_jetstream and source is not None
+            else []
+        )
     if param in ("preferred", "peer") and given:
         return [(name, "replica") for name in _peers(lab, given[0])]
     if param in ("servers", "isolate"):
-        return [*_ends(lab, given), *_roles(lab)]
-    if param in _SERVER or (command, param, group) in _SERVER_TOO:
+        return [*_link_ends(lab, given), *_roles(lab)]
+    if param in _SERVER_PARAMS or (command, param, group) in _SERVER_PARAMS_IN:
         servers = [(name, f"server, {s.state}") for name, s in lab.fleet.servers.items()]
         return [*servers, *_roles(lab)] if group == "natslab" else servers
     if param == "cluster":
@@ -265,7 +273,7 @@ def _names(command: str, param: str, group: str, given: list[str], source: Kept 
     if param in ("account", "filter_account"):
         return [(name, "account") for name in _ACCOUNTS]
     if param == "group" and group == "request":
-        return [(name, "RAFT group") for name in _groups(lab)]
+        return [(name, "RAFT group") for name in _raft_groups(lab)]
     if param in ("as_name", "connection_name"):
         return [(name, "client") for name in sorted(lab.hub.clients)]
     if param == "ids":
@@ -275,28 +283,34 @@ def _names(command: str, param: str, group: str, given: list[str], source: Kept 
     if param == "seq":
         return [(str(n), "held") for s, c, n in sorted(lab.held) if [s, c] == given[:2]]
     if param == "queue":
-        return [(name, "queue group") for name in _on_tape(lab, "queue")]
+        return [(name, "queue group") for name in _recent_values(lab, "queue")]
     if is_jetstream:
-        names = _kept(_InLab(lab), param, group, given)
+        names = _jetstream_names(_LabNames(lab), param, group, given)
         if names is not None:
             return names
     if param in ("subject", "subjects", "of", "ignore_subject", "reply", "source", "dest"):
         wildcards = command in ("subscribe", "reply", "mappings", "")
-        return [(s, "subject") for s in _on_tape(lab, "subject") if wildcards or not _WILD.search(s)]
+        return [
+            (s, "subject") for s in _recent_values(lab, "subject") if wildcards or not _WILDCARD.search(s)
+        ]
     return []
 
 
 #: Parameters that name a server: in any command, and as (command, parameter, group) in only one.
-_SERVER = {"server", "on", "preferred", "peer", "host", "server_name", "leader"}
-_SERVER_TOO = {("peer-remove", "name", "cluster"), ("reload", "id", "config"), ("", "name", "request")}
-_CONTEXT = {("attach", "target", "natslab"), ("doctor", "target", "natslab"), ("", "system", "natslab")}
+_SERVER_PARAMS = {"server", "on", "preferred", "peer", "host", "server_name", "leader"}
+_SERVER_PARAMS_IN = {("peer-remove", "name", "cluster"), ("reload", "id", "config"), ("", "name", "request")}
+_CONTEXT_PARAMS_IN = {
+    ("attach", "target", "natslab"),
+    ("doctor", "target", "natslab"),
+    ("", "system", "natslab"),
+}
 _ACCOUNTS = ("A", "LAB", "SYS")
 
-_STREAM = {"stream", "mirror", "origins", "source"}
-_KEPT_IN = {"kv": "KV_", "object": "OBJ_"}
+_STREAM_PARAMS = {"stream", "mirror", "origins", "source"}
+_BUCKET_PREFIXES = {"kv": "KV_", "object": "OBJ_"}
 
 
-class _InLab:
+class _LabNames:
     """A lab's JetStream names, from server monitoring, so that completion leaves no trace in the account."""
 
     def __init__(self, lab: Any) -> None:
@@ -304,42 +318,44 @@ class _InLab:
 
     def streams(self) -> list[str]:
         """Query the servers, and return the sorted names of the learner's streams."""
-        return list(_streams(self._lab))
+        return list(_consumers_by_stream(self._lab))
 
     def consumers(self, stream: str) -> list[str]:
         """Query the servers, and return the sorted names of a stream's consumers."""
-        return _streams(self._lab).get(stream, [])
+        return _consumers_by_stream(self._lab).get(stream, [])
 
 
-class _Reported:
+class _AttachedNames:
     """An attached NATS's JetStream names, from its last poll; completion sends it no request."""
 
     def __init__(self, snapshot: Round) -> None:
-        self._now = snapshot
+        self._snapshot = snapshot
 
     def streams(self) -> list[str]:
         """Return the names of the streams in the last poll that commands can reach."""
-        return [key.stream for key in self._own(self._now.streams)]
+        return [key.stream for key in self._reachable(self._snapshot.streams)]
 
     def consumers(self, stream: str) -> list[str]:
         """Return the names of a stream's consumers in the last poll."""
-        return [key.consumer for key in self._own(self._now.consumers) if key.stream == stream]
+        return [key.consumer for key in self._reachable(self._snapshot.consumers) if key.stream == stream]
 
-    def _own(self, keys: Iterable[Key]) -> list[Key]:
+    def _reachable(self, keys: Iterable[Key]) -> list[Key]:
         """Return the sorted keys in the commands' account and domain, except names that contain `{=`."""
-        home = self._now.account, self._now.domain
+        home = self._snapshot.account, self._snapshot.domain
         return sorted(k for k in keys if (k.account, k.domain) == home and "{=" not in k.stream + k.consumer)
 
 
-def _kept(source: Kept, param: str, group: str, given: list[str]) -> Iterable[Found] | None:
+def _jetstream_names(
+    source: JetStreamNames, param: str, group: str, given: list[str]
+) -> Iterable[Candidate] | None:
     """Return the streams, consumers or buckets that fit the parameter `param`.
 
     Returns [] if it takes a new name or other free text, and None if it is some other parameter.
     """
-    if param == "bucket" and group in _KEPT_IN:
-        prefix = _KEPT_IN[group]
+    if param == "bucket" and group in _BUCKET_PREFIXES:
+        prefix = _BUCKET_PREFIXES[group]
         return [(n.removeprefix(prefix), "bucket") for n in source.streams() if n.startswith(prefix)]
-    if param in _STREAM:
+    if param in _STREAM_PARAMS:
         return [(n, "stream") for n in source.streams() if not n.startswith(("KV_", "OBJ_"))]
     if param in ("consumer", "consumers") and given:
         return [(n, "consumer") for n in source.consumers(given[0])]
@@ -351,16 +367,16 @@ def _kept(source: Kept, param: str, group: str, given: list[str]) -> Iterable[Fo
     return None
 
 
-def _streams(lab: Any) -> dict[str, list[str]]:
+def _consumers_by_stream(lab: Any) -> dict[str, list[str]]:
     """Query the servers, and return the learner's streams in name order, each with its consumers' names."""
     consumers: dict[str, list[str]] = {}
-    for _, stream in _stored(lab):
+    for _, stream in _query_streams(lab):
         names = {c["name"] for c in stream.get("consumer_detail") or []}
         consumers[stream["name"]] = sorted(names | set(consumers.get(stream["name"], ())))
     return dict(sorted(consumers.items()))
 
 
-def _ends(lab: Any, given: list[str]) -> list[Found]:
+def _link_ends(lab: Any, given: list[str]) -> list[Candidate]:
     """Return the clusters and servers that have a link; if one is `given`, those linked to it."""
     clusters = lab.fleet.topology.clusters
     first = set(clusters.get(given[0], (given[0],))) if given else set()
@@ -377,12 +393,12 @@ def _ends(lab: Any, given: list[str]) -> list[Found]:
     return [*((name, "cluster") for name in leaving if name not in lab.fleet.servers), *servers]
 
 
-def _roles(lab: Any) -> list[Found]:
+def _roles(lab: Any) -> list[Candidate]:
     """Return server selectors such as meta and leader(STREAM) as candidates; [] for a single server."""
     if len(lab.fleet.servers) < 2:
         return []
     roles = [("meta", "the meta leader")] if lab.fleet.topology.clusters else []
-    for stream, consumers in _streams(lab).items():
+    for stream, consumers in _consumers_by_stream(lab).items():
         roles += [(f"{role}({stream})", f"{role} of the stream") for role in ("leader", "follower")]
         roles += [(f"leader({stream},{name})", "leader of the consumer") for name in consumers]
     return roles
@@ -390,19 +406,19 @@ def _roles(lab: Any) -> list[Found]:
 
 def _peers(lab: Any, stream: str) -> list[str]:
     """Query the servers, and return the names of those that have a replica of `stream`."""
-    return sorted({server for server, info in _stored(lab) if info["name"] == stream})
+    return sorted({server for server, info in _query_streams(lab) if info["name"] == stream})
 
 
-def _groups(lab: Any) -> list[str]:
+def _raft_groups(lab: Any) -> list[str]:
     """Query the servers, and return the sorted names of the meta, stream and consumer RAFT groups."""
     groups = {"_meta_"}
-    for _, stream in _stored(lab):
+    for _, stream in _query_streams(lab):
         groups.add(str(stream.get("stream_raft_group", "")))
         groups |= {str(g.get("raft_group", "")) for g in stream.get("consumer_raft_groups") or []}
     return sorted(groups - {""})
 
 
-def _stored(lab: Any) -> list[tuple[str, dict[str, Any]]]:
+def _query_streams(lab: Any) -> list[tuple[str, dict[str, Any]]]:
     """Return (server, jsz stream entry) for the learner's streams, from the servers that reply in time."""
     from natslab.loop import run
 
@@ -422,10 +438,10 @@ def _stored(lab: Any) -> list[tuple[str, dict[str, Any]]]:
     return replicas
 
 
-_WILD = re.compile(r"(^|\.)[*>](\.|$)")
+_WILDCARD = re.compile(r"(^|\.)[*>](\.|$)")
 
 
-def _on_tape(lab: Any, field: str) -> list[str]:
+def _recent_values(lab: Any, field: str) -> list[str]:
     """Return the distinct values of `field` ("subject" or "queue") in recent events, newest first.
 
     Inboxes and natslab's own subjects are left out.
@@ -433,7 +449,7 @@ def _on_tape(lab: Any, field: str) -> list[str]:
     deadline = time.monotonic() + _BUDGET
     head = lab.tape.head
     seen: dict[str, None] = {}
-    for event in reversed(lab.tape.between(max(0, head - _LOOKED_AT), head)):
+    for event in reversed(lab.tape.between(max(0, head - _RECENT_EVENTS), head)):
         if time.monotonic() > deadline:
             break
         kind = type(event).__name__

@@ -18,16 +18,16 @@ from natslab.commands.common.registry import Group, Verb
 from natslab.commands.common.shell_words import proves_claim
 from natslab.errors import CommandError, NatslabError
 from natslab.magics.editor.complete import complete as candidates
-from natslab.magics.editor.complete import line_of
+from natslab.magics.editor.complete import split_magic
 
-LINES = 200  # lines of one cell that are checked
-LONGEST = 10_000  # characters
-_ANY = re.compile(r"^(\s*(?:[\w.,\s()\[\]]+=\s*)?)(%{1,2})(natslab|nats|js)(?=\s|$)")
+MAX_LINES = 200  # lines of one cell that are checked
+MAX_LINE_LENGTH = 10_000  # characters
+_MAGIC = re.compile(r"^(\s*(?:[\w.,\s()\[\]]+=\s*)?)(%{1,2})(natslab|nats|js)(?=\s|$)")
 
 Span = tuple[str, int, int]  # a word without its quotes, and its start and end index
 
 
-def spans(text: str) -> list[Span]:
+def word_spans(text: str) -> list[Span]:
     """Split a command like `shell_words.split`, and return (word, start, end); the last quote may be open."""
     words: list[Span] = []
     word: list[str] | None = None
@@ -64,31 +64,31 @@ def spans(text: str) -> list[Span]:
     return words
 
 
-def lines(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
+def find_commands(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
     """Yield (line number, start index, magic name, command text, cell body or None) for a cell's commands."""
     rows = cell.split("\n")
     first = next((i for i, row in enumerate(rows) if row.strip()), 0)
-    match = _ANY.match(rows[first]) if rows else None
+    match = _MAGIC.match(rows[first]) if rows else None
     if match is not None and match[2] == "%%" and not match[1].strip():
         text = rows[first][match.end() :]
         body = "\n".join(rows[first + 1 :])
         if match[3] == "js" and not text.strip():
             return  # IPython's JavaScript
         if match[3] != "natslab" and text.split()[:1] == ["script"]:
-            yield from _script(rows, first + 1)
+            yield from _script_commands(rows, first + 1)
             return
         yield first, match.end(), match[3], text, body
         if proves_claim(f"{match[3]} {text}") is None:
             return  # the body of `%%natslab proves` is ordinary cell code
-    for i, row in enumerate(rows[:LINES]):
-        match = _ANY.match(row)
+    for i, row in enumerate(rows[:MAX_LINES]):
+        match = _MAGIC.match(row)
         if match is not None and match[2] == "%":
             yield i, match.end(), match[3], row[match.end() :], None
 
 
-def _script(rows: list[str], first: int) -> Iterator[tuple[int, int, str, str, str | None]]:
+def _script_commands(rows: list[str], first: int) -> Iterator[tuple[int, int, str, str, str | None]]:
     """Yield the commands of a `%%nats script` body from row `first` on, as `find_commands` does."""
-    for i, row in enumerate(rows[first : first + LINES], first):
+    for i, row in enumerate(rows[first : first + MAX_LINES], first):
         text = row.lstrip()
         start = len(row) - len(text)
         if not text or text.startswith("#") or text.rstrip().endswith("\\"):
@@ -108,13 +108,13 @@ def check(cell: str) -> list[dict[str, Any]]:
     """
     load_all()
     errors = []
-    for number, start, magic, text, body in lines(cell):
-        if not text.strip() or len(text) > LONGEST:
+    for number, start, magic, text, body in find_commands(cell):
+        if not text.strip() or len(text) > MAX_LINE_LENGTH:
             continue
         try:
             trees.parse_command(f"{magic} {text}", python=False, has_body=body is not None)
         except CommandError as e:
-            span = _place(text, e.word)
+            span = _find_word(text, e.word)
             if span is None:
                 continue
             row = cell.split("\n")[number]
@@ -132,11 +132,11 @@ def check(cell: str) -> list[dict[str, Any]]:
     return errors
 
 
-def _place(text: str, word: str) -> tuple[int, int] | None:
+def _find_word(text: str, word: str) -> tuple[int, int] | None:
     """Return the start and end index of `word` in a command; None if it is empty, absent or has `{=`."""
     if not word or "{=" in word:
         return None
-    for token, start, end in spans(text):
+    for token, start, end in word_spans(text):
         if token == word or (word.startswith("-") and token.partition("=")[0] == word):
             return start, end
     return None
@@ -144,22 +144,22 @@ def _place(text: str, word: str) -> tuple[int, int] | None:
 
 def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
     """Return the help for the command or flag at a position in a cell; None for other text."""
-    for line, start, magic, text, _ in lines(cell):
+    for line, start, magic, text, _ in find_commands(cell):
         if line != number:
             continue
         row = cell.split("\n")[number]
         index = _index(row, column)
         if index < start:
             begin = row.rfind("%", 0, start) + 1 if "%" in row[:start] else start
-            return _shown(row, trees_root(magic), [], begin, start) if begin <= index else None
-        command: Group | Verb = trees_root(magic)
+            return _command_help(row, root_group(magic), [], begin, start) if begin <= index else None
+        command: Group | Verb = root_group(magic)
         path: list[Group] = []
-        for word, first, last in spans(text):
+        for word, first, last in word_spans(text):
             at_cursor = start + first <= index < start + last
             if word.startswith("-") and word != "-":
-                option = _option([command, *reversed(path)], word.partition("=")[0])
+                option = _find_option([command, *reversed(path)], word.partition("=")[0])
                 if at_cursor:
-                    return None if option is None else _flag(row, option, start + first, start + last)
+                    return None if option is None else _flag_help(row, option, start + first, start + last)
             elif isinstance(command, Group):
                 subcommand = command.find(word)
                 if subcommand is None:
@@ -167,19 +167,19 @@ def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
                 path.append(command)
                 command = subcommand
                 if at_cursor:
-                    return _shown(row, command, path, start + first, start + last)
+                    return _command_help(row, command, path, start + first, start + last)
             if start + first > index:
                 return None
     return None
 
 
-def trees_root(magic: str) -> Group:
+def root_group(magic: str) -> Group:
     """Return the root command group of a magic, with all commands loaded."""
     load_all()
     return trees.ROOTS[magic]
 
 
-def _option(commands: list[Group | Verb], flag: str) -> click.Option | None:
+def _find_option(commands: list[Group | Verb], flag: str) -> click.Option | None:
     """Return the first option `flag` among these commands; None if it is unknown."""
     for command in commands:
         for param in command.params:
@@ -188,7 +188,7 @@ def _option(commands: list[Group | Verb], flag: str) -> click.Option | None:
     return None
 
 
-def _flag(row: str, option: click.Option, start: int, end: int) -> dict[str, Any]:
+def _flag_help(row: str, option: click.Option, start: int, end: int) -> dict[str, Any]:
     """Return the editor's help for the option at the indexes `start` to `end` of `row`."""
     metavar = "" if option.is_flag else f" {option.make_metavar(click.Context(click.Command('')))}"
     return {
@@ -201,7 +201,7 @@ def _flag(row: str, option: click.Option, start: int, end: int) -> dict[str, Any
     }
 
 
-def _shown(row: str, command: Group | Verb, path: list[Group], start: int, end: int) -> dict[str, Any]:
+def _command_help(row: str, command: Group | Verb, path: list[Group], start: int, end: int) -> dict[str, Any]:
     """Return the editor's help for the command or group at the indexes `start` to `end` of `row`."""
     full_name = " ".join([*(group.name or "" for group in path), command.name or ""])
     usage, description = f"%{full_name} VERB …", command.help or ""
@@ -225,19 +225,19 @@ def complete(cell: str, number: int, column: int) -> dict[str, Any]:
     rows = cell.split("\n")
     row = rows[number] if number < len(rows) else ""
     index = _index(row, column)
-    magic, text = line_of(row[:index], cell, number)
+    magic, text = split_magic(row[:index], cell, number)
     if not magic:
         return {"items": [], "from": column}
     matches, _ = candidates(magic, text)
     return {
         "items": [{"text": word, "says": description.partition("\n")[0]} for word, description in matches],
-        "from": _column(row, index - len(_unfinished(text))),
+        "from": _column(row, index - len(_partial_word(text))),
     }
 
 
-def _unfinished(text: str) -> str:
+def _partial_word(text: str) -> str:
     """Return the last word as typed so far, without its opening quote; "" after a space."""
-    last = spans(text)[-1:]
+    last = word_spans(text)[-1:]
     if not last or last[0][2] < len(text):
         return ""
     raw = text[last[0][1] :]

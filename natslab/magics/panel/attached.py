@@ -7,30 +7,33 @@ from typing import Any
 
 from natslab.attached import Attached
 from natslab.magics.panel import snapshot
-from natslab.magics.panel.snapshot import Rows, cut, name
+from natslab.magics.panel.snapshot import Rows, limit_rows, safe_name
 from natslab.sources.diagnosis.reports import Entry, Key, Round
 from natslab.tape.overview import Node, Overview
 from natslab.views.overview.words import headline
 
-STREAMS, CONSUMERS = 30, 90  # consumers of all streams together, so that a snapshot stays within 64 KB
-FINDINGS = 5
+MAX_STREAMS, MAX_CONSUMERS = (
+    30,
+    90,
+)  # consumers of all streams together, so that a snapshot stays within 64 KB
+MAX_FINDINGS = 5
 
 
-class AttachedFacts:
+class AttachedPanel:
     """Builds the panel's data for an attached NATS, without sending requests. Runs on natslab's loop."""
 
     def __init__(self, attached: Attached) -> None:
-        self.there = attached
-        self._made: tuple[Round, Overview, dict[str, Any]] | None = None
+        self.attached = attached
+        self._cache: tuple[Round, Overview, dict[str, Any]] | None = None
 
     def snapshot(self) -> dict[str, Any]:
         """Return all of the panel's data as JSON values; the rows are cached until the next poll."""
-        attached, poll, overview = self.there, self.there.survey.round, self.there.survey.overview
-        if self._made is None or self._made[0] is not poll or self._made[1] is not overview:
-            self._made = poll, overview, _reported(poll, overview)
+        attached, poll, overview = self.attached, self.attached.survey.round, self.attached.survey.overview
+        if self._cache is None or self._cache[0] is not poll or self._cache[1] is not overview:
+            self._cache = poll, overview, _poll_data(poll, overview)
         return {
-            **self._made[2],
-            "lab": {**snapshot.place(attached), "watched": True, "mode": attached.tape.cursor.mode},
+            **self._cache[2],
+            "lab": {**snapshot.target_row(attached), "watched": True, "mode": attached.tape.cursor.mode},
             "every": attached.survey.every,
             "views": snapshot.view_rows(attached),
             "jobs": snapshot.job_rows(attached),
@@ -38,20 +41,24 @@ class AttachedFacts:
 
     def info(self, stream: str, consumer: str = "") -> Mapping[str, Any] | None:
         """Return the leader's info on a stream or its consumer, named as in the panel; None if unknown."""
-        poll = self.there.survey.round
-        key = next((key for key in poll.streams if _called(poll, key) == stream), None)
+        poll = self.attached.survey.round
+        key = next((key for key in poll.streams if _stream_label(poll, key) == stream), None)
         entry = key and (
             poll.consumers.get(key._replace(consumer=consumer)) if consumer else poll.streams[key]
         )
         return entry.info if entry else None
 
 
-def _reported(poll: Round, overview: Overview) -> dict[str, Any]:
+def _poll_data(poll: Round, overview: Overview) -> dict[str, Any]:
     """Return the panel's data that depends on a poll: verdict, servers, streams, buckets and clients."""
     troubles, nodes = overview.troubles, overview.servers
     flagged = {finding.name for finding in overview.findings}
     findings = (
-        {"name": name(finding.name), "kind": name(finding.kind), "sentence": name(finding.sentence, 300)}
+        {
+            "name": safe_name(finding.name),
+            "kind": safe_name(finding.kind),
+            "sentence": safe_name(finding.sentence, 300),
+        }
         for finding in troubles
     )
     return {
@@ -59,23 +66,23 @@ def _reported(poll: Round, overview: Overview) -> dict[str, Any]:
             "sentence": headline(overview),
             "complete": overview.complete,
             "all_servers": overview.all_servers,
-            "troubles": cut(findings, FINDINGS, len(troubles)),
-            "gaps": [name(gap, 300) for gap in overview.gaps[:FINDINGS]],
+            "troubles": limit_rows(findings, MAX_FINDINGS, len(troubles)),
+            "gaps": [safe_name(gap, 300) for gap in overview.gaps[:MAX_FINDINGS]],
             "seen": sorted(poll.seen),
         },
-        "servers": cut((_server(poll, node) for node in nodes), snapshot.SERVERS, len(nodes)),
-        **_kept(poll, flagged),
-        "clients": _clients(poll, flagged),
+        "servers": limit_rows((_server_row(poll, node) for node in nodes), snapshot.MAX_SERVERS, len(nodes)),
+        **_jetstream_rows(poll, flagged),
+        "clients": _client_rows(poll, flagged),
         "silent": {"all": not any(node.up for node in nodes), "since": []},
     }
 
 
-def _server(poll: Round, node: Node) -> dict[str, Any]:
+def _server_row(poll: Round, node: Node) -> dict[str, Any]:
     """Return the panel's row for a server; memory is in MB."""
     row: dict[str, Any] = {
-        "name": name(node.name),
+        "name": safe_name(node.name),
         "state": "up" if node.up else "down",
-        "version": name(node.version, 20),
+        "version": safe_name(node.version, 20),
         "meta": False,
         "in": 0,
         "out": 0,
@@ -87,20 +94,20 @@ def _server(poll: Round, node: Node) -> dict[str, Any]:
     return row
 
 
-def _elsewhere(poll: Round, key: Key) -> str:
+def _location(poll: Round, key: Key) -> str:
     """Return a stream's "account/domain"; "" if those are the ones in which commands run."""
     if (key.account, key.domain) == (poll.account, poll.domain):
         return ""
     return "/".join(filter(None, (key.account, key.domain)))
 
 
-def _called(poll: Round, key: Key) -> str:
+def _stream_label(poll: Round, key: Key) -> str:
     """Return a stream's name in the panel, with its account and domain if commands run elsewhere."""
-    location = _elsewhere(poll, key)
-    return name(f"{key.stream} ({location})" if location else key.stream)
+    location = _location(poll, key)
+    return safe_name(f"{key.stream} ({location})" if location else key.stream)
 
 
-def _kept(poll: Round, flagged: set[str]) -> dict[str, Rows]:
+def _jetstream_rows(poll: Round, flagged: set[str]) -> dict[str, Rows]:
     """Return the "streams" and "buckets" rows; `flagged` names come first, so that they are not cut off."""
     consumers: dict[Key, list[Key]] = {}
     for key in sorted(poll.consumers, key=lambda key: (key.consumer not in flagged, key)):
@@ -109,18 +116,18 @@ def _kept(poll: Round, flagged: set[str]) -> dict[str, Rows]:
     def sort_key(key: Key) -> tuple[bool, bool, Key]:
         """Return the key that sorts flagged streams first, then those of the commands' account."""
         names = [key.stream, *(consumer.consumer for consumer in consumers.get(key, [])[:1])]
-        return flagged.isdisjoint(names), bool(_elsewhere(poll, key)), key
+        return flagged.isdisjoint(names), bool(_location(poll, key)), key
 
     def leadership(key: Key, entry: Entry) -> dict[str, Any]:
         """Return a row's fields about its leader and replicas."""
         peers = entry.get("cluster.replicas") or []
         return {
-            "leader": name(entry.server),
+            "leader": safe_name(entry.server),
             "domain": "",
             "current": 1 + sum(bool(peer.get("current")) for peer in peers),
             "reach": 1 + sum(not peer.get("offline") for peer in peers),
             "mute": False,
-            "elsewhere": bool(_elsewhere(poll, key)),
+            "elsewhere": bool(_location(poll, key)),
         }
 
     def stream_row(key: Key) -> dict[str, Any]:
@@ -130,32 +137,34 @@ def _kept(poll: Round, flagged: set[str]) -> dict[str, Rows]:
             snapshot.consumer_row(k.consumer, poll.consumers[k].info, leadership(k, poll.consumers[k]))
             for k in consumer_keys
         )
-        limit = min(snapshot.CONSUMERS, CONSUMERS // min(STREAMS, len(streams)))
+        limit = min(snapshot.MAX_CONSUMERS, MAX_CONSUMERS // min(MAX_STREAMS, len(streams)))
         total = max(len(consumer_keys), entry.get("state.consumer_count"))
         return snapshot.stream_row(
-            _called(poll, key), entry.info, leadership(key, entry), cut(rows, limit, total)
+            _stream_label(poll, key), entry.info, leadership(key, entry), limit_rows(rows, limit, total)
         )
 
     def bucket_row(key: Key) -> dict[str, Any]:
         return snapshot.bucket_row(
-            _called(poll, key), poll.streams[key].info, leadership(key, poll.streams[key])
+            _stream_label(poll, key), poll.streams[key].info, leadership(key, poll.streams[key])
         )
 
     keys = sorted(poll.streams, key=sort_key)
     streams = [key for key in keys if not snapshot.is_bucket(key.stream)]
     buckets = [key for key in keys if snapshot.is_bucket(key.stream)]
     return {
-        "streams": cut(map(stream_row, streams), STREAMS, len(streams)),
-        "buckets": cut(map(bucket_row, buckets), STREAMS, len(buckets)),
+        "streams": limit_rows(map(stream_row, streams), MAX_STREAMS, len(streams)),
+        "buckets": limit_rows(map(bucket_row, buckets), MAX_STREAMS, len(buckets)),
     }
 
 
-def _clients(poll: Round, flagged: set[str]) -> Rows:
+def _client_rows(poll: Round, flagged: set[str]) -> Rows:
     """Return the rows of the connections; those with `flagged` names come first."""
     labels = {
         key: str(connection.get("name") or connection.get("ip") or "?")
         for key, connection in poll.connections.items()
     }
     keys = sorted(labels, key=lambda key: (labels[key] not in flagged, labels[key], key))
-    rows = (snapshot.client_row(labels[key], key[0], poll.connections[key].info, own=False) for key in keys)
-    return cut(rows, snapshot.CLIENTS, len(keys))
+    rows = (
+        snapshot.client_row(labels[key], key[0], poll.connections[key].info, managed=False) for key in keys
+    )
+    return limit_rows(rows, snapshot.MAX_CLIENTS, len(keys))

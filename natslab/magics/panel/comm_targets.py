@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from natslab.magics.panel.session import PanelSession
 
 PANEL, VIEW, HELLO = "natslab", "natslab.view", "natslab.hello"
-SOON = 3.0  # seconds in which a page connects after the hello, or after it was opened
+CONNECT_WAIT = 3.0  # seconds in which a page connects after the hello, or after it was opened
 
 
 class CommTargets:
@@ -30,17 +30,17 @@ class CommTargets:
     def __init__(self, kernel: Any, run: Callable[[str], object]) -> None:
         self._kernel = kernel
         self._run = run
-        self._hub: PanelSession | None = None
-        self._making = threading.Lock()
-        self._greeted = float("-inf")
-        self._asked: dict[str, float] = {}  # when each page's cells first asked to dock a view
-        self._targets = {PANEL: self._panel, VIEW: self._view}
+        self._panels: PanelSession | None = None
+        self._lock = threading.Lock()
+        self._hello_at = float("-inf")
+        self._first_dock_at: dict[str, float] = {}  # when each page's cells first asked to dock a view
+        self._targets = {PANEL: self._on_panel_comm, VIEW: self._on_view_comm}
 
     def open(self) -> None:
         """Register the comm targets, and send the hello that makes waiting panels connect."""
         for name, target in self._targets.items():
             self._kernel.comm_manager.register_target(name, target)
-        self._greeted = time.monotonic()
+        self._hello_at = time.monotonic()
         # Send on an unopened comm: a page without the workbench would complain about a comm_open.
         with contextlib.suppress(Exception):  # there is no frontend
             self._kernel.send_response(self._kernel.iopub_socket, "comm_msg", {"comm_id": HELLO, "data": {}})
@@ -50,12 +50,12 @@ class CommTargets:
         for name, target in self._targets.items():
             with contextlib.suppress(KeyError):
                 self._kernel.comm_manager.unregister_target(name, target)
-        if self._hub is not None:
-            self._hub.close()
+        if self._panels is not None:
+            self._panels.close()
 
-    def act(self, command: str) -> object:
+    def run_action(self, command: str) -> object:
         """Run the command behind a click in a view, report it to any panels, and return its result."""
-        return self._run(command) if self._hub is None else self._hub.act(command)
+        return self._run(command) if self._panels is None else self._panels.run_action(command)
 
     def dock(self, view: Any, side: str) -> bool:
         """Ask the page of the running cell to dock a view, and return whether that page has a workbench.
@@ -64,35 +64,35 @@ class CommTargets:
         """
         from natslab import frontend
 
-        session = self._session()
-        since = max(self._greeted, self._asked.setdefault(session, time.monotonic()))
-        while self._hub is None or not self._hub.dock(view, side, session):
+        session = self._page_session()
+        since = max(self._hello_at, self._first_dock_at.setdefault(session, time.monotonic()))
+        while self._panels is None or not self._panels.dock(view, side, session):
             # A cell may run right after the notebook opens, before the page has connected.
-            if time.monotonic() - since > SOON or not frontend.is_interactive():
+            if time.monotonic() - since > CONNECT_WAIT or not frontend.is_interactive():
                 return False
             time.sleep(0.02)
         return True
 
-    def _session(self) -> str:
+    def _page_session(self) -> str:
         """Return the Jupyter session id of the page whose cell is running; "" if unknown."""
         with contextlib.suppress(Exception):
             return str(self._kernel.get_parent("shell")["header"]["session"])
         return ""
 
-    def hub(self) -> PanelSession:
+    def panel_session(self) -> PanelSession:
         """Return the `PanelSession`, creating it on first use."""
         import natslab.commands  # noqa: F401  (the package before what is in it, as all threads do)
         from natslab.magics.panel.session import PanelSession
 
-        with self._making:
-            if self._hub is None:
-                self._hub = PanelSession(self._run)
-            return self._hub
+        with self._lock:
+            if self._panels is None:
+                self._panels = PanelSession(self._run)
+            return self._panels
 
-    def _panel(self, comm: Any, message: Any) -> None:
+    def _on_panel_comm(self, comm: Any, message: Any) -> None:
         """Hand a newly opened panel comm to the `PanelSession`."""
-        self.hub().opened(comm, message)
+        self.panel_session().open_panel(comm, message)
 
-    def _view(self, comm: Any, message: Any) -> None:
+    def _on_view_comm(self, comm: Any, message: Any) -> None:
         """Hand the newly opened comm of a docked view to the `PanelSession`."""
-        self.hub().opened_view(comm, message)
+        self.panel_session().open_view(comm, message)

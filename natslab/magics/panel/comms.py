@@ -6,7 +6,7 @@ import contextlib
 from typing import Any
 
 
-def stay_off_the_shell(comm: Any) -> None:
+def use_subshell(comm: Any) -> None:
     """Patch a comm so that its messages pass while a cell is running.
 
     Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a running
@@ -16,7 +16,7 @@ def stay_off_the_shell(comm: Any) -> None:
         comm._reply_subshell_for = lambda data, default: default
 
 
-def let_go(comm: Any) -> None:
+def discard_comm(comm: Any) -> None:
     """Unregister a comm whose other end is gone, without sending a close message."""
     from comm import get_comm_manager
 
@@ -25,7 +25,7 @@ def let_go(comm: Any) -> None:
         get_comm_manager().unregister_comm(comm)
 
 
-def data_of(message: Any) -> dict[str, Any]:
+def comm_data(message: Any) -> dict[str, Any]:
     """Return the untrusted data of a comm message; {} if it is not a dict."""
     data = message.get("content", {}).get("data")
     return data if isinstance(data, dict) else {}

@@ -21,68 +21,68 @@ from natslab.drawing.svg import STATIC
 from natslab.errors import LabError, NatslabError
 from natslab.lab import Lab
 from natslab.loop import loop
-from natslab.magics.panel.comms import data_of, let_go
+from natslab.magics.panel.comms import comm_data, discard_comm
 from natslab.playback.html_page import stylesheet
 from natslab.playback.stage_protocol import Frames
 from natslab.session import DEFAULT_SESSION
 
 
-class Docked:
+class DockedView:
     """One view docked beside a notebook. Runs on natslab's loop; comm callbacks come from other threads."""
 
     def __init__(
         self,
         comm: Any,
         view: str,
-        of: tuple[str, ...],
+        filters: tuple[str, ...],
         attached: str,
         client: str,
-        on_end: Callable[[Docked], None],
+        on_end: Callable[[DockedView], None],
     ) -> None:
-        self.key = (client, view, *of)
+        self.key = (client, view, *filters)
         self._comm = comm
         self._view = view
-        self._of = of
+        self._filters = filters
         self._attached = attached  # the attached NATS's name; "" for the lab
         self._on_end = on_end
         self._lab: Lab | Attached | None = None
-        self._frames: Frames | None = None
-        self._sent = False
-        self._said = ""
-        comm.on_msg(lambda m: self._heard(data_of(m)))
+        self._sender: Frames | None = None
+        self._renderer_sent = False
+        self._last_error = ""
+        comm.on_msg(lambda m: self._heard(comm_data(m)))
         comm.on_close(lambda m: loop().post(self.end))
 
-    def _heard(self, message: dict[str, Any]) -> None:
+    def _on_message(self, message: dict[str, Any]) -> None:
         """Pass a renderer's message to the frame sender, if there is one."""
-        sender = self._frames
+        sender = self._sender
         if sender is not None:
             sender.heard(message)
 
-    def follow(self) -> None:
+    def update_target(self) -> None:
         """Switch to the view of the current lab or attached NATS, if that has changed.
 
         If there is none, the last picture stays; without a picture, the reason is sent instead.
         """
         try:
-            lab = self._shown()
+            lab = self._target()
             if lab is self._lab:
                 return
-            view = lab.view(self._view, *self._of)
+            view = lab.view(self._view, *self._filters)
         except NatslabError as e:
-            if self._frames is None and e.what != self._said:
-                self._said = e.what
+            if self._sender is None and e.what != self._last_error:
+                self._last_error = e.what
                 self._send({"op": "sorry", "what": e.what, "hint": e.hint})
             return
-        self._leave()
-        self._lab, self._said = lab, ""
-        if not self._sent:
-            self._sent = True
+        self._stop_frames()
+        self._lab, self._last_error = lab, ""
+        if not self._renderer_sent:
+            self._renderer_sent = True
             esm = (STATIC / "stage.js").read_text(encoding="utf-8")
             self._send({"op": "stage", "esm": esm, "css": stylesheet()})
         self._send({"op": "fresh"})
-        self._frames = view.frames(self._send)
+        self._sender = view.frames(self._send)
 
-    def _shown(self) -> Lab | Attached:
+    def _target(self) -> Lab | Attached:
         """Return the lab or the attached NATS that this view is for. Raises LabError if it is gone."""
         if not self._attached:
             with DEFAULT_SESSION.pinned(None):
@@ -91,16 +91,16 @@ class Docked:
             raise LabError(f"{self._attached} is not attached.", "Attach it again: %natslab attach")
         return attached
 
-    def _leave(self) -> None:
+    def _stop_frames(self) -> None:
         """Stop and drop the frame sender, if any."""
-        if self._frames is not None:
-            self._frames.end()
-            self._frames = None
+        if self._sender is not None:
+            self._sender.close()
+            self._sender = None
 
     def end(self) -> None:
         """Clean up when the view or its page is gone: stop sending, drop the comm, call `on_end`."""
-        self._leave()
-        let_go(self._comm)
+        self._stop_frames()
+        discard_comm(self._comm)
         self._lab = None
         self._on_end(self)
 

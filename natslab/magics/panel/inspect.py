@@ -6,25 +6,25 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from natslab.commands.common.results import one_line
-from natslab.magics.panel.attached import AttachedFacts
-from natslab.magics.panel.snapshot import Facts as Known
+from natslab.magics.panel.attached import AttachedPanel
+from natslab.magics.panel.snapshot import LabPanel as Known
 
-_VARZ = (
+_VARZ_KEYS = (
     "version", "start", "port", "mem", "cpu", "connections", "total_connections", "subscriptions",
     "in_client_msgs", "out_client_msgs", "in_client_bytes", "out_client_bytes", "slow_consumers",
     "stalled_clients", "stale_connections", "max_payload", "max_connections", "routes", "leafnodes",
 )  # fmt: skip
-_CONN = (
+_CONNZ_KEYS = (
     "cid", "start", "last_activity", "rtt", "lang", "version", "authorized_user", "in_msgs", "out_msgs",
     "in_bytes", "out_bytes", "pending_bytes", "stalls",
 )  # fmt: skip
-_MOST = 60
+_MAX_FIELDS = 60
 _UNSET: tuple[object, ...] = (None, "", [], {}, -1, False, 0)
 
-Facts = list[list[str]]  # [name, formatted value] pairs
+Fields = list[list[str]]  # [name, formatted value] pairs
 
 
-def inspect(panel: Known | AttachedFacts, kind: str, name: str, parent: str = "") -> Facts:
+def inspect_entity(panel: Known | AttachedPanel, kind: str, name: str, parent: str = "") -> Fields:
     """Return [field, value] pairs for a server, stream, consumer or client; [] if it is unknown.
 
     `parent` is a consumer's stream or a client's server; a client's `name` is its cid. The field names are
@@ -32,7 +32,7 @@ def inspect(panel: Known | AttachedFacts, kind: str, name: str, parent: str = ""
     """
     reports = panel.lab.monitor.heard if isinstance(panel, Known) else {}
     if kind == "server" and name in reports:
-        return list(_facts(reports[name].varz, _VARZ))
+        return list(_fields(reports[name].varz, _VARZ_KEYS))
     if kind == "client" and parent in reports:
         for connection in reports[parent].connections:
             if str(connection.get("cid")) == name:
@@ -40,18 +40,18 @@ def inspect(panel: Known | AttachedFacts, kind: str, name: str, parent: str = ""
                     str(sub.get("subject", "")) for sub in connection.get("subscriptions_list_detail") or []
                 )
                 return [
-                    *_facts(connection, _CONN),
+                    *_fields(connection, _CONNZ_KEYS),
                     *(["subscribes to", one_line(s, 120)] for s in subjects[:20]),
                 ]
     if kind == "stream" and (info := panel.info(name)) is not None:
-        return [*_facts(info.get("config") or {}), *_facts(info.get("state") or {})]
+        return [*_fields(info.get("config") or {}), *_fields(info.get("state") or {})]
     if kind == "consumer" and (info := panel.info(parent, name)) is not None:
         state = {key: value for key, value in info.items() if key not in ("config", "name", "ts")}
-        return [*_facts(info.get("config") or {}), *_facts(state)]
+        return [*_fields(info.get("config") or {}), *_fields(state)]
     return []
 
 
-def _facts(data: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[list[str]]:
+def _fields(data: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[list[str]]:
     """Yield [name, formatted value] for `keys`, or without any for all non-default fields."""
     count = 0
     for key in keys or data:
@@ -59,17 +59,19 @@ def _facts(data: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[list
         if key == "metadata" or (not keys and value in _UNSET) or value is None:
             continue
         count += 1
-        if count > _MOST:
+        if count > _MAX_FIELDS:
             return
-        yield [one_line(key, 60), _said(key, value)]
+        yield [one_line(key, 60), _format_value(key, value)]
 
 
-def _said(key: str, value: Any) -> str:
+def _format_value(key: str, value: Any) -> str:
     """Format a report's value on one line: durations in seconds, booleans as yes or no, collections cut."""
     if isinstance(value, Mapping):
-        return ", ".join(f"{one_line(str(k), 60)} {_said('', v)}" for k, v in list(value.items())[:8])
+        return ", ".join(f"{one_line(str(k), 60)} {_format_value('', v)}" for k, v in list(value.items())[:8])
     if isinstance(value, list):
-        return ", ".join(_said("", element) for element in value[:12]) + (" …" if len(value) > 12 else "")
+        return ", ".join(_format_value("", element) for element in value[:12]) + (
+            " …" if len(value) > 12 else ""
+        )
     if key in ("ack_wait", "max_age", "duplicate_window", "inactive_threshold") and isinstance(value, int):
         return f"{value / 1e9:g} s"
     if isinstance(value, bool):

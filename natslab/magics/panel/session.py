@@ -34,18 +34,18 @@ from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
 from natslab.magics.editor import lines
 from natslab.magics.panel import snapshot
-from natslab.magics.panel.attached import AttachedFacts
-from natslab.magics.panel.comms import data_of, let_go, stay_off_the_shell
-from natslab.magics.panel.docked import Docked
-from natslab.magics.panel.inspect import inspect
+from natslab.magics.panel.attached import AttachedPanel
+from natslab.magics.panel.comms import comm_data, discard_comm, use_subshell
+from natslab.magics.panel.docked import DockedView
+from natslab.magics.panel.inspect import inspect_entity
 from natslab.session import DEFAULT_SESSION
 
 VERSION = 1
-HERTZ = 2.0  # snapshots per second
-SHARE = 0.1  # the fraction of the loop's time that snapshots may take
-SLOWEST = 0.1
-TICK = 1.0  # seconds; no event signals a change to an attached NATS's views or jobs
-MOST = 30  # panels, and docked views; beyond this the oldest are presumed gone
+MAX_HZ = 2.0  # snapshots per second
+MAX_LOOP_SHARE = 0.1  # the fraction of the loop's time that snapshots may take
+MIN_HZ = 0.1
+ATTACHED_TICK = 1.0  # seconds; no event signals a change to an attached NATS's views or jobs
+MAX_COMMS = 30  # panels, and docked views; beyond this the oldest are presumed gone
 
 _json = msgspec.json.Encoder(order="deterministic")
 
@@ -58,8 +58,8 @@ class Panel:
         self.client = client
         self.session = session  # the page's Jupyter session id, which the cells that it runs carry too
         self.watching = False
-        self.period = 1 / HERTZ
-        self.shown = b""
+        self.period = 1 / MAX_HZ
+        self.last_sent = b""
 
 
 class PanelSession:
@@ -73,40 +73,40 @@ class PanelSession:
     def __init__(self, run: Callable[[str], object]) -> None:
         self._run = run
         self._panels: dict[str, Panel] = {}
-        self._docked: dict[tuple[str, ...], Docked] = {}
+        self._docked: dict[tuple[str, ...], DockedView] = {}
         self._seq = 0
         self._dirty = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
-        self._facts: snapshot.Facts | None = None
-        self._attached: AttachedFacts | None = None
+        self._lab_panel: snapshot.LabPanel | None = None
+        self._attached_panel: AttachedPanel | None = None
         self._catalogue: list[dict[str, str]] = []
-        self._acts = itertools.count(1)
-        self._stops: list[Callable[[], None]] = []
-        self._of_lab: list[Callable[[], None]] = []
+        self._action_ids = itertools.count(1)
+        self._unsubscribes: list[Callable[[], None]] = []
+        self._lab_cleanups: list[Callable[[], None]] = []
 
     # --- from other threads -------------------------------------------------------------------
 
-    def opened(self, comm: Any, message: Any) -> None:
+    def open_panel(self, comm: Any, message: Any) -> None:
         """Register the panel of a page that opened the comm `natslab`."""
-        stay_off_the_shell(comm)
-        client = str(data_of(message).get("client", ""))[:100] or str(comm.comm_id)
+        use_subshell(comm)
+        client = str(comm_data(message).get("client", ""))[:100] or str(comm.comm_id)
         panel = Panel(comm, client, str(message.get("header", {}).get("session", "")))
-        comm.on_msg(lambda m: loop().post(self._heard, panel, data_of(m)))
-        comm.on_close(lambda m: loop().post(self._gone, panel))
+        comm.on_msg(lambda m: loop().post(self._handle, panel, comm_data(m)))
+        comm.on_close(lambda m: loop().post(self._remove_panel, panel))
         if not self._catalogue:
             self._catalogue = snapshot.catalogue()  # imports every view
-        loop().post(self._admit, panel)
+        loop().post(self._add_panel, panel)
 
-    def opened_view(self, comm: Any, message: Any) -> None:
+    def open_view(self, comm: Any, message: Any) -> None:
         """Register the docked view for which a page opened the comm `natslab.view`."""
-        stay_off_the_shell(comm)
-        data = data_of(message)
+        use_subshell(comm)
+        data = comm_data(message)
         raw_filters = data.get("of")
         filters = tuple(str(w)[:200] for w in raw_filters[:8]) if isinstance(raw_filters, list) else ()
         view, client = str(data.get("view", ""))[:100], str(data.get("client", ""))[:300]
         attached = str(data.get("attached", ""))[:100]
-        docked = Docked(comm, view, filters, attached, client or str(comm.comm_id), self._undock)
-        loop().post(self._dock, docked)
+        docked = DockedView(comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked)
+        loop().post(self._add_docked, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
         """Ask the page with this Jupyter `session` to dock a view; return False if it has no panel."""
@@ -118,19 +118,25 @@ class PanelSession:
             loop().post(self._send, panel, message)
         return bool(pages)
 
-    def act(self, command: str) -> object:
+    def run_action(self, command: str) -> object:
         """Run the command behind a click in a view, report it to all panels, and return its result."""
         outcome = {"said": "", "error": "", "hint": ""}
         try:
             result = self._run(command)
-            outcome["said"] = _said(result)
+            outcome["said"] = _first_line(result)
             return result
         except Exception as e:
-            outcome |= _refused(e)
+            outcome |= _error_fields(e)
             raise
         finally:
-            message = {"op": "acted", "act": next(self._acts), "line": command, "lab": _began(), **outcome}
-            loop().post(self._tell, message)
+            message = {
+                "op": "acted",
+                "act": next(self._action_ids),
+                "line": command,
+                "lab": _target_id(),
+                **outcome,
+            }
+            loop().post(self._broadcast, message)
 
     def close(self) -> None:
         """Schedule the closing of all panels and docked views, when the extension is unloaded."""
@@ -138,52 +144,56 @@ class PanelSession:
 
     # --- on the loop --------------------------------------------------------------------------
 
-    def _admit(self, panel: Panel) -> None:
+    def _add_panel(self, panel: Panel) -> None:
         """Add a panel in place of any from before its page reloaded, and start following the target."""
         # A reloaded page never closed its old comm and does not know it, so just forget that one.
         for key, old in tuple(self._panels.items()):
             if old.client == panel.client and old.session != panel.session:
                 del self._panels[key]
         self._panels[panel.comm.comm_id] = panel
-        while len(self._panels) > MOST:
+        while len(self._panels) > MAX_COMMS:
             del self._panels[next(iter(self._panels))]
-        if not self._stops:
-            self._stops = [DEFAULT_SESSION.on_target_change(lambda: loop().post(self._other_lab))]
-            self._other_lab()
+        if not self._unsubscribes:
+            self._unsubscribes = [
+                DEFAULT_SESSION.on_target_change(lambda: loop().post(self._on_target_change))
+            ]
+            self._on_target_change()
 
-    def _tell(self, message: Mapping[str, Any]) -> None:
+    def _broadcast(self, message: Mapping[str, Any]) -> None:
         """Send a message to every panel."""
         for panel in list(self._panels.values()):
             self._send(panel, message)
 
-    def _dock(self, docked: Docked) -> None:
+    def _add_docked(self, docked: DockedView) -> None:
         """Add a docked view in place of any with the same key, and start showing it."""
         # End the same view from before a page reload, and the oldest ones, whose pages may have vanished.
         stale = [self._docked[docked.key]] if docked.key in self._docked else []
-        stale += list(self._docked.values())[: max(0, len(self._docked) - MOST + 1)]
+        stale += list(self._docked.values())[: max(0, len(self._docked) - MAX_COMMS + 1)]
         for old in stale:
             old.end()
         self._docked[docked.key] = docked
-        if not self._stops:
-            self._stops = [DEFAULT_SESSION.on_target_change(lambda: loop().post(self._other_lab))]
-            self._other_lab()
-        docked.follow()
+        if not self._unsubscribes:
+            self._unsubscribes = [
+                DEFAULT_SESSION.on_target_change(lambda: loop().post(self._on_target_change))
+            ]
+            self._on_target_change()
+        docked.update_target()
 
-    def _undock(self, docked: Docked) -> None:
+    def _remove_docked(self, docked: DockedView) -> None:
         """Forget a docked view that has ended, unless another has replaced it."""
         if self._docked.get(docked.key) is docked:
             del self._docked[docked.key]
 
-    def _gone(self, panel: Panel) -> None:
+    def _remove_panel(self, panel: Panel) -> None:
         """Forget a panel whose page closed its comm."""
-        let_go(panel.comm)
+        discard_comm(panel.comm)
         self._panels.pop(panel.comm.comm_id, None)
 
     def _close(self) -> None:
         """Stop all listeners and the snapshot task, and close all panels and docked views."""
-        for stop in (*self._stops, *self._of_lab):
+        for stop in (*self._unsubscribes, *self._lab_cleanups):
             stop()
-        self._stops, self._of_lab, self._facts = [], [], None
+        self._unsubscribes, self._lab_cleanups, self._lab_panel = [], [], None
         for panel in list(self._panels.values()):
             with contextlib.suppress(Exception):
                 panel.comm.close()
@@ -195,25 +205,25 @@ class PanelSession:
             self._task.cancel()
             self._task = None
 
-    def _other_lab(self) -> None:
+    def _on_target_change(self) -> None:
         """Switch the panel data and docked views to the current lab and attached NATS, and request a
         snapshot.
         """
         lab, attached = DEFAULT_SESSION.lab, DEFAULT_SESSION.selected
-        self._attached = AttachedFacts(attached) if attached is not None else None
-        if lab is not (self._facts.lab if self._facts else None):
-            for stop in self._of_lab:
+        self._attached_panel = AttachedPanel(attached) if attached is not None else None
+        if lab is not (self._lab_panel.lab if self._lab_panel else None):
+            for stop in self._lab_cleanups:
                 stop()
-            self._of_lab, self._facts = [], None
+            self._lab_cleanups, self._lab_panel = [], None
             if lab is not None:
-                self._facts = lab_panel = snapshot.Facts(lab)
-                self._of_lab = [
-                    lab_panel.end,
+                self._lab_panel = lab_panel = snapshot.LabPanel(lab)
+                self._lab_cleanups = [
+                    lab_panel.close,
                     lab.tape.listen(self._dirty.set),
                     lab.monitor.polled.add(self._dirty.set),
                 ]
         for docked in tuple(self._docked.values()):
-            docked.follow()
+            docked.update_target()
         self._dirty.set()
 
     def _send(self, panel: Panel, message: Mapping[str, Any]) -> None:
@@ -225,12 +235,12 @@ class PanelSession:
 
     def snapshot(self) -> dict[str, Any]:
         """Return the state that panels show: all views and targets, and the current target's data."""
-        source = self._attached or self._facts
+        source = self._attached_panel or self._lab_panel
         return {
             "version": VERSION,
             "views_there": self._catalogue,
             "places": [
-                snapshot.place(target)
+                snapshot.target_row(target)
                 for target in (DEFAULT_SESSION.lab, DEFAULT_SESSION.attached)
                 if target is not None
             ],
@@ -242,20 +252,20 @@ class PanelSession:
         panel.watching = bool(data.get("on"))
         hz = data.get("hz")
         if isinstance(hz, (int, float)) and hz > 0:
-            panel.period = 1 / min(HERTZ, max(SLOWEST, float(hz)))
+            panel.period = 1 / min(MAX_HZ, max(MIN_HZ, float(hz)))
         if panel.watching:
-            panel.shown = b""  # it may have missed changes while it was hidden
+            panel.last_sent = b""  # it may have missed changes while it was hidden
             self._dirty.set()
             if self._task is None:
-                self._task = loop().spawn(self._pump())
+                self._task = loop().spawn(self._send_loop())
 
-    async def _pump(self) -> None:
+    async def _send_loop(self) -> None:
         """Send changed snapshots to the visible panels, within the rate and CPU limits, until none is
         visible.
         """
         while any(panel.watching for panel in self._panels.values()):
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(TICK if self._attached else None):
+                async with asyncio.timeout(ATTACHED_TICK if self._attached_panel else None):
                     await self._dirty.wait()
             self._dirty.clear()
             watching = [panel for panel in self._panels.values() if panel.watching]
@@ -267,31 +277,31 @@ class PanelSession:
                 # A bug in natslab; the panel continues with the next snapshot.
                 state, encoded = {"version": VERSION, "lab": None, "fault": type(e).__name__}, b"fault"
             for panel in watching:
-                if panel.shown != encoded:
-                    panel.shown = encoded
+                if panel.last_sent != encoded:
+                    panel.last_sent = encoded
                     self._seq += 1
                     self._send(
                         panel, {"op": "state", "seq": self._seq, **msgspec.json.decode(_json.encode(state))}
                     )
             took = time.monotonic() - started
             period = min((panel.period for panel in watching), default=0.0)
-            await asyncio.sleep(max(period, took * (1 / SHARE - 1)))
+            await asyncio.sleep(max(period, took * (1 / MAX_LOOP_SHARE - 1)))
         self._task = None
 
     # --- messages from panels -----------------------------------------------------------------
 
-    def _heard(self, panel: Panel, data: Mapping[str, Any]) -> None:
+    def _handle(self, panel: Panel, data: Mapping[str, Any]) -> None:
         """Dispatch a panel's message; requests that need a reply run in a thread."""
         op = data.get("op")
         if op == "watch":
             self._watch(panel, data)
         elif op == "undock":
-            self._ended(panel, data)
-        elif op in self._WORK:
+            self._handle_undock(panel, data)
+        elif op in self._HANDLERS:
             # Run it off the loop, because a command waits for the loop.
-            loop().asyncio.run_in_executor(None, self._answer, panel, str(op), dict(data))
+            loop().asyncio.run_in_executor(None, self._reply, panel, str(op), dict(data))
 
-    def _ended(self, panel: Panel, data: Mapping[str, Any]) -> None:
+    def _handle_undock(self, panel: Panel, data: Mapping[str, Any]) -> None:
         """End the docked view that an "undock" message names; its own comm may be gone already."""
         raw_filters = data.get("of")
         filters = [str(value) for value in raw_filters] if isinstance(raw_filters, list) else []
@@ -300,86 +310,86 @@ class PanelSession:
         if docked is not None:
             docked.end()
 
-    def _answer(self, panel: Panel, op: str, data: dict[str, Any]) -> None:
+    def _reply(self, panel: Panel, op: str, data: dict[str, Any]) -> None:
         """Run the handler for the request `op`, and send its result or error to the panel."""
         reply: dict[str, Any] = {"op": "answer", "id": data.get("id")}
         try:
-            reply |= self._WORK[op](self, data)
+            reply |= self._HANDLERS[op](self, data)
         except Exception as e:  # a bug in natslab must not leave the panel waiting
-            reply |= _refused(e)
+            reply |= _error_fields(e)
         loop().post(self._send, panel, reply)
         if op == "run":
             loop().post(self._dirty.set)
 
-    def _do(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_run(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Run a panel's command on the target it names; return the first output line and the target's id."""
-        with DEFAULT_SESSION.pinned(_meant(data["on"])) if data.get("on") else contextlib.nullcontext():
+        with DEFAULT_SESSION.pinned(_find_target(data["on"])) if data.get("on") else contextlib.nullcontext():
             result = self._run(str(data.get("line", ""))[:10_000])
-            return {"said": _said(result), "lab": _began()}
+            return {"said": _first_line(result), "lab": _target_id()}
 
-    def _look(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_inspect(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the details of the server, stream, consumer or client of a request, under "facts"."""
         kind, name, parent = (str(data.get(key, ""))[:300] for key in ("kind", "name", "of"))
-        source = self._attached or self._facts
-        return {"facts": inspect(source, kind, name, parent) if source is not None else []}
+        source = self._attached_panel or self._lab_panel
+        return {"facts": inspect_entity(source, kind, name, parent) if source is not None else []}
 
-    def _still(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_still(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the current image of the live view that a request names, under "svg"."""
         from natslab.playback.widget import still  # already loaded, since a widget was shown
 
         return {"svg": still(str(data.get("model", "")))}
 
-    def _complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the completions at the request's position in a cell."""
-        return lines.complete(*_place(data))
+        return lines.complete(*_cell_position(data))
 
-    def _help(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_help(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the help for the word at the request's position in a cell, under "help"."""
-        return {"help": lines.explain(*_place(data))}
+        return {"help": lines.explain(*_cell_position(data))}
 
-    def _check(self, data: Mapping[str, Any]) -> dict[str, Any]:
+    def _handle_check(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the errors in the commands of the request's cell, under "found"."""
         return {"found": lines.check(str(data.get("cell", "")))}
 
-    _WORK: dict[str, Callable[[PanelSession, Mapping[str, Any]], dict[str, Any]]] = {
-        "run": _do,
-        "inspect": _look,
-        "still": _still,
-        "complete": _complete,
-        "help": _help,
-        "check": _check,
+    _HANDLERS: dict[str, Callable[[PanelSession, Mapping[str, Any]], dict[str, Any]]] = {
+        "run": _handle_run,
+        "inspect": _handle_inspect,
+        "still": _handle_still,
+        "complete": _handle_complete,
+        "help": _handle_help,
+        "check": _handle_check,
     }
 
 
-def _said(result: object) -> str:
+def _first_line(result: object) -> str:
     """Return the first line of a result's repr, 300 characters at most; "" for None."""
     return "" if result is None else one_line(repr(result).partition("\n")[0], 300)
 
 
-def _refused(e: Exception) -> dict[str, str]:
+def _error_fields(e: Exception) -> dict[str, str]:
     """Return an exception as "error" and "hint" for a panel; an unexpected one shows only its type."""
     if isinstance(e, NatslabError):
         return {"error": e.what, "hint": e.hint}
     return {"error": f"This could not be done: {type(e).__name__}.", "hint": ""}
 
 
-def _meant(started: object) -> Attached | None:
+def _find_target(started: object) -> Attached | None:
     """Return the attached NATS with this start time, or None if the lab has it; else raise LabError."""
-    if (attached := DEFAULT_SESSION.attached) is not None and snapshot.began(attached) == started:
+    if (attached := DEFAULT_SESSION.attached) is not None and snapshot.start_time(attached) == started:
         return attached
-    if (lab := DEFAULT_SESSION.lab) is not None and snapshot.began(lab) == started:
+    if (lab := DEFAULT_SESSION.lab) is not None and snapshot.start_time(lab) == started:
         return None
     raise LabError("The NATS that this click was for is gone.", "Look at what the panel shows now.")
 
 
-def _began() -> float:
+def _target_id() -> float:
     """Return the start time that identifies the current target; 0 if there is none."""
     try:
-        return snapshot.began(DEFAULT_SESSION.target())
+        return snapshot.start_time(DEFAULT_SESSION.target())
     except LabError:
         return 0
 
 
-def _place(data: Mapping[str, Any]) -> tuple[str, int, int]:
+def _cell_position(data: Mapping[str, Any]) -> tuple[str, int, int]:
     """Return the cell text, line number and column of an editor request."""
     return str(data.get("cell", "")), int(data.get("line", 0)), int(data.get("column", 0))

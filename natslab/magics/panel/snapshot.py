@@ -21,16 +21,24 @@ from natslab.views import _contract as views
 if TYPE_CHECKING:
     from natslab.attached import Attached
 
-SERVERS, STREAMS, CONSUMERS, BUCKETS, CLIENTS, VIEWS, JOBS = 30, 60, 12, 60, 60, 30, 20
-LINKS = 60
-RECENT = 30.0  # seconds for which a slow consumer raises an alarm
+MAX_SERVERS, MAX_STREAMS, MAX_CONSUMERS, MAX_BUCKETS, MAX_CLIENTS, MAX_VIEWS, MAX_JOBS = (
+    30,
+    60,
+    12,
+    60,
+    60,
+    30,
+    20,
+)
+MAX_LINKS = 60
+SLOW_ALARM_TIME = 30.0  # seconds for which a slow consumer raises an alarm
 
-_BUCKETS = {"KV_": "kv", "OBJ_": "object"}
+_BUCKET_KINDS = {"KV_": "kv", "OBJ_": "object"}
 
 Rows = dict[str, Any]  # {"total": how many there are, "rows": the first of them}
 
 
-def cut(rows: Iterable[dict[str, Any]], limit: int, total: int) -> Rows:
+def limit_rows(rows: Iterable[dict[str, Any]], limit: int, total: int) -> Rows:
     """Return {"total": total, "rows": the first `limit` rows}."""
     kept: list[dict[str, Any]] = []
     for row in rows:
@@ -40,27 +48,27 @@ def cut(rows: Iterable[dict[str, Any]], limit: int, total: int) -> Rows:
     return {"total": total, "rows": kept}
 
 
-def name(text: object, limit: int = 120) -> str:
+def safe_name(text: object, limit: int = 120) -> str:
     """Return untrusted text as one escaped line of at most `limit` characters."""
     return one_line(str(text), limit)
 
 
-def began(lab: Lab | Attached) -> float:
+def start_time(lab: Lab | Attached) -> float:
     """Return the Unix time at which a lab or attached NATS began, which the panel uses as its id."""
     return round(lab.tape.started, 3)
 
 
-def place(lab: Lab | Attached) -> dict[str, Any]:
+def target_row(lab: Lab | Attached) -> dict[str, Any]:
     """Return the name, start time and `foreign` flag that identify a lab or attached NATS."""
-    return {"name": lab.name, "started": began(lab), "foreign": lab.tape.foreign}
+    return {"name": lab.name, "started": start_time(lab), "foreign": lab.tape.foreign}
 
 
 def is_bucket(stream: str) -> bool:
     """Return whether a stream name is that of a key-value or object store bucket."""
-    return stream.startswith(tuple(_BUCKETS))
+    return stream.startswith(tuple(_BUCKET_KINDS))
 
 
-class Facts:
+class LabPanel:
     """Builds the panel's data for a lab. Runs on natslab's loop."""
 
     def __init__(self, lab: Lab) -> None:
@@ -69,35 +77,35 @@ class Facts:
         # Server -> its slow consumer count, and the tape time at which that last grew.
         self._slow: dict[str, tuple[int, float]] = {}
         self._groups = _Groups(lab.tape)
-        self._told: dict[Key, Told] = {}
-        self._stop = lab.monitor.read(self._read)
+        self._entries: dict[Key, Told] = {}
+        self._unsubscribe = lab.monitor.read(self._on_report)
         lab.monitor.wake()  # existing streams and consumers are not reported again otherwise
 
-    def end(self) -> None:
+    def close(self) -> None:
         """Stop listening to the lab's monitor."""
-        self._stop()
+        self._unsubscribe()
 
-    def _read(self, report: Report) -> None:
+    def _on_report(self, report: Report) -> None:
         """Store the streams and consumers in a monitoring report, and drop the deleted ones."""
         for entry in report.there:
-            self._told[entry.key] = entry
+            self._entries[entry.key] = entry
         for key in report.gone:
-            self._told.pop(key, None)
+            self._entries.pop(key, None)
 
     def snapshot(self) -> dict[str, Any]:
         """Return all of the panel's data as JSON values; it is equal to the last if nothing has changed."""
         lab = self.lab
-        self._groups.follow()
+        self._groups.update()
         reports = {name: lab.monitor.heard[name] for name in lab.fleet.servers if name in lab.monitor.heard}
-        servers = [self._server(name, reports.get(name)) for name in lab.fleet.servers]
-        streams, buckets = self._kept()
+        servers = [self._server_row(name, reports.get(name)) for name in lab.fleet.servers]
+        streams, buckets = self._jetstream_rows()
         return {
-            "lab": {**place(lab), "watched": lab.watched, "mode": lab.tape.cursor.mode},
-            "servers": cut(servers, SERVERS, len(servers)),
-            "links": self._links(),
+            "lab": {**target_row(lab), "watched": lab.watched, "mode": lab.tape.cursor.mode},
+            "servers": limit_rows(servers, MAX_SERVERS, len(servers)),
+            "links": self._link_rows(),
             "streams": streams,
             "buckets": buckets,
-            "clients": self._clients(reports),
+            "clients": self._client_rows(reports),
             "views": view_rows(lab),
             "jobs": job_rows(lab),
             "silent": self._silent(reports),
@@ -111,11 +119,11 @@ class Facts:
         """
         servers = self.lab.fleet.servers
         frozen = [name for name, server in servers.items() if server.state == "frozen" and name in reports]
-        return {"all": not reports, "since": frozen[:SERVERS]}
+        return {"all": not reports, "since": frozen[:MAX_SERVERS]}
 
     # --- servers ----------------------------------------------------------------------------
 
-    def _server(self, name: str, report: Heard | None) -> dict[str, Any]:
+    def _server_row(self, name: str, report: Heard | None) -> dict[str, Any]:
         """Return a server's row, and update its message rates from `report`."""
         server = self.lab.fleet.servers[name]
         running = server.state in ("up", "lame duck")
@@ -129,10 +137,10 @@ class Facts:
             "out": 0,
         }
         if report is None or not running:
-            rates.forget()
+            rates.reset()
             return row
         varz = report.varz
-        received, sent = rates.since(report)
+        received, sent = rates.update(report)
         return row | {
             "in": received,
             "out": sent,
@@ -141,7 +149,7 @@ class Facts:
             "slow": int(varz.get("slow_consumers", 0)),
         }
 
-    def _links(self) -> Rows:
+    def _link_rows(self) -> Rows:
         """Return the rows of the links between servers."""
         links = list(self.lab.fleet.links.values())
         rows = (
@@ -155,41 +163,43 @@ class Facts:
             }
             for link in links
         )
-        return cut(rows, LINKS, len(links))
+        return limit_rows(rows, MAX_LINKS, len(links))
 
     # --- streams and buckets ----------------------------------------------------------------
 
-    def _kept(self) -> tuple[Rows, Rows]:
+    def _jetstream_rows(self) -> tuple[Rows, Rows]:
         """Return the rows of the streams, with their consumers, and the rows of the buckets."""
-        leadership = _Led(self.lab)
-        names = sorted(key[0] for key in self._told if len(key) == 1)
+        leadership = _Leadership(self.lab)
+        names = sorted(key[0] for key in self._entries if len(key) == 1)
         buckets = [key for key in names if is_bucket(key)]
         streams = [key for key in names if not is_bucket(key)]
         consumers: dict[str, list[Told]] = {}
-        for key in sorted(self._told):
+        for key in sorted(self._entries):
             if len(key) == 2:
-                consumers.setdefault(key[0], []).append(self._told[key])
+                consumers.setdefault(key[0], []).append(self._entries[key])
 
         def build_stream(key: str) -> dict[str, Any]:
             """Return the row of the stream `key`, with its consumers."""
-            entry, children = self._told[(key,)], consumers.get(key, [])
-            rows = (consumer_row(child.key[1], child.said, leadership.of(child)) for child in children)
-            return stream_row(key, entry.said, leadership.of(entry), cut(rows, CONSUMERS, len(children)))
+            entry, children = self._entries[(key,)], consumers.get(key, [])
+            rows = (consumer_row(child.key[1], child.said, leadership.fields(child)) for child in children)
+            return stream_row(
+                key, entry.said, leadership.fields(entry), limit_rows(rows, MAX_CONSUMERS, len(children))
+            )
 
         def build_bucket(key: str) -> dict[str, Any]:
-            return bucket_row(key, self._told[(key,)].said, leadership.of(self._told[(key,)]))
+            return bucket_row(key, self._entries[(key,)].said, leadership.fields(self._entries[(key,)]))
 
-        return cut(map(build_stream, streams), STREAMS, len(streams)), cut(
-            map(build_bucket, buckets), BUCKETS, len(buckets)
+        return limit_rows(map(build_stream, streams), MAX_STREAMS, len(streams)), limit_rows(
+            map(build_bucket, buckets), MAX_BUCKETS, len(buckets)
         )
 
     def info(self, *key: str) -> Mapping[str, Any] | None:
         """Return the leader's last info for (stream,) or (stream, consumer); None if it is unknown."""
-        return entry.said if (entry := self._told.get(key)) else None
+        return entry.said if (entry := self._entries.get(key)) else None
 
     # --- clients ------------------------------------------------------------------------------
 
-    def _clients(self, reports: Mapping[str, Heard]) -> Rows:
+    def _client_rows(self, reports: Mapping[str, Heard]) -> Rows:
         """Return the rows of the connections in these server reports, sorted by name."""
         registry = self.lab.hub
         rows = []
@@ -201,10 +211,12 @@ class Facts:
                 )
                 managed = registry.is_managed(server, cid)
                 rows.append(
-                    client_row(registry.get_label(server, cid, client_name), server, connection, own=managed)
+                    client_row(
+                        registry.get_label(server, cid, client_name), server, connection, managed=managed
+                    )
                 )
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
-        return cut(rows, CLIENTS, len(rows))
+        return limit_rows(rows, MAX_CLIENTS, len(rows))
 
     # --- alarms -------------------------------------------------------------------------------
 
@@ -213,7 +225,7 @@ class Facts:
 
         Each has "kind" and "of", a name. This also updates the slow consumer counts.
         """
-        alarms = [{"kind": "quorum", "of": group} for group in self._groups.lost()]
+        alarms = [{"kind": "quorum", "of": group} for group in self._groups.without_quorum()]
         alarms += [
             {"kind": server["state"], "of": server["name"]}
             for server in servers
@@ -222,11 +234,11 @@ class Facts:
         now = self.lab.tape.now()
         for server in servers:
             count = int(server.get("slow", 0))
-            before, since = self._slow.get(server["name"], (0, -RECENT))
+            before, since = self._slow.get(server["name"], (0, -SLOW_ALARM_TIME))
             if count > before:
                 since = now
             self._slow[server["name"]] = count, since
-            if count and now - since < RECENT:
+            if count and now - since < SLOW_ALARM_TIME:
                 alarms.append({"kind": "slow", "of": server["name"]})
         return alarms[:20]
 
@@ -235,15 +247,15 @@ class _Rates:
     """The messages per second that one server receives from and sends to its clients."""
 
     def __init__(self) -> None:
-        self.forget()
+        self.reset()
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Forget the previous report, so that the rates start again from zero."""
         self._at = 0.0
         self._counts: dict[int, tuple[int, int]] = {}
         self._rate = (0, 0)
 
-    def since(self, report: Heard) -> tuple[int, int]:
+    def update(self, report: Heard) -> tuple[int, int]:
         """Store a report, and return (received, sent) per second since the last; (0, 0) at first."""
         if report.at == self._at:
             return self._rate
@@ -271,15 +283,15 @@ class _Groups:
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._read = max(0, tape.head - RING)  # older ones are no longer in memory
-        self._of: dict[str, str] = {}
+        self._position = max(0, tape.head - RING)  # older ones are no longer in memory
+        self._labels: dict[str, str] = {}
         self._leaders: dict[str, str] = {}
         self._lost: dict[str, None] = {}
 
-    def follow(self) -> None:
+    def update(self) -> None:
         """Apply the events that were appended since the last call."""
         head = self._tape.head
-        for event in self._tape.between(self._read, head):
+        for event in self._tape.between(self._position, head):
             if isinstance(event, Leader):
                 self._leaders[event.group] = event.leader
             elif isinstance(event, Quorum):
@@ -289,30 +301,30 @@ class _Groups:
                     self._lost.pop(event.group, None)
             elif isinstance(event, Snap) and event.what == "group":
                 stream, consumer = event.data.get("stream", ""), event.data.get("consumer", "")
-                self._of[str(event.data.get("group", ""))] = name(
+                self._labels[str(event.data.get("group", ""))] = safe_name(
                     f"{consumer} on {stream}" if consumer else stream
                 )
-        self._read = head
+        self._position = head
 
     def leader(self, group: str) -> str:
         """Return the name of the group's leader; "" if it is unknown or there is none."""
         return self._leaders.get(group, "")
 
-    def lost(self) -> list[str]:
+    def without_quorum(self) -> list[str]:
         """Return the groups that have lost their quorum, named by their stream or consumer if known."""
-        return [self._of.get(group) or name(group) for group in self._lost]
+        return [self._labels.get(group) or safe_name(group) for group in self._lost]
 
 
-class _Led:
+class _Leadership:
     """Computes the leader and replica status of streams and consumers at one moment."""
 
     def __init__(self, lab: Lab) -> None:
         self._mute = set(lab.monitor.mute())
         self._domain_of = lab.fleet.topology.domain_of
-        self._states, self._wires = reachability.states(lab.fleet), reachability.wires(lab.fleet)
+        self._states, self._links = reachability.states(lab.fleet), reachability.wires(lab.fleet)
         self._reached: dict[str, set[str]] = {}  # leader -> the servers that it reaches
 
-    def of(self, entry: Told) -> dict[str, Any]:
+    def fields(self, entry: Told) -> dict[str, Any]:
         """Return a row's fields "leader", "domain", "current", "reach" and "mute" for a stream or consumer.
 
         "current" counts the up-to-date replicas, and "reach" those that the leader can reach (inferred); both
@@ -320,7 +332,7 @@ class _Led:
         """
         peers = (entry.said.get("cluster") or {}).get("replicas") or []
         if entry.place not in self._reached:
-            self._reached[entry.place] = reachability.reached(entry.place, self._states, self._wires)
+            self._reached[entry.place] = reachability.reached(entry.place, self._states, self._links)
         reached = self._reached[entry.place]
         return {
             "leader": entry.place,
@@ -338,10 +350,10 @@ def stream_row(
 ) -> dict[str, Any]:
     """Return the panel's row for a stream, from its info, its leadership fields and its consumer rows."""
     config, state = info.get("config") or {}, info.get("state") or {}
-    subjects = [name(s) for s in config.get("subjects") or []]
+    subjects = [safe_name(s) for s in config.get("subjects") or []]
     return {
-        "name": name(label),
-        "plain": name(info.get("name", label)),
+        "name": safe_name(label),
+        "plain": safe_name(info.get("name", label)),
         "subjects": subjects[:4],
         "more": max(0, len(subjects) - 4),
         "storage": config.get("storage", ""),
@@ -358,7 +370,7 @@ def stream_row(
 def consumer_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]) -> dict[str, Any]:
     """Return the panel's row for a consumer, from its info and its leadership fields."""
     return {
-        "name": name(label),
+        "name": safe_name(label),
         "push": bool((info.get("config") or {}).get("deliver_subject")),
         **leadership,
         "pending": info.get("num_pending", 0),
@@ -372,11 +384,11 @@ def consumer_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]
 def bucket_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]) -> dict[str, Any]:
     """Return the panel's row for a bucket, from its stream's label, info and leadership fields."""
     config, state = info.get("config") or {}, info.get("state") or {}
-    prefix = next(p for p in _BUCKETS if label.startswith(p))
+    prefix = next(p for p in _BUCKET_KINDS if label.startswith(p))
     return {
-        "name": name(label.removeprefix(prefix)),
-        "plain": name(str(info.get("name", label)).removeprefix(prefix)),
-        "kind": _BUCKETS[prefix],
+        "name": safe_name(label.removeprefix(prefix)),
+        "plain": safe_name(str(info.get("name", label)).removeprefix(prefix)),
+        "kind": _BUCKET_KINDS[prefix],
         "revisions": state.get("messages", 0),
         "bytes": state.get("bytes", 0),
         "history": config.get("max_msgs_per_subject", 1),
@@ -386,14 +398,14 @@ def bucket_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]) 
     }
 
 
-def client_row(label: str, server: str, connection: Mapping[str, Any], *, own: bool) -> dict[str, Any]:
+def client_row(label: str, server: str, connection: Mapping[str, Any], *, managed: bool) -> dict[str, Any]:
     """Return the panel's row for a connz entry; `managed` is whether it is one of the lab's clients."""
     return {
-        "name": name(label),
+        "name": safe_name(label),
         "cid": int(connection.get("cid", 0)),
         "server": server,
-        "own": own,
-        "lang": name(connection.get("lang", ""), 20),
+        "own": managed,
+        "lang": safe_name(connection.get("lang", ""), 20),
         "subscriptions": int(connection.get("subscriptions", 0)),
         "in": int(connection.get("in_msgs", 0)),
         "out": int(connection.get("out_msgs", 0)),
@@ -404,28 +416,38 @@ def client_row(label: str, server: str, connection: Mapping[str, Any], *, own: b
 def view_rows(lab: Lab | Attached) -> Rows:
     """Return the panel's rows for the views that are open live."""
     rows = [
-        {"name": view.name, "of": [name(value) for value in view.player.of], "title": title(view.name)}
+        {
+            "name": view.name,
+            "of": [safe_name(value) for value in view.player.of],
+            "title": view_title(view.name),
+        }
         for view in lab.views
         if view.stages
     ]
-    return cut(rows, VIEWS, len(rows))
+    return limit_rows(rows, MAX_VIEWS, len(rows))
 
 
 def job_rows(lab: Lab | Attached) -> Rows:
     """Return the panel's rows for the background jobs."""
     jobs = dict(lab.jobs)
     rows = (
-        {"id": number, "verb": job.kind, "name": job.name, "what": name(job.what, 80), "count": job.count}
+        {
+            "id": number,
+            "verb": job.kind,
+            "name": job.name,
+            "what": safe_name(job.what, 80),
+            "count": job.count,
+        }
         for number, job in jobs.items()
     )
-    return cut(rows, JOBS, len(jobs))
+    return limit_rows(rows, MAX_JOBS, len(jobs))
 
 
-def title(view: str) -> str:
+def view_title(view: str) -> str:
     """Return the title of the view with this name."""
     return str(getattr(views.load(view), "TITLE", view))
 
 
 def catalogue() -> list[dict[str, str]]:
     """Return the name and title of every available view; this imports them all."""
-    return [{"name": view, "title": title(view)} for view in views.names()]
+    return [{"name": view, "title": view_title(view)} for view in views.names()]
