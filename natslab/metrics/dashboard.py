@@ -13,14 +13,14 @@ from natslab.drawing.scene import Scene
 from natslab.sources.metrics.rules import Rule
 from natslab.sources.metrics.samples import Scrape
 
-KEPT = 480
-WIDE, HIGH = 260, 80
+MAX_SCRAPES = 480
+CHART_WIDTH, CHART_HEIGHT = 260, 80
 
 
 class Curve(NamedTuple):
     """One line of a chart: the sum of a metric, or its rate. A consumer counts only on its leader."""
 
-    word: str
+    label: str
     metric: str
     colour: str = "ink"
     rate: bool = False
@@ -52,10 +52,10 @@ class Dashboard:
 
     def __init__(self) -> None:
         self._past: dict[Curve, deque[tuple[float, _Sums]]] = {
-            curve: deque(maxlen=KEPT) for curves in PANELS.values() for curve in curves
+            curve: deque(maxlen=MAX_SCRAPES) for curves in PANELS.values() for curve in curves
         }
 
-    def heard(self, now: float, scrape: Scrape) -> None:
+    def add_scrape(self, now: float, scrape: Scrape) -> None:
         """Append each curve's per-server sums in `scrape` to its history, at tape time `now`."""
         for curve, history in self._past.items():
             sums: _Sums = {}
@@ -86,26 +86,29 @@ class Dashboard:
         for i, (title, curves) in enumerate(PANELS.items()):
             pen = Pen(f"panel/{i}")
             pen.label("title", 0, 0, title, "t13 w6")
-            self._chart(pen, curves, times[0], span)
+            self._draw_chart(pen, curves, times[0], span)
             scene.marks.append(pen.group(title, x=24 + i % 3 * 296, y=124 + i // 3 * 192))
         return scene
 
-    def _chart(self, pen: Pen, curves: list[Curve], start: float, span: float) -> None:
+    def _draw_chart(self, pen: Pen, curves: list[Curve], start: float, span: float) -> None:
         """Draw one chart with its legend, for the `span` seconds from the tape time `start`."""
         lines = {curve: self._points(curve) for curve in curves}
-        top, floor = max(1, *(v for points in lines.values() for _, v in points)), HIGH + 10
+        top, floor = max(1, *(v for points in lines.values() for _, v in points)), CHART_HEIGHT + 10
         formatter = format_size if curves[0].metric.endswith("bytes") else format_int
-        pen.label("top", WIDE, 0, formatter(round(top)), "t11 ink3 num end")
-        pen.path("frame", f"M0 10H{WIDE}M0 {floor}H{WIDE}", "edge line")
+        pen.label("top", CHART_WIDTH, 0, formatter(round(top)), "t11 ink3 num end")
+        pen.path("frame", f"M0 10H{CHART_WIDTH}M0 {floor}H{CHART_WIDTH}", "edge line")
         for i, (curve, points) in enumerate(lines.items()):
-            d = "L".join(f"{WIDE * (t - start) / span:.1f} {floor - HIGH * v / top:.1f}" for t, v in points)
+            d = "L".join(
+                f"{CHART_WIDTH * (t - start) / span:.1f} {floor - CHART_HEIGHT * v / top:.1f}"
+                for t, v in points
+            )
             y = floor + 20 + 18 * i
             pen.path(f"{i}/line", f"M{d}M0 {y - 4}H14", f"edge {curve.colour} round", 2, title=curve.metric)
-            pen.label(f"{i}/word", 22, y, curve.word, "t12 ink2")
-            pen.label(f"{i}/now", WIDE, y, formatter(round(points[-1][1])), "t12 w6 num end")
+            pen.label(f"{i}/word", 22, y, curve.label, "t12 ink2")
+            pen.label(f"{i}/now", CHART_WIDTH, y, formatter(round(points[-1][1])), "t12 w6 num end")
 
 
-def page(name: str, pictures: list[str], firing: dict[Rule, list[str]]) -> str:
+def render_page(name: str, pictures: list[str], firing: dict[Rule, list[str]]) -> str:
     """Return an HTML page with the firing alerts and the SVG `pictures`; it reloads every five seconds."""
     alerts = "".join(
         f"<p><b>{rule.name}</b> {html.escape(', '.join(targets[:20]))}<br>{html.escape(rule.summary)}</p>"

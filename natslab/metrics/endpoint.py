@@ -59,14 +59,14 @@ class _Handler(BaseHTTPRequestHandler):
         bearer = self.headers.get("Authorization", "").removeprefix("Bearer ")
         token = parse_qs(query).get("token", [bearer])[0]
         if not secrets.compare_digest(token.encode(), self.server.token.encode()):
-            self._answer(401, "The token is missing or wrong. It is in the files that --dir writes.\n")
+            self._respond(401, "The token is missing or wrong. It is in the files that --dir writes.\n")
         elif path not in self.server.pages:
-            self._answer(404, f"There is no such page. There are: {' '.join(self.server.pages)}\n")
+            self._respond(404, f"There is no such page. There are: {' '.join(self.server.pages)}\n")
         else:
             media, render = self.server.pages[path]
-            self._answer(200, render(), media)
+            self._respond(200, render(), media)
 
-    def _answer(self, status: int, text: str, media: str = "text/plain") -> None:
+    def _respond(self, status: int, text: str, media: str = "text/plain") -> None:
         """Send an uncacheable HTTP response with `text` as its body."""
         self.send_response(status)
         self.send_header("Content-Type", f"{media}; charset=utf-8")

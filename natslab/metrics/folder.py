@@ -9,10 +9,10 @@ import yaml
 from natslab._util.files import writing_together
 from natslab.errors import CommandError
 
-_OURS = "Written by natslab, which overwrites this file while this line is in it."
+_MARKER = "Written by natslab, which overwrites this file while this line is in it."
 
 
-def write(folder: Path, port: int, token: str, rules: str) -> None:
+def write_files(folder: Path, port: int, token: str, rules: str) -> None:
     """Write prometheus.yml, nats-rules.yml and dashboard.html into `folder`, creating it if needed.
 
     Raises CommandError if that fails, or if it would overwrite a file that natslab did not write.
@@ -30,13 +30,13 @@ def write(folder: Path, port: int, token: str, rules: str) -> None:
     }
     redirect = f'<meta http-equiv="refresh" content="0;url=http://{address}/?token={token}">'
     files = {
-        folder / "prometheus.yml": f"# {_OURS}\n{yaml.safe_dump(config, sort_keys=False)}",
-        folder / "nats-rules.yml": f"# {_OURS}\n{rules}",
-        folder / "dashboard.html": f"<!-- {_OURS} -->\n{redirect}\n",
+        folder / "prometheus.yml": f"# {_MARKER}\n{yaml.safe_dump(config, sort_keys=False)}",
+        folder / "nats-rules.yml": f"# {_MARKER}\n{rules}",
+        folder / "dashboard.html": f"<!-- {_MARKER} -->\n{redirect}\n",
     }
     try:
         for path in files:
-            if path.exists() and _OURS.encode() not in path.read_bytes():
+            if path.exists() and _MARKER.encode() not in path.read_bytes():
                 raise CommandError(f"{path} is there already, and is not natslab's.", "Name another folder.")
         folder.mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:

@@ -27,7 +27,7 @@ from natslab.sources.survey.observer import Observer
 from natslab.tape.tape import Tape
 
 LAB_SPEED = 60  # a minute in a rule takes one second
-FASTEST, FASTEST_ATTACHED = 240, 15  # an attached NATS is polled once a second at most
+MAX_SPEED, MAX_ATTACHED_SPEED = 240, 15  # an attached NATS is polled once a second at most
 
 
 class Metrics:
@@ -57,9 +57,9 @@ class Metrics:
         self._tape = tape
         self._scraper = Scraper(tape, poll, 1 if tape.foreign else LAB_SPEED)
         self._dashboard = dashboard.Dashboard()
-        self._scraper.scraped.add(self._dashboard.heard)
-        self._board = Recording(tape).view("alerts")
-        self._drawing = threading.Lock()
+        self._scraper.scraped.add(self._dashboard.add_scrape)
+        self._alerts_view = Recording(tape).view("alerts")
+        self._draw_lock = threading.Lock()
         self._endpoint: Endpoint | None = None
 
     def __repr__(self) -> str:
@@ -71,13 +71,16 @@ class Metrics:
         `speed` is the factor by which the rules' durations are shortened. A new port gets a new token. Raises
         CommandError for a bad speed or a port in use, and LabError if the NATS is gone.
         """
-        max_speed = FASTEST_ATTACHED if self._tape.foreign else FASTEST
+        max_speed = MAX_ATTACHED_SPEED if self._tape.foreign else MAX_SPEED
         if speed is not None and not 1 <= speed <= max_speed:
             raise CommandError(f"The speed cannot be {speed:g} here.", f"Name one from 1 to {max_speed}.")
         if self._tape.over:
             raise LabError(f"{self._tape.lab} is no longer there.", "Start a lab, or attach again.")
         if (previous := self._endpoint) is None or port not in (None, previous.port):
-            pages = {"/": ("text/html", self._page), "/metrics": ("text/plain; version=0.0.4", self._served)}
+            pages = {
+                "/": ("text/html", self._render_page),
+                "/metrics": ("text/plain; version=0.0.4", self._latest_text),
+            }
             self._endpoint = Endpoint(port or 0, pages)
             if previous is not None:
                 previous.close()
@@ -96,7 +99,7 @@ class Metrics:
         if endpoint is not None:
             await asyncio.to_thread(endpoint.close)
 
-    def _open(self) -> Endpoint:
+    def _require_endpoint(self) -> Endpoint:
         """Return the HTTP endpoint. Raises LabError if the metrics are stopped."""
         if self._endpoint is None:
             raise LabError("These metrics are stopped.", "Start them again: %natslab metrics")
@@ -105,12 +108,12 @@ class Metrics:
     @property
     def url(self) -> str:
         """The URL that Prometheus scrapes; a request needs `token`."""
-        return f"http://127.0.0.1:{self._open().port}/metrics"
+        return f"http://127.0.0.1:{self._require_endpoint().port}/metrics"
 
     @property
     def token(self) -> str:
         """The bearer token that the endpoint requires."""
-        return self._open().token
+        return self._require_endpoint().token
 
     @property
     def speed(self) -> float:
@@ -125,22 +128,22 @@ class Metrics:
     @property
     def firing(self) -> dict[str, list[str]]:
         """The alerts that fire after a fresh scrape: rule name -> affected servers, streams or consumers."""
-        self._fresh()
+        self._scrape_now()
         return self._scraper.firing
 
-    def _fresh(self) -> Scrape:
+    def _scrape_now(self) -> Scrape:
         """Scrape the servers now and return the samples. Raises LabError if the metrics are stopped."""
-        self._open()
+        self._require_endpoint()
         run(self._scraper.scrape())
         return self._scraper.latest
 
-    def _served(self) -> str:
+    def _latest_text(self) -> str:
         """Return the latest scrape in Prometheus's text format, without polling; no samples once stopped."""
         return exposition(self._scraper.latest if self._scraper.running else {})
 
     def text(self) -> str:
         """Scrape the servers now, and return all samples in Prometheus's text format."""
-        return exposition(self._fresh())
+        return exposition(self._scrape_now())
 
     def samples(self, name: str, /, **labels: str) -> list[Sample]:
         """Scrape the servers now, and return the samples of the metric `name` that have all of `labels`.
@@ -149,8 +152,8 @@ class Metrics:
 
         >>> clients = sum(sample.value for sample in metrics.samples("nats_core_connection_count"))
         """
-        scrape = self._fresh()
-        _known("metric", name, scrape)
+        scrape = self._scrape_now()
+        _check_name("metric", name, scrape)
         return [sample for sample in scrape[name] if labels.items() <= sample.labels.items()]
 
     def tune(self, name: str, *, threshold: float | None = None, hold: float | None = None) -> None:
@@ -162,7 +165,7 @@ class Metrics:
         >>> metrics.tune("server-silent", hold=30)
         """
         rules = self._scraper.evaluator.rules
-        _known("rule", name, rules)
+        _check_name("rule", name, rules)
         for value in (threshold, hold):
             if value is not None and not (isinstance(value, int | float) and 0 <= value < math.inf):
                 raise CommandError(f"{value!r} is no threshold or duration.", "Name a number from 0 on.")
@@ -180,11 +183,11 @@ class Metrics:
         []
         """
         if name is not None:
-            _known("rule", name, self.rules)
-        self._fresh()
-        return run(self._waited(name, timeout))
+            _check_name("rule", name, self.rules)
+        self._scrape_now()
+        return run(self._wait(name, timeout))
 
-    async def _waited(self, name: str | None, timeout: float) -> list[str]:
+    async def _wait(self, name: str | None, timeout: float) -> list[str]:
         """Wait until the alert `name` fires (None: until none does); return those that fire, or raise
         Timeout.
         """
@@ -209,26 +212,28 @@ class Metrics:
 
         >>> metrics.write("monitoring")  # then: prometheus --config.file monitoring/prometheus.yml
         """
-        folder.write(Path(path).expanduser(), self._open().port, self.token, self.rule_file())
+        folder.write_files(
+            Path(path).expanduser(), self._require_endpoint().port, self.token, self.rule_file()
+        )
 
     def dashboard(self) -> Picture:
         """Scrape the servers now, and return the dashboard's charts as a static `Picture`."""
-        self._fresh()
-        return Picture("dashboard", f"[dashboard] {'; '.join(dashboard.PANELS)}.", self._pictures()[1])
+        self._scrape_now()
+        return Picture("dashboard", f"[dashboard] {'; '.join(dashboard.PANELS)}.", self._render_svgs()[1])
 
-    def _pictures(self) -> list[str]:
+    def _render_svgs(self) -> list[str]:
         """Return two SVG documents: the alerts view and the charts."""
-        with self._drawing:
-            board = self._board.scene()
+        with self._draw_lock:
+            board = self._alerts_view.scene()
         return [to_svg(board), to_svg(self._dashboard.draw(board))]
 
-    def _page(self) -> str:
+    def _render_page(self) -> str:
         """Return the dashboard's HTML page."""
         firing = {self.rules[name]: targets for name, targets in self._scraper.firing.items()}
-        return dashboard.page(self._tape.lab, self._pictures(), firing)
+        return dashboard.render_page(self._tape.lab, self._render_svgs(), firing)
 
 
-def _known(kind: str, name: str, names: Collection[str]) -> None:
+def _check_name(kind: str, name: str, names: Collection[str]) -> None:
     """Raise CommandError with a suggestion if `name` is not among the `names` of this `kind`."""
     if name not in names:
         hint = did_you_mean(name, names) or available_hint(names, 12)
