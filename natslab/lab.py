@@ -383,7 +383,7 @@ class Lab:
         The tape and the views stay readable, but the tape can no longer be saved.
         """
         for view in self.views:
-            view._lab_ends()
+            view._on_lab_down()
         self.running = False
         if self.session.lab is self:
             self.session.set_lab(None)

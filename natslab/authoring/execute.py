@@ -183,7 +183,7 @@ def _set_live_ends(notebook: Any, ends: list[int]) -> None:
     """Set the last event of each live view's output: where its section ended, or its lab went down."""
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            reference = out.get("data", {}).get(pages.PLACE, {})
+            reference = out.get("data", {}).get(pages.PLACE_MIME, {})
             if "live" in reference:
                 reference["to"] = ends[reference.pop("live")]
 
@@ -191,17 +191,17 @@ def _set_live_ends(notebook: Any, ends: list[int]) -> None:
 @contextmanager
 def _scenes_file(enabled: bool) -> Iterator[Path]:
     """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it."""
-    before = os.environ.get(pages.NOTE)
+    before = os.environ.get(pages.SCENES_VARIABLE)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
         path = Path(folder) / "scenes.json"
         path.touch()
-        os.environ[pages.NOTE] = str(path) if enabled else ""
+        os.environ[pages.SCENES_VARIABLE] = str(path) if enabled else ""
         try:
             yield path
         finally:
-            os.environ.pop(pages.NOTE)
+            os.environ.pop(pages.SCENES_VARIABLE)
             if before is not None:
-                os.environ[pages.NOTE] = before
+                os.environ[pages.SCENES_VARIABLE] = before
 
 
 def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
@@ -209,9 +209,9 @@ def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
     count = 0
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            reference = out.get("data", {}).pop(pages.PLACE, None)
+            reference = out.get("data", {}).pop(pages.PLACE_MIME, None)
             if reference and reference["reel"] in elements:
-                out.data = {"text/html": pages.place(**reference)}
+                out.data = {"text/html": pages.placeholder(**reference)}
                 count += 1
     return count
 
@@ -225,10 +225,12 @@ def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: 
     """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else."""
     body = _SCRIPT.sub("", _to_html(notebook, title, theme))
     body = _PLACEHOLDER.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
-    head = f"{pages.policy()}<style>{pages.stylesheet()}</style>"
+    head = f"{pages.security_policy()}<style>{pages.stylesheet()}</style>"
     body = re.sub(r"<head[^>]*>", lambda match: f"{match[0]}{head}", body, count=1)
     before, _, after = body.rpartition("</body>")
-    return f"{before}{pages.data(elements)}\n<script>{pages.script()}</script>\n</body>{after}"
+    return (
+        f"{before}{pages.data_elements(elements)}\n<script>{pages.renderer_script()}</script>\n</body>{after}"
+    )
 
 
 def _to_html(notebook: Any, title: str, theme: str) -> str:

@@ -36,13 +36,13 @@ class CardWidget(anywidget.AnyWidget):
     _css = traitlets.Unicode("").tag(sync=True)
     html = traitlets.Unicode("").tag(sync=True)
 
-    def __init__(self, html: str, say: Callable[[str], str], do: Callable[[str], str]) -> None:
+    def __init__(self, html: str, on_say: Callable[[str], str], on_command: Callable[[str], str]) -> None:
         super().__init__(html=html, _css=stylesheets())
-        self._heard = {"say": say, "line": do}
-        self.on_msg(self._pressed)
+        self._handlers = {"say": on_say, "line": on_command}
+        self.on_msg(self._on_message)
 
-    def _pressed(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+    def _on_message(self, widget: object, content: dict[str, Any], buffers: object) -> None:
         """Pass a click from the browser to its handler, and show the HTML that the handler returns."""
-        for key, handler in self._heard.items():
+        for key, handler in self._handlers.items():
             if isinstance(content.get(key), str):
                 self.html = handler(content[key])

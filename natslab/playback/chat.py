@@ -16,7 +16,7 @@ from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.card import stylesheets
 
-_PAUSE = 0.02  # seconds between relayed frames: Jupyter drops a kernel's messages above 1000 a second
+_RELAY_PAUSE = 0.02  # seconds between relayed frames: Jupyter drops a kernel's messages above 1000 a second
 
 
 class ChatWidget(anywidget.AnyWidget):
@@ -46,22 +46,22 @@ class ChatWidget(anywidget.AnyWidget):
         super().__init__(publishes=publishes, subscribes=subscribes, _css=stylesheets())
         self._address, self._login, self._dial = address, login, dial
         self._relayed: dict[str, WebSocketClientConnection] = {}
-        self.on_msg(self._heard)
+        self.on_msg(self._on_message)
 
-    def _heard(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+    def _on_message(self, widget: object, content: dict[str, Any], buffers: object) -> None:
         """Schedule the handling of a message from the browser on natslab's loop."""
-        loop().submit(self._do(*(str(content.get(name, "")) for name in ("id", "op", "text"))))
+        loop().submit(self._handle(*(str(content.get(name, "")) for name in ("id", "op", "text"))))
 
-    async def _do(self, id: str, op: str, text: str) -> None:
+    async def _handle(self, id: str, op: str, text: str) -> None:
         """Carry out one operation for connection `id`: address, login, relay, data or close.
 
         Replies go to the browser; a NatslabError is sent as a "close" with its text.
         """
         try:
             if op == "address":
-                self._tell(id, op, self._address())
+                self._reply(id, op, self._address())
             elif op == "login":
-                self._tell(id, op, self._login(text))
+                self._reply(id, op, self._login(text))
             elif op == "relay":
                 await self._relay(id, text)
             elif op == "data" and id in self._relayed:
@@ -70,17 +70,17 @@ class ChatWidget(anywidget.AnyWidget):
             elif op == "close" and id in self._relayed:
                 self._relayed[id].close()
         except NatslabError as e:
-            self._tell(id, "close", str(e))
+            self._reply(id, "close", str(e))
 
     async def _relay(self, id: str, origin: str) -> None:
         """Open a WebSocket for connection `id`, forward its frames to the browser, and report its end."""
         socket = self._relayed[id] = await self._dial(origin)
         while isinstance(frame := await socket.read_message(), bytes):
-            self._tell(id, "data", "", frame)
-            await asyncio.sleep(_PAUSE)
+            self._reply(id, "data", "", frame)
+            await asyncio.sleep(_RELAY_PAUSE)
         del self._relayed[id]
-        self._tell(id, "close", "")
+        self._reply(id, "close", "")
 
-    def _tell(self, id: str, op: str, text: str, *buffers: bytes) -> None:
+    def _reply(self, id: str, op: str, text: str, *buffers: bytes) -> None:
         """Send a message about connection `id` to the browser."""
         self.send({"id": id, "op": op, "text": text}, list(buffers))

@@ -21,12 +21,12 @@ from natslab.views._contract import Table, blank
 from natslab.views._film import WIDE, Film, Frame
 
 GAP, LEFT, TOP = 20.0, 24.0, 120.0  # pixels between frames, and the first frame's position
-LEAST, MOST = 3, 4
-LINES, LINE = 3, 17.0  # of the caption under a frame
+MIN_FRAMES, MAX_FRAMES = 3, 4
+MAX_LINES, LINE_HEIGHT = 3, 17.0  # of the caption under a frame
 PAD = 14.0  # pixels between a frame's side and its caption
 
 
-class Strip(msgspec.Struct):
+class Filmstrip(msgspec.Struct):
     """A finished filmstrip: its scene, its summary and its table."""
 
     at: list[int]  # the event number that each frame shows
@@ -35,7 +35,7 @@ class Strip(msgspec.Struct):
     table: Table
 
 
-def strip(player: Player, n: int | None = None) -> Strip:
+def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     """Return a view's filmstrip as of event `n` (by default the newest).
 
     Raises CommandError if the view has none, or if the tape has too little to show.
@@ -50,18 +50,20 @@ def strip(player: Player, n: int | None = None) -> Strip:
         )
     tape, last = player.tape, player.at(n)
     film: Film = view.moments(last)
-    moments = [(m, m.n or _until(tape, m.t)) for m in film.moments]
+    moments = [(m, m.n or _last_event_at(tape, m.t)) for m in film.moments]
     if not moments:
         raise CommandError(film.sentence, film.note)
     # A recorded block contains earlier events too, but its filmstrip must end within the block.
-    moments = [(m, n) for m, n in moments if n >= tape.cut][-MOST:] if moments[-1][1] > tape.first else []
+    moments = (
+        [(m, n) for m, n in moments if n >= tape.cut][-MAX_FRAMES:] if moments[-1][1] > tape.first else []
+    )
     states = [player.at(n) for _, n in moments]
     for state in states:
         state.mode, state.selection = "paused", film.selection
     drawn: list[Frame] = [view.frame(state) for state in states]
     # a new entity has no row in its first frames
     usable = [i for i, frame in enumerate(drawn) if frame.row]
-    if len(usable) < LEAST:
+    if len(usable) < MIN_FRAMES:
         raise CommandError("The tape has too little of what happened last to show in frames.", "Do it again.")
     moments, states, frames = (
         [moments[i] for i in usable],
@@ -72,10 +74,10 @@ def strip(player: Player, n: int | None = None) -> Strip:
         last, player.name, view.TITLE, film.sources or view.SOURCES, film.timed or film.sentence, film.note
     )
     height = max(frame.height for frame in frames)
-    captions = [wrap_runs([(frame.words, "t12 ink2")], WIDE - 2 * PAD, LINES) for frame in frames]
-    bottom = height + 58 + LINE * max(map(len, captions))
+    captions = [wrap_runs([(frame.words, "t12 ink2")], WIDE - 2 * PAD, MAX_LINES) for frame in frames]
+    bottom = height + 58 + LINE_HEIGHT * max(map(len, captions))
     for i, (frame, state) in enumerate(zip(frames, states, strict=True)):
-        marks, flights = _box(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)
+        marks, flights = _draw_frame(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)
         scene.marks += marks
         scene.flights += flights
     scene.height = TOP + bottom + 8
@@ -84,7 +86,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
         [str(i + 1), moments[i][0].word, *frame.row.values(), view.describe(state)[0]]
         for i, (frame, state) in enumerate(zip(frames, states, strict=True))
     ]
-    return Strip(
+    return Filmstrip(
         [n for _, n in moments],
         scene,
         film.sentence,
@@ -92,7 +94,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
     )
 
 
-def _until(tape: Tape, t: float) -> int:
+def _last_event_at(tape: Tape, t: float) -> int:
     """Return the number of the last event that is not later than `t` tape seconds."""
     low, high = tape.cut, tape.head
     while low < high:
@@ -104,7 +106,7 @@ def _until(tape: Tape, t: float) -> int:
     return low
 
 
-def _box(
+def _draw_frame(
     i: int,
     heading: str,
     frame: Frame,
@@ -124,10 +126,10 @@ def _box(
         label(f"{key}/number", PAD + 10, 29, str(i + 1), "t11 w6 ground middle"),
         label(f"{key}/word", PAD + 26, 30, heading, "t14 w6"),
         label(f"{key}/time", WIDE - PAD, 29, f"{now:.3f} s", "mono t11 ink2 end"),
-        Group(key=f"{key}/picture", y=44, marks=[_keyed(key, mark) for mark in frame.marks]),
+        Group(key=f"{key}/picture", y=44, marks=[_prefix_keys(key, mark) for mark in frame.marks]),
     ]
     for j, runs in enumerate(caption):
-        marks.append(Text(key=f"{key}/words/{j}", x=PAD, y=height + 62 + LINE * j, runs=runs))
+        marks.append(Text(key=f"{key}/words/{j}", x=PAD, y=height + 62 + LINE_HEIGHT * j, runs=runs))
     flights = [
         msgspec.structs.replace(f, key=f"{key}/{f.key}", x=round(f.x + x, 2), y=round(f.y + y + 44, 2))
         for f in frame.flights
@@ -135,9 +137,9 @@ def _box(
     return [Group(key=key, x=x, y=y, marks=marks, title=f"{heading}: {frame.words}")], flights
 
 
-def _keyed(key: str, mark: Mark) -> Mark:
+def _prefix_keys(key: str, mark: Mark) -> Mark:
     """Return a copy of `mark` with `key` prefixed to its key and to those of its children."""
     changes: dict[str, Any] = {"key": f"{key}/{mark.key}"}
     if isinstance(mark, Group):
-        changes["marks"] = [_keyed(key, child) for child in mark.marks]
+        changes["marks"] = [_prefix_keys(key, child) for child in mark.marks]
     return msgspec.structs.replace(mark, **changes)

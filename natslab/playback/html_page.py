@@ -25,19 +25,19 @@ from natslab._util.files import rewriting, write_atomic
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import LabError
 from natslab.playback.player import Player
-from natslab.playback.scene_diff import Deltas
-from natslab.playback.timeline import Track
+from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.timeline import Timeline
 from natslab.tape.event import Mark, Server
 from natslab.tape.tape import Tape
 
-MOST = 300  # per view
-LOOKED_AT = 400  # events at which a view is drawn to measure how much changes
-BUDGET = 3_000_000  # bytes of one view's frames
+MAX_FRAMES = 300  # per view
+MAX_SAMPLES = 400  # events at which a view is drawn to measure how much changes
+MAX_REEL_SIZE = 3_000_000  # bytes of one view's frames
 
-NOTE = "NATSLAB_SCENES"  # environment variable: the file to which a kernel writes its scenes
-PLACE = "application/vnd.natslab.place+json"
+SCENES_VARIABLE = "NATSLAB_SCENES"  # environment variable: the file to which a kernel writes its scenes
+PLACE_MIME = "application/vnd.natslab.place+json"
 
-_PAGE = """\
+_PAGE_CSS = """\
 body { margin: 0; background: #fff; color: #1b1c1e; }
 body { font: 15px/1.5 system-ui, -apple-system, "Segoe UI", Roboto, sans-serif; }
 main { max-width: 1000px; margin: 0 auto; padding: 24px 20px 64px; }
@@ -48,7 +48,7 @@ figure { margin: 0 0 28px; }
 """
 
 
-def reel(player: Player, moments: Iterable[int] = (), most: int = MOST) -> dict[str, Any]:
+def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MAX_FRAMES) -> dict[str, Any]:
     """Return a view's data for a page: its frames, its table rows, and the events at which steps stop.
 
     There are at most `max_frames` frames, including those at the event numbers `moments`. They end at the
@@ -56,13 +56,13 @@ def reel(player: Player, moments: Iterable[int] = (), most: int = MOST) -> dict[
     """
     ends = sorted(set(moments)) or [player.tape.head]
     stops = [(n, turn) for n, turn in player.stops() if n <= ends[-1]]
-    required = set(ends[-most // 2 :])
-    required.update([n for n, _ in stops][-max(1, most // 2 - len(required)) :])
-    drawn = _drawn(player, required, ends)
-    frames = _chosen(drawn, required, most)
-    while (size := sum(f.size for f in frames)) > BUDGET and most > 20:
-        most = max(20, int(most * 0.9 * BUDGET / size))
-        frames = _chosen(drawn, required, most)
+    required = set(ends[-max_frames // 2 :])
+    required.update([n for n, _ in stops][-max(1, max_frames // 2 - len(required)) :])
+    drawn = _sample_frames(player, required, ends)
+    frames = _thin_frames(drawn, required, max_frames)
+    while (size := sum(f.size for f in frames)) > MAX_REEL_SIZE and max_frames > 20:
+        max_frames = max(20, int(max_frames * 0.9 * MAX_REEL_SIZE / size))
+        frames = _thin_frames(drawn, required, max_frames)
     row_ids: dict[tuple[str, tuple[str, ...]], int] = {}
     columns: list[str] = []
     apart: set[str] = set()
@@ -74,7 +74,7 @@ def reel(player: Player, moments: Iterable[int] = (), most: int = MOST) -> dict[
         apart.update(table.apart)
         keyed = zip(table.keys, table.rows, strict=True)
         rows = [row_ids.setdefault((key, tuple(row)), len(row_ids)) for key, row in keyed]
-        encoded.append(frame.told() if rows == before and encoded else {**frame.told(), "rows": rows})
+        encoded.append(frame.to_dict() if rows == before and encoded else {**frame.to_dict(), "rows": rows})
         before = rows
     reel = {"frames": encoded, "columns": columns, "apart": sorted(apart), "rows": list(row_ids)}
     return {**reel, "stops": stops} if stops else reel
@@ -106,7 +106,7 @@ class _Frame:
         """Whether nothing changed."""
         return not (self._set or self._del or self._flights or self._gone or self._rest)
 
-    def and_then(self, later: _Frame) -> _Frame:
+    def merge(self, later: _Frame) -> _Frame:
         """Return a new frame with the changes of this frame followed by those of `later`."""
         merged = _Frame(later.n, later.t, {})
         merged._set = {k: v for k, v in self._set.items() if k not in later._del} | later._set
@@ -117,7 +117,7 @@ class _Frame:
         merged._rest = {**self._rest, **later._rest, **({"head": head} if head else {})}
         return merged
 
-    def told(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         """Return the frame as the page stores it, without empty lists."""
         lists = {
             "set": list(self._set.values()), "del": list(self._del),
@@ -142,7 +142,7 @@ def _length(raw: msgspec.Raw) -> int:
     return len(memoryview(raw))
 
 
-def _drawn(player: Player, required: set[int], ends: list[int]) -> list[_Frame]:
+def _sample_frames(player: Player, required: set[int], ends: list[int]) -> list[_Frame]:
     """Draw the view at the `required` events and at samples of the others; return a full frame and deltas.
 
     The stretch before each of `ends` gets an equal share of the samples, so that a later flood of messages
@@ -150,11 +150,11 @@ def _drawn(player: Player, required: set[int], ends: list[int]) -> list[_Frame]:
     """
     tape = player.tape
     first, last = tape.first, ends[-1]
-    landmarks = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: LOOKED_AT // 4]
-    share = max(1, (LOOKED_AT - len(landmarks) - len(required)) // len(ends))
+    landmarks = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: MAX_SAMPLES // 4]
+    share = max(1, (MAX_SAMPLES - len(landmarks) - len(required)) // len(ends))
     stretches = [range(a, b, max(1, (b - a) // share)) for a, b in itertools.pairwise([first, *ends])]
     samples = sorted({*itertools.chain(*stretches), *landmarks, *required})
-    deltas = Deltas(controls=False, bounded=False)
+    deltas = SceneEncoder(controls=False, bounded=False)
     frames = []
     for n in samples:
         scene = player.scene(n, mode="paused")
@@ -162,7 +162,7 @@ def _drawn(player: Player, required: set[int], ends: list[int]) -> list[_Frame]:
     return frames
 
 
-def _chosen(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_Frame]:
+def _thin_frames(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_Frame]:
     """Return about `max_frames` frames at most, with a similar amount of change between them.
 
     The frames at the `required` events are kept. A dropped frame is merged into the next one.
@@ -177,7 +177,7 @@ def _chosen(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_F
         ends = set(range(len(drawn)))
     frames, pending = drawn[:1], None
     for i, frame in enumerate(drawn[1:], 1):
-        pending = frame if pending is None else pending.and_then(frame)
+        pending = frame if pending is None else pending.merge(frame)
         if i in ends or frame.n in required or i == len(drawn) - 1:
             if not pending.empty:
                 frames.append(pending)
@@ -185,7 +185,7 @@ def _chosen(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_F
     return frames
 
 
-class Sheet:
+class PageData:
     """Collects the data of one page: each tape and view once, and the moments at which they are shown."""
 
     def __init__(self) -> None:
@@ -198,30 +198,30 @@ class Sheet:
 
     def add(self, player: Player, to: int | None = None) -> dict[str, Any]:
         """Register a view shown up to event `to` (None: the end); return `placeholder`'s arguments."""
-        ids = self._named(player)
+        ids = self._register(player)
         self._moments[ids["reel"]].add(to)
         return {**ids, "to": to}
 
-    def _named(self, player: Player) -> dict[str, str]:
+    def _register(self, player: Player) -> dict[str, str]:
         """Register a player's view and tape, and return their element ids under "reel" and "tape"."""
         tape = player.tape
         if id(tape) not in self._tapes:
             self._tapes[id(tape)] = f"natslab-tape-{len(self._tapes)}"
-        key = (id(tape), player.name, player.of)
+        key = (id(tape), player.name, player.filters)
         if key not in self._reels:
             self._reels[key] = (f"natslab-reel-{len(self._reels)}", player)
         name = self._reels[key][0]
         self._moments.setdefault(name, set())
         return {"reel": name, "tape": self._tapes[id(tape)]}
 
-    def live(self, player: Player, settle: Callable[[], None]) -> dict[str, Any]:
+    def add_live(self, player: Player, settle: Callable[[], None]) -> dict[str, Any]:
         """Register a live view; return its "reel" and "tape" ids, and under "live" its index in `ends`."""
-        ids = self._named(player)
+        ids = self._register(player)
         self.ends.append(None)
         self._live.append((ids["reel"], player.tape, settle))
         return {**ids, "live": len(self._live) - 1}
 
-    def turn(self, only_tape: Tape | None = None) -> None:
+    def end_live(self, only_tape: Tape | None = None) -> None:
         """End the running live views, or only those of `only_tape`, at their tape's head after settling."""
         for i, (name, tape, settle) in enumerate(self._live):
             if self.ends[i] is None and only_tape in (None, tape):
@@ -229,59 +229,62 @@ class Sheet:
                 self.ends[i] = tape.head
                 self._moments[name].add(self.ends[i])
 
-    def carried(self) -> dict[str, Any]:
+    def build(self) -> dict[str, Any]:
         """Draw all registered views, and return their reels and timelines by element id."""
         elements: dict[str, Any] = {}
         for name, player in frontend.with_progress(
-            self._reels.values(), lambda entry: " ".join(["for the pictures of", entry[1].name, *entry[1].of])
+            self._reels.values(),
+            lambda entry: " ".join(["for the pictures of", entry[1].name, *entry[1].filters]),
         ):
             tape, moments = player.tape, self._moments[name]
             for to in moments:  # each gets the timeline as it was then
                 track = self._tapes[id(tape)] + ("" if to is None else f"-{to}")
                 if (group := player.scene(to).leads) or track not in elements:
-                    elements[track] = Track(tape).painted(group, to)
-            elements[name] = reel(player, [tape.head if to is None else to for to in moments])
+                    elements[track] = Timeline(tape).update(group, to)
+            elements[name] = build_reel(player, [tape.head if to is None else to for to in moments])
         return elements
 
 
-def place(reel: str, tape: str, to: int | None = None) -> str:
+def placeholder(reel: str, tape: str, to: int | None = None) -> str:
     """Return the empty HTML element in which a page shows the view `reel` up to event `to`."""
     until = "" if to is None else f' data-to="{to}"'
     return f'<div class="natslab-place" data-reel="{reel}" data-tape="{tape}"{until}></div>'
 
 
-_noted: Sheet | None = None
+_collector: PageData | None = None
 
 
-def note(player: Player, to: int | None = None, settle: Callable[[], None] | None = None) -> dict[str, Any]:
+def register_output(
+    player: Player, to: int | None = None, settle: Callable[[], None] | None = None
+) -> dict[str, Any]:
     """Register a view's output for export, and return a MIME bundle entry that refers to its scenes.
 
     Returns {} unless this kernel runs for `natslab export`. `settle` is given for a live view, which runs
     until its section or its lab ends; a static image ends at event `to`.
     """
-    global _noted
-    if not os.environ.get(NOTE):
+    global _collector
+    if not os.environ.get(SCENES_VARIABLE):
         return {}
-    _noted = _noted or Sheet()
+    _collector = _collector or PageData()
     player.tape.retained = True  # it is drawn after the notebook has finished
-    return {PLACE: _noted.add(player, to) if settle is None else _noted.live(player, settle)}
+    return {PLACE_MIME: _collector.add(player, to) if settle is None else _collector.add_live(player, settle)}
 
 
 def turn(tape: Tape | None = None) -> None:
     """End the live views registered for export, at a new section; with `tape`, only those of that tape."""
-    if _noted is not None:
-        _noted.turn(tape)
+    if _collector is not None:
+        _collector.end_live(tape)
 
 
 def write() -> None:
     """Write the scenes of all outputs registered for export to the file named by SCENES_VARIABLE."""
-    if _noted is not None:
-        _noted.turn()
-        content = {"carried": _noted.carried(), "ends": _noted.ends}
-        write_atomic(Path(os.environ[NOTE]), msgspec.json.encode(content))
+    if _collector is not None:
+        _collector.end_live()
+        content = {"carried": _collector.build(), "ends": _collector.ends}
+        write_atomic(Path(os.environ[SCENES_VARIABLE]), msgspec.json.encode(content))
 
 
-def data(elements: dict[str, Any]) -> str:
+def data_elements(elements: dict[str, Any]) -> str:
     """Return a `<script type="application/json">` element for each id and value; browsers do not run them."""
     return "\n".join(
         f'<script type="application/json" id="{name}">{_json(content)}</script>'
@@ -296,7 +299,7 @@ def _json(content: Any) -> str:
 
 
 @cache
-def script() -> str:
+def renderer_script() -> str:
     """Return the renderer's JavaScript for exported pages. Raises LabError if it was not built."""
     try:
         return (STATIC / "page.js").read_text(encoding="utf-8").strip().replace("</", "<\\/")
@@ -304,9 +307,9 @@ def script() -> str:
         raise LabError("The stage was not built.", "In a checkout: python hatch_build.py") from None
 
 
-def policy() -> str:
+def security_policy() -> str:
     """Return the Content-Security-Policy meta tag: run only the renderer, and load nothing."""
-    digest = base64.b64encode(hashlib.sha256(script().encode()).digest()).decode()
+    digest = base64.b64encode(hashlib.sha256(renderer_script().encode()).digest()).decode()
     rules = f"default-src 'none'; script-src 'sha256-{digest}'; style-src 'unsafe-inline'"
     rules += "; img-src data:; font-src data:"
     return f'<meta http-equiv="Content-Security-Policy" content="{rules}">'
@@ -317,15 +320,15 @@ def stylesheet() -> str:
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
 
 
-def page(title: str, lead: str, figures: list[str], elements: dict[str, Any]) -> str:
+def render_page(title: str, lead: str, figures: list[str], elements: dict[str, Any]) -> str:
     """Return a whole HTML page with a title, a lead paragraph, HTML `figures` and the data `elements`."""
     name = html.escape(title)
     body = "\n".join(f"<figure>{figure}</figure>" for figure in figures)
     return (
-        f'<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n{policy()}\n'
+        f'<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n{security_policy()}\n'
         f'<meta name="viewport" content="width=device-width, initial-scale=1">\n<title>{name}</title>\n'
-        f"<style>\n{_PAGE}{stylesheet()}</style>\n</head>\n<body>\n<main>\n<h1>{name}</h1>\n"
-        f"<p>{html.escape(lead)}</p>\n{body}\n</main>\n{data(elements)}\n<script>{script()}</script>\n"
+        f"<style>\n{_PAGE_CSS}{stylesheet()}</style>\n</head>\n<body>\n<main>\n<h1>{name}</h1>\n"
+        f"<p>{html.escape(lead)}</p>\n{body}\n</main>\n{data_elements(elements)}\n<script>{renderer_script()}</script>\n"
         "</body>\n</html>\n"
     )
 
@@ -350,13 +353,17 @@ def export(
     target = Path(path)
     try:
         with rewriting(target) as out:
-            page_data, figures = Sheet(), []
+            page_data, figures = PageData(), []
             for player in players:
                 svg = to_svg(player.scene(mode="paused"), patterns=True)
                 summary = html.escape(" ".join(s for s in player.describe() if s))
-                figures.append(f"<noscript>{svg}<p>{summary}</p></noscript>{place(**page_data.add(player))}")
+                figures.append(
+                    f"<noscript>{svg}<p>{summary}</p></noscript>{placeholder(**page_data.add(player))}"
+                )
             lead = "A recording: nothing here is live. Space goes on, ← and → go from event to event."
-            out.write(page(f"NATS: {tape.lab}", lead, figures, page_data.carried()).encode(errors="replace"))
+            out.write(
+                render_page(f"NATS: {tape.lab}", lead, figures, page_data.build()).encode(errors="replace")
+            )
     except OSError as e:
         raise LabError(f"{path} cannot be written: {e.strerror}.", "Choose another place.") from None
     return target

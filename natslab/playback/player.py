@@ -22,15 +22,15 @@ from natslab.views import _contract as views
 from natslab.views._contract import ViewState
 from natslab.views._counters import SHEETS, CounterView
 
-BATCH = 50  # events folded between two readings of the clock
-READ = 2_000  # events read from the tape at once
-WORTH = 0.008  # initial seconds of folding between two keyframes
-RATIO = 6  # a keyframe should save this many times the time that it takes to make
-MOST = 2 * WORTH  # seconds; the cap on the interval that KEYFRAME_RATIO asks for
-KEPT = 24_000_000  # above this, every other keyframe is dropped and the interval doubles
-AHEAD = 100  # events between two searches for the end of a step
-PATIENCE = 0.1  # seconds that a step may block the loop in search of a visible change
-SQUEEZED = KEPT // 2  # bytes above which old keyframes are compressed
+FOLD_BATCH = 50  # events folded between two readings of the clock
+READ_BATCH = 2_000  # events read from the tape at once
+KEYFRAME_INTERVAL = 0.008  # initial seconds of folding between two keyframes
+KEYFRAME_RATIO = 6  # a keyframe should save this many times the time that it takes to make
+MAX_INTERVAL = 2 * KEYFRAME_INTERVAL  # seconds; the cap on the interval that KEYFRAME_RATIO asks for
+MAX_KEYFRAME_BYTES = 24_000_000  # above this, every other keyframe is dropped and the interval doubles
+STOP_WINDOW = 100  # events between two searches for the end of a step
+STEP_TIMEOUT = 0.1  # seconds that a step may block the loop in search of a visible change
+COMPRESS_ABOVE = MAX_KEYFRAME_BYTES // 2  # bytes above which old keyframes are compressed
 
 
 class Player:
@@ -43,24 +43,24 @@ class Player:
     filters: what limits the view, such as a subject.
     """
 
-    def __init__(self, tape: Tape, name: str, of: tuple[str, ...] = ()) -> None:
+    def __init__(self, tape: Tape, name: str, filters: tuple[str, ...] = ()) -> None:
         self.tape = tape
         self.name = name
-        self.of = of
+        self.filters = filters
         self.view: Any = CounterView(name) if tape.foreign and name in SHEETS else views.load(name)
         self._lock = threading.RLock()
         self._encoder = msgspec.msgpack.Encoder()
         self._decoder = msgspec.msgpack.Decoder(self.view.State)
-        self._state: ViewState = self.view.start(of)
+        self._state: ViewState = self.view.start(filters)
         self._state.lab, self._state.foreign = tape.lab, tape.foreign
         self._n = 0
         self._cut = 0
         # The event numbers of the keyframes in order, and the encoded state at each.
-        self._places: list[int] = [0]
+        self._positions: list[int] = [0]
         self._keyframes: dict[int, bytes] = {0: self._encoder.encode(self._state)}
         self._size = len(self._keyframes[0])  # bytes of all keyframes
-        self._squeezed: set[int] = set()
-        self._worth = self._due = WORTH
+        self._compressed: set[int] = set()
+        self._interval = self._due = KEYFRAME_INTERVAL
         self._spent = 0.0  # seconds of folding since the last keyframe
 
     def at(self, n: int | None = None) -> Any:
@@ -82,7 +82,7 @@ class Player:
         `now` is the time shown in tape seconds, by default that of the last event. `width` is WIDTH or
         NARROW; a view that cannot be narrow ignores it. For an attached NATS only read-only actions remain.
         """
-        with self._looked_at(n, now, mode, selection, width) as state:
+        with self._displayed_state(n, now, mode, selection, width) as state:
             scene: Scene = self.view.draw(state)
             scene.view, scene.mode, scene.now = self.name, mode, state.now
             if self.tape.foreign:
@@ -98,7 +98,7 @@ class Player:
 
     def table(self, n: int | None = None, *, selection: str = "", width: int = WIDTH) -> views.Table:
         """Return the view's table right after event `n`, with the rows that a scene of this `width` shows."""
-        with self._looked_at(n, None, "live", selection, width) as state:
+        with self._displayed_state(n, None, "live", selection, width) as state:
             table: views.Table = self.view.table(state)
             return table
 
@@ -108,7 +108,7 @@ class Player:
             draw = getattr(self.view, "dot", None)
             return None if draw is None else str(draw(self._seek(n)))
 
-    def stop(self, n: int, by: int, far: bool = False) -> int:
+    def next_stop(self, n: int, by: int, far: bool = False) -> int:
         """Return the event number at which a step from `n` ends: forward, or back if `by` is negative.
 
         A `far` step ends at a turning point or, if the view defines no stops, where the picture stops
@@ -116,7 +116,7 @@ class Player:
         """
         stops = getattr(self.view, "stops", None)
         if stops is None:
-            return self._seen(n, by, far)
+            return self._next_change(n, by, far)
         candidates: list[tuple[int, bool]]
         with self._lock:
             if by < 0:
@@ -124,29 +124,29 @@ class Player:
                 oldest = candidates[0][0] if candidates else self.tape.first
                 return max((at for at, turn in candidates if turn or not far), default=oldest)
             head, stop = self.tape.head, None
-            for position in itertools.chain(range(n + AHEAD, head, AHEAD), [head]):
+            for position in itertools.chain(range(n + STOP_WINDOW, head, STOP_WINDOW), [head]):
                 candidates = [(at, turn) for at, turn in stops(self._seek(position)) if at > n]
                 stop = next((at for at, turn in candidates if turn or not far), None)
                 if stop is not None and stop < candidates[-1][0]:
                     return stop  # a later stop exists, so this one is final
             return head if stop is None else stop
 
-    def _seen(self, n: int, by: int, far: bool) -> int:
+    def _next_change(self, n: int, by: int, far: bool) -> int:
         """Return the event number at which a step from `n` in direction `by` shows a different picture.
 
         Most events, such as reports, change nothing. A `far` step continues to the end of a burst of changes.
         After STEP_TIMEOUT it returns the position reached.
         """
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + STEP_TIMEOUT
         change: int | None = None  # the last event passed that changed the picture
         with self._lock:
             end = self.tape.first if by < 0 else self.tape.head
             while n != end and time.monotonic() < deadline:
-                first, last = (max(end, n - AHEAD), n) if by < 0 else (n, min(end, n + AHEAD))
-                for at in self._told(first, last)[:: 1 if by > 0 else -1]:
-                    if change is not None and abs(self._time(at) - self._time(change)) > BURST:
+                first, last = (max(end, n - STOP_WINDOW), n) if by < 0 else (n, min(end, n + STOP_WINDOW))
+                for at in self._state_changes(first, last)[:: 1 if by > 0 else -1]:
+                    if change is not None and abs(self._time_of(at) - self._time_of(change)) > BURST:
                         return change if by > 0 else change - 1
-                    if self._looks(at) != self._looks(at - 1):
+                    if self._encoded_scene(at) != self._encoded_scene(at - 1):
                         change = at
                         if not far:
                             return change if by > 0 else change - 1
@@ -155,18 +155,18 @@ class Player:
                 n = first if by < 0 else last
         return n if change is None else change if by > 0 else change - 1
 
-    def _told(self, first: int, last: int) -> list[int]:
+    def _state_changes(self, first: int, last: int) -> list[int]:
         """Return the numbers of the events with first < n <= last that changed the view's state."""
         changes = []
-        before = self._known(first)
+        before = self._encoded_state(first)
         for n in range(first + 1, last + 1):
-            state = self._known(n)
+            state = self._encoded_state(n)
             if state != before:
                 changes.append(n)
             before = state
         return changes
 
-    def _known(self, n: int) -> bytes:
+    def _encoded_state(self, n: int) -> bytes:
         """Return the view's state after event `n`, encoded and without its time, for comparisons."""
         state = self._seek(n)
         now, state.now = state.now, 0.0
@@ -175,12 +175,12 @@ class Player:
         finally:
             state.now = now
 
-    def _looks(self, n: int) -> bytes:
+    def _encoded_scene(self, n: int) -> bytes:
         """Return the visible parts of the scene after event `n`, encoded for comparisons."""
         scene = self.scene(n, mode="paused")
         return self._encoder.encode([scene.marks, scene.sentence, scene.note, [f.key for f in scene.flights]])
 
-    def _time(self, n: int) -> float:
+    def _time_of(self, n: int) -> float:
         """Return the time of event `n` in tape seconds."""
         return self.tape.between(n - 1, n)[0].t
 
@@ -192,12 +192,12 @@ class Player:
         turns: dict[int, bool] = {}
         with self._lock:
             head = self.tape.head
-            for position in itertools.chain(range(self.tape.first + AHEAD, head, AHEAD), [head]):
+            for position in itertools.chain(range(self.tape.first + STOP_WINDOW, head, STOP_WINDOW), [head]):
                 turns.update(stops(self._seek(position)))
         return sorted(turns.items())
 
     @contextlib.contextmanager
-    def _looked_at(
+    def _displayed_state(
         self, n: int | None, now: float | None, mode: str, selection: str, width: int = WIDTH
     ) -> Iterator[ViewState]:
         """Yield the state after event `n` with a viewer's time, mode, selection and width; restore them
@@ -218,36 +218,36 @@ class Player:
         head = self.tape.head
         target = head if n is None else max(0, min(n, head))
         if self._cut != self.tape.cut:
-            self._let_go(self.tape.cut)
-        start = self._places[bisect.bisect_right(self._places, target) - 1]
+            self._apply_cut(self.tape.cut)
+        start = self._positions[bisect.bisect_right(self._positions, target) - 1]
         if target < self._n or start > self._n:
-            self._go_on_from(start)
+            self._load_keyframe(start)
         while self._n < target:
-            step = min(target, self._n + READ)
+            step = min(target, self._n + READ_BATCH)
             events = self.tape.between(self._n, step)
-            for i in range(0, len(events), BATCH):
-                self._fold(events[i : i + BATCH])
+            for i in range(0, len(events), FOLD_BATCH):
+                self._fold(events[i : i + FOLD_BATCH])
             self._n = step
         return self._state
 
-    def _let_go(self, cut: int) -> None:
+    def _apply_cut(self, cut: int) -> None:
         """Drop the keyframes before event `cut`, which the tape has discarded; rewind if the player is there.
 
         Views that open now cannot know those events either.
         """
         self._cut = cut
-        self._drop([n for n in self._places if 0 < n < cut])
+        self._drop_keyframes([n for n in self._positions if 0 < n < cut])
         if self._n < cut:
-            self._go_on_from(0)
+            self._load_keyframe(0)
 
-    def _go_on_from(self, n: int) -> None:
+    def _load_keyframe(self, n: int) -> None:
         """Set the player's state and position to the keyframe at event `n`."""
         data = self._keyframes[n]
         # Decoding creates many objects and no garbage; collecting would triple its cost (measured).
         gc_enabled = gc.isenabled()
         gc.disable()
         try:
-            self._state = self._decoder.decode(zlib.decompress(data) if n in self._squeezed else data)
+            self._state = self._decoder.decode(zlib.decompress(data) if n in self._compressed else data)
         finally:
             if gc_enabled:
                 gc.enable()
@@ -262,35 +262,35 @@ class Player:
         self._n = events[-1].n
         self._spent += time.perf_counter() - started
         if self._spent >= self._due:
-            if self._n > self._places[-1]:
-                self._keep()
+            if self._n > self._positions[-1]:
+                self._save_keyframe()
             self._spent = 0.0
 
-    def _keep(self) -> None:
+    def _save_keyframe(self) -> None:
         """Save the current state as a keyframe; compress or thin out older ones to limit memory."""
         started = time.perf_counter()
         data = self._encoder.encode(self._state)
         took = time.perf_counter() - started
-        self._places.append(self._n)
-        self._put(self._n, data)
-        if self._size > SQUEEZED:
-            uncompressed = (n for n in self._places if n not in self._squeezed)
+        self._positions.append(self._n)
+        self._set_keyframe(self._n, data)
+        if self._size > COMPRESS_ABOVE:
+            uncompressed = (n for n in self._positions if n not in self._compressed)
             for n in list(itertools.islice(uncompressed, 2)):
-                self._put(n, zlib.compress(self._keyframes[n], 1))
-                self._squeezed.add(n)
-        if self._size > KEPT:
-            self._worth *= 2
-            self._drop(self._places[1::2])
-        self._due = max(self._worth, min(RATIO * took, MOST))
+                self._set_keyframe(n, zlib.compress(self._keyframes[n], 1))
+                self._compressed.add(n)
+        if self._size > MAX_KEYFRAME_BYTES:
+            self._interval *= 2
+            self._drop_keyframes(self._positions[1::2])
+        self._due = max(self._interval, min(KEYFRAME_RATIO * took, MAX_INTERVAL))
 
-    def _put(self, n: int, data: bytes) -> None:
+    def _set_keyframe(self, n: int, data: bytes) -> None:
         """Store the keyframe at event `n`, and update the total size."""
         self._size += len(data) - len(self._keyframes.get(n, b""))
         self._keyframes[n] = data
 
-    def _drop(self, positions: list[int]) -> None:
+    def _drop_keyframes(self, positions: list[int]) -> None:
         """Delete the keyframes at these event numbers."""
         for n in positions:
             self._size -= len(self._keyframes.pop(n))
-        self._squeezed.difference_update(positions)
-        self._places = [n for n in self._places if n in self._keyframes]
+        self._compressed.difference_update(positions)
+        self._positions = [n for n in self._positions if n in self._keyframes]

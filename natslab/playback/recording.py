@@ -130,7 +130,7 @@ class Block(Recording):
         self._settle = settle
         self._path = path
         self._first: int | None = None
-        self._over = False
+        self._ended = False
 
     def start(self) -> None:
         """Wait until earlier activity is on the lab's tape, and begin the recording after it."""
@@ -142,17 +142,17 @@ class Block(Recording):
 
         Raises LabError if it cannot be saved.
         """
-        if self._first is not None and not self._over:
+        if self._first is not None and not self._ended:
             self._settle()
             self._tape = self._source.part(self._first, self._source.head)
-            self._over = True
+            self._ended = True
             if self._path is not None:
                 self._tape.save(self._path)
 
     @property
     def tape(self) -> Tape:
         """The recorded part of the lab's tape. Raises LabError until the recording has ended."""
-        if not self._over:
+        if not self._ended:
             raise LabError(
                 "This recording is not over.", "End it first: leave the with block, or %natslab record off"
             )
@@ -161,8 +161,8 @@ class Block(Recording):
     @property
     def events(self) -> list[Event]:
         """The recorded events in order: those so far while it is running, and none before `start`."""
-        if self._over or self._first is None:
-            return super().events if self._over else []
+        if self._ended or self._first is None:
+            return super().events if self._ended else []
         return self._source.between(self._first, self._source.head)
 
     def __enter__(self) -> Block:

@@ -10,13 +10,13 @@ from natslab.drawing.header import header, headline
 from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import WIDTH, Scene
 
-FRAME = 64_000  # bytes
-FULL = 256_000  # bytes
+MAX_DELTA_SIZE = 64_000  # bytes
+MAX_SCENE_SIZE = 256_000  # bytes
 
 _json = msgspec.json.Encoder()
 
 
-class Deltas:
+class SceneEncoder:
     """Remembers the scene that a renderer has, and encodes each new scene as the difference from it.
 
     Parameters
@@ -30,14 +30,14 @@ class Deltas:
         self._bounded = bounded
         self.reset()
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Forget what the renderer has, so that the next frame is a full scene."""
         self.scene: Scene | None = None  # what the renderer has, except for marks that did not fit
-        self.left_out = False  # something did not fit into the last frame
+        self.truncated = False  # something did not fit into the last frame
         self._sent: dict[str, bytes] = {}  # key -> the encoded mark that the renderer has
         self._order: list[str] = []
         self._flights: dict[str, bytes] = {}
-        self._strip: dict[str, Any] = {}
+        self._chrome: dict[str, Any] = {}
 
     def frame(self, scene: Scene) -> dict[str, Any]:
         """Return the message that brings the renderer to `scene`, and remember it as sent.
@@ -47,20 +47,20 @@ class Deltas:
         marks = [*headline(scene), *scene.marks]
         encoded = {m.key: _json.encode(m) for m in marks}
         flights = {f.key: _json.encode(f) for f in scene.flights}
-        chrome = self._strip_of(scene)
+        chrome = self._chrome_of(scene)
         full = self.scene is None
         new_flights = {k: d for k, d in flights.items() if self._flights.get(k) != d}
         # Besides the changed marks, a frame holds flights, the chrome, and the keys of deletions and of the
         # new order.
         keys = sum(len(k) + 3 for k in (*encoded, *self._sent, *self._flights))
-        budget = (FULL if full else FRAME) - 1_000 - keys - len(_json.encode(chrome))
+        budget = (MAX_SCENE_SIZE if full else MAX_DELTA_SIZE) - 1_000 - keys - len(_json.encode(chrome))
         budget -= sum(map(len, new_flights.values()))
         changed: dict[str, bytes] = {}
-        self.left_out = False
+        self.truncated = False
         for key, data in encoded.items():
             if self._sent.get(key) != data:
                 if self._bounded and (budget := budget - len(data)) < 0:
-                    self.left_out = True
+                    self.truncated = True
                     break
                 changed[key] = data
         raw_marks = [msgspec.Raw(d) for d in changed.values()]
@@ -75,7 +75,7 @@ class Deltas:
         else:
             deleted = [k for k in self._sent if k not in encoded]
             frame = {
-                "op": "delta", **self._strip_change(chrome), "set": raw_marks, "del": deleted,
+                "op": "delta", **self._chrome_delta(chrome), "set": raw_marks, "del": deleted,
                 "flights": [msgspec.Raw(d) for d in new_flights.values()],
                 "gone": [k for k in self._flights if k not in flights],
             }  # fmt: skip
@@ -85,10 +85,10 @@ class Deltas:
         order = [k for k in encoded if k in self._sent]
         if not full and order != self._order:
             frame["order"] = order
-        self._order, self._flights, self._strip, self.scene = order, flights, chrome, scene
+        self._order, self._flights, self._chrome, self.scene = order, flights, chrome, scene
         return frame
 
-    def _strip_of(self, scene: Scene) -> dict[str, Any]:
+    def _chrome_of(self, scene: Scene) -> dict[str, Any]:
         """Return the scene's chrome as JSON values: its size, header, summary, legend and buttons."""
         summary = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
         legend = legend_marks(scene)
@@ -102,9 +102,9 @@ class Deltas:
             "burst": msgspec.to_builtins(scene.burst) if scene.burst and self._controls else None,
         }  # fmt: skip
 
-    def _strip_change(self, chrome: dict[str, Any]) -> dict[str, Any]:
+    def _chrome_delta(self, chrome: dict[str, Any]) -> dict[str, Any]:
         """Return the changed parts of `chrome`: header marks, legend, controls, and under "head" the rest."""
-        changed = {k: v for k, v in chrome.items() if self._strip.get(k) != v}
+        changed = {k: v for k, v in chrome.items() if self._chrome.get(k) != v}
         delta: dict[str, Any] = {}
         for key, name in (("head", "hd"), ("legend", "legend"), ("controls", "controls")):
             if key in changed:

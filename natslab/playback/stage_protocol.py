@@ -18,30 +18,32 @@ from natslab.drawing.scene import NARROW, WIDTH, walk
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.player import Player
-from natslab.playback.scene_diff import FRAME as FRAME
-from natslab.playback.scene_diff import FULL as FULL
-from natslab.playback.scene_diff import Deltas
-from natslab.playback.timeline import Track
+from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
+from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
+from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.timeline import Timeline
 
 PERIOD = 0.1  # seconds between two frames
-SCRUB = 0.05  # seconds between two frames while the user scrubs
-SLOWEST = 1.0  # seconds between two frames to a browser that is behind
-EASE = 2.0  # seconds without a "behind" message after which the frame rate doubles again
+SCRUB_PERIOD = 0.05  # seconds between two frames while the user scrubs
+MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind
+RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again
 TRACK_PERIOD = 0.5  # seconds between two updates of the timeline
-OUTPUT = 15_000  # characters of a command's output; they fit into a frame in any script
+MAX_OUTPUT = 15_000  # characters of a command's output; they fit into a frame in any script
 
 _json = msgspec.json.Encoder()
 
-_drawing = 0  # running senders, which all draw on the same loop
+_open_senders = 0  # running senders, which all draw on the same loop
 
 
-def _output(result: object) -> str:
+def _format_output(result: object) -> str:
     """Return the repr of a command's result, truncated to MAX_OUTPUT characters; "" for None."""
     text = "" if result is None else repr(result)
-    return text if len(text) <= OUTPUT else f"{text[:OUTPUT]}…\n\nFor the rest, run the line in a cell."
+    return (
+        text if len(text) <= MAX_OUTPUT else f"{text[:MAX_OUTPUT]}…\n\nFor the rest, run the line in a cell."
+    )
 
 
-class Frames:
+class FrameSender:
     """Sends a live view's frames to its renderers, and carries out their requests.
 
     One widget may have several renderers: in two places on a page, or in two browsers. This runs on natslab's
@@ -64,62 +66,62 @@ class Frames:
         watched: Callable[[int], None] | None = None,
     ) -> None:
         self._player = player
-        self._out = send
+        self._transport = send
         self._cursor = player.tape.cursor
         self._act = act
         self._watched = watched or (lambda by: None)
         self._seq = 0
-        self._stages: dict[str, bool] = {}  # renderer id -> whether it is narrow
+        self._renderers: dict[str, bool] = {}  # renderer id -> whether it is narrow
         self._tables: set[str] = set()  # ids of the renderers that show the table
         self._over = False  # the end of the tape has been sent
-        self._deltas = Deltas(controls=act is not None)
-        self._track_sent = (0.0, -1)
-        self._track = Track(player.tape)
+        self._encoder = SceneEncoder(controls=act is not None)
+        self._timeline_sent = (0.0, -1)
+        self._timeline = Timeline(player.tape)
         self._period = PERIOD
-        self._eased = 0.0
+        self._period_changed_at = 0.0
         self._took = 0.0  # seconds that the last frame took
         self._awake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
-        self._unlisten: list[Callable[[], None]] = []
+        self._unsubscribes: list[Callable[[], None]] = []
 
-    def heard(self, message: dict[str, Any]) -> None:
+    def receive(self, message: dict[str, Any]) -> None:
         """Queue a renderer's message for handling on natslab's loop; callable from any thread."""
         loop().post(self._handle, message)
 
-    def look(self, n: int, key: str = "") -> None:
+    def reveal(self, n: int, key: str = "") -> None:
         """Pause at event `n`, highlight the mark `key`, and have the renderers scroll into view."""
-        self.heard({"op": "select", "key": key})
-        self.heard({"op": "seek", "n": n})
+        self.receive({"op": "select", "key": key})
+        self.receive({"op": "seek", "n": n})
         loop().post(self._send, {"op": "look"})
 
     @property
-    def open(self) -> bool:
+    def is_open(self) -> bool:
         """Whether frames are being sent: a renderer has connected, and the sender was not stopped since."""
         return self._task is not None
 
-    def end(self) -> None:
+    def close(self) -> None:
         """Stop sending frames; callable from any thread."""
         if self._task is not None:
             loop().post(self._end)
 
     # --- from the renderer, on the loop ------------------------------------------------------
 
-    def _heard(self, message: dict[str, Any]) -> None:
+    def _handle(self, message: dict[str, Any]) -> None:
         """Carry out a renderer's message: connect, disconnect, move the cursor, or run an action; then
         redraw.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
         if op == "hello":
-            self._stages[renderer] = bool(message.get("narrow"))
-            self._begin()
-            self._forget()
+            self._renderers[renderer] = bool(message.get("narrow"))
+            self._start()
+            self._reset()
         elif op == "bye":
-            self._bye(renderer)
+            self._remove_renderer(renderer)
             return
         elif op == "behind":
-            self._period = min(SLOWEST, 2 * self._period)
-            self._eased = time.monotonic()
+            self._period = min(MAX_PERIOD, 2 * self._period)
+            self._period_changed_at = time.monotonic()
             return
         elif op == "seek":
             cursor.seek(int(message.get("n", 0)))
@@ -130,7 +132,7 @@ class Frames:
                 str(message.get("mode")), cursor.live
             )()
         elif op == "slow":
-            self._slow(bool(message.get("auto")))
+            self._start_slow_motion(bool(message.get("auto")))
         elif op == "speed":
             cursor.speed = min(1.0, max(0.001, float(message.get("speed", 1))))
         elif op == "table":
@@ -138,48 +140,48 @@ class Frames:
         elif op == "select":
             cursor.select(str(message.get("key", ""))[:300])
         elif op == "act":
-            self._do(str(message.get("key", "")), int(message.get("i", 0)))
+            self._run_action(str(message.get("key", "")), int(message.get("i", 0)))
         elif op == "painted":
             return  # only benchmarks use it
         self._awake.set()
 
-    def _bye(self, renderer: str) -> None:
+    def _remove_renderer(self, renderer: str) -> None:
         """Forget a renderer. Stop sending if it was the last one; resend the scene if the width changes."""
         width = self._width
         self._tables.discard(renderer)
-        if self._stages.pop(renderer, None) is None:
+        if self._renderers.pop(renderer, None) is None:
             return
-        if not self._stages:
+        if not self._renderers:
             self._end()
         elif self._width != width:
-            self._forget()
+            self._reset()
             self._awake.set()
 
     @property
     def _width(self) -> int:
         """The scene width that all renderers share: NARROW only if every one of them is narrow."""
-        return NARROW if self._stages and all(self._stages.values()) else WIDTH
+        return NARROW if self._renderers and all(self._renderers.values()) else WIDTH
 
     def _step(self, by: int, far: bool) -> None:
         """Move the cursor to this view's next stop, or the previous one if `by` is negative."""
-        self._cursor.seek(self._player.stop(self._cursor.n, by, far))
+        self._cursor.seek(self._player.next_stop(self._cursor.n, by, far))
 
-    def _slow(self, auto: bool) -> None:
+    def _start_slow_motion(self, auto: bool) -> None:
         """Play the current scene's burst, if any, in slow motion.
 
         With `auto` the user did not ask for it, so only a burst marked `auto` is played, and only once.
         """
-        burst = self._deltas.scene.burst if self._deltas.scene is not None else None
+        burst = self._encoder.scene.burst if self._encoder.scene is not None else None
         if burst is not None and (burst.auto or not auto):
             self._cursor.slow(burst.first, burst.last, burst.words, burst.key if auto else "")
 
-    def _do(self, key: str, i: int) -> None:
+    def _run_action(self, key: str, i: int) -> None:
         """Run action `i` of the mark `key` ("": the scene's controls) in a thread, and send its outcome.
 
         The command comes from the kernel's scene, never from the browser. Does nothing unless the view is
         live.
         """
-        scene = self._deltas.scene
+        scene = self._encoder.scene
         if scene is None or self._act is None or self._cursor.mode != "live" or self._player.tape.over:
             return
         actions = scene.controls
@@ -194,7 +196,7 @@ class Frames:
                 try:
                     result = act(command)
                     if reads:
-                        extra["output"] = _output(result)
+                        extra["output"] = _format_output(result)
                 except NatslabError as e:
                     error = str(e)
                 except Exception as e:  # a bug in natslab must not leave the button waiting
@@ -205,36 +207,36 @@ class Frames:
 
     # --- to the renderer, on the loop --------------------------------------------------------
 
-    def _begin(self) -> None:
+    def _start(self) -> None:
         """Start the task that sends frames and listen to the tape and cursor, unless it is running."""
-        global _drawing
+        global _open_senders
         if self._task is None:
-            self._unlisten = [
+            self._unsubscribes = [
                 self._player.tape.listen(self._awake.set),
                 self._cursor.listen(lambda: loop().post(self._awake.set)),
             ]
             self._task = loop().spawn(self._send_loop())
-            _drawing += 1
+            _open_senders += 1
             self._watched(1)
 
-    def _end(self) -> None:
+    def _stop(self) -> None:
         """Cancel the task that sends frames, stop listening, and forget all renderers."""
-        global _drawing
+        global _open_senders
         if self._task is not None:
             self._task.cancel()
             self._task = None
-            self._stages.clear()
-            _drawing -= 1
-            for unsubscribe in self._unlisten:
+            self._renderers.clear()
+            _open_senders -= 1
+            for unsubscribe in self._unsubscribes:
                 unsubscribe()
             self._watched(-1)
 
-    def _forget(self) -> None:
+    def _reset(self) -> None:
         """Make the next frame a full scene, followed by the timeline."""
-        self._deltas.reset()
-        self._track_sent = (0.0, -1)
+        self._encoder.reset()
+        self._timeline_sent = (0.0, -1)
 
-    async def _pump(self) -> None:
+    async def _send_loop(self) -> None:
         """Send a frame whenever something changes, within the rate and CPU limits, until cancelled."""
         while True:
             if self._cursor.mode == "replay":
@@ -250,7 +252,7 @@ class Frames:
             self._awake.clear()
             started = time.monotonic()
             try:
-                self._frame()
+                self._send_frame()
             except Exception as e:
                 # A bug in the view: report it, and continue with the next frame.
                 error = f"This picture could not be drawn: {type(e).__name__}."
@@ -258,14 +260,16 @@ class Frames:
             took = time.monotonic() - started
             # Ignore a single slow frame, which garbage collection or another process may cause.
             cost, self._took = min(took, self._took), took
-            if self._period > PERIOD and started - self._eased > EASE:
+            if self._period > PERIOD and started - self._period_changed_at > RECOVERY_TIME:
                 self._period = max(PERIOD, self._period / 2)
-                self._eased = started
+                self._period_changed_at = started
             # All open views together take at most a fifth of the loop's time.
             throttled = self._cursor.mode == "live" or self._period > PERIOD
-            await asyncio.sleep(max((self._period if throttled else SCRUB) - took, cost * (5 * _drawing - 1)))
+            await asyncio.sleep(
+                max((self._period if throttled else SCRUB_PERIOD) - took, cost * (5 * _open_senders - 1))
+            )
 
-    def _frame(self) -> None:
+    def _send_frame(self) -> None:
         """Draw the scene at the cursor and send its changes, then the timeline and table if needed."""
         cursor = self._cursor
         n = cursor.n
@@ -277,8 +281,8 @@ class Frames:
             selection=cursor.selection,
             width=self._width,
         )
-        frame = self._deltas.frame(scene)
-        if self._deltas.left_out:
+        frame = self._encoder.frame(scene)
+        if self._encoder.truncated:
             self._awake.set()
         tape = self._player.tape
         frame["cursor"] = {
@@ -288,15 +292,15 @@ class Frames:
         }  # fmt: skip
         self._over = bool(frame["cursor"]["over"])
         self._send(frame)
-        self._side_frames(n)
+        self._send_extras(n)
 
-    def _side_frames(self, n: int) -> None:
+    def _send_extras(self, n: int) -> None:
         """Send the timeline if it changed and is due, and the table at event `n` if a renderer shows it."""
-        sent_at, head = self._track_sent
+        sent_at, head = self._timeline_sent
         if head != self._player.tape.head and time.monotonic() - sent_at >= TRACK_PERIOD:
-            self._track_sent = (time.monotonic(), self._player.tape.head)
-            scene = self._deltas.scene
-            self._send(self._track.painted(scene.leads if scene is not None else ""))
+            self._timeline_sent = (time.monotonic(), self._player.tape.head)
+            scene = self._encoder.scene
+            self._send(self._timeline.update(scene.leads if scene is not None else ""))
         elif head != self._player.tape.head:
             loop().asyncio.call_later(TRACK_PERIOD, self._awake.set)
         if self._tables:
@@ -308,4 +312,4 @@ class Frames:
         if frame["op"] in ("scene", "delta"):
             self._seq += 1
             frame["seq"] = self._seq
-        self._out(msgspec.json.decode(_json.encode(frame)))
+        self._transport(msgspec.json.decode(_json.encode(frame)))

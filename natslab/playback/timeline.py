@@ -8,13 +8,13 @@ from natslab.tape.event import Ack, Deliver, Drop, Leader, Link, Many, Mark, Pub
 from natslab.tape.tape import Tape
 
 BINS = 280  # bars on the timeline
-GROUPS = 400  # RAFT groups whose leaders are kept
-TERMS = 60  # leader bands per group
-TOGETHER = 0.25  # seconds within which changes of several links share a sign
-_WIRES = {"cut": "┇", "held": "┆", "delayed": "…", "open": "="}
+MAX_GROUPS = 400  # RAFT groups whose leaders are kept
+MAX_TERMS = 60  # leader bands per group
+MERGE_WINDOW = 0.25  # seconds within which changes of several links share a sign
+_LINK_GLYPHS = {"cut": "┇", "held": "┆", "delayed": "…", "open": "="}
 
 
-class Track:
+class Timeline:
     """The timeline of one tape, built incrementally: each `update` reads only the new events."""
 
     def __init__(self, tape: Tape) -> None:
@@ -23,15 +23,15 @@ class Track:
         before = tape.between(self._n - 1, self._n)
         self._t0 = before[0].t if before else 0.0
         self._bars: list[list[float]] = []  # n, t, count
-        self._beats: list[list[float]] = []  # n, t of deliveries, acks, drops and RAFT activity
+        self._ticks: list[list[float]] = []  # n, t of deliveries, acks, drops and RAFT activity
         self._signs: list[dict[str, Any]] = []
         self._states: dict[str, str] = {}  # state of each server
         self._links: dict[tuple[str, str], str] = {}  # state of each link
         self._changed: list[tuple[str, str]] = []  # links of the newest sign
-        self._leads: dict[str, list[dict[str, Any]]] = {}  # group -> bands
+        self._bands: dict[str, list[dict[str, Any]]] = {}  # group -> bands
         self._t1 = 0.0
 
-    def painted(self, group: str = "", to: int | None = None) -> dict[str, Any]:
+    def update(self, group: str = "", to: int | None = None) -> dict[str, Any]:
         """Read the new events up to `to` (by default all), and return the "track" message for the renderer.
 
         It includes the leader bands of the RAFT group `group`.
@@ -42,34 +42,34 @@ class Track:
             self._n = event.n
             self._t1 = max(self._t1, event.t)
             if isinstance(event, Pub):
-                self._bar(event.n, event.t, 1)
+                self._add_bar(event.n, event.t, 1)
             elif isinstance(event, Many) and event.way == "pub":
-                self._bar(event.n, event.t, event.count)
+                self._add_bar(event.n, event.t, event.count)
             elif isinstance(event, (Deliver, Ack, Drop)):
-                self._beat(event.n, event.t)
+                self._add_tick(event.n, event.t)
             elif isinstance(event, Raft):
                 if event.entries or event.what in ("vote", "voted"):
-                    self._beat(event.n, event.t)
+                    self._add_tick(event.n, event.t)
             elif isinstance(event, Leader):
-                self._leader(event)
+                self._add_leader(event)
             elif isinstance(event, Link):
-                self._wire(event)
+                self._add_link_change(event)
             elif isinstance(event, Server) and event.state in ("down", "frozen", "up"):
                 glyph = {"down": "✕", "frozen": "‖", "up": "↑"}[event.state]
                 if event.state == "up" and self._states.get(event.name) == "frozen":
                     glyph = "▶"
                 self._states[event.name] = event.state
                 if event.state == "down":
-                    self._died(event)
-                self._sign(event.n, event.t, glyph, f"{event.name} is {event.state}", event.name)
+                    self._end_leadership(event)
+                self._add_sign(event.n, event.t, glyph, f"{event.name} is {event.state}", event.name)
             elif isinstance(event, Mark) and event.what in ("check", "bet"):
-                self._sign(event.n, event.t, "✓" if event.what == "check" else "?", event.text)
+                self._add_sign(event.n, event.t, "✓" if event.what == "check" else "?", event.text)
         while len(self._bars) > 2 * BINS:
             pairs = (self._bars[i : i + 2] for i in range(0, len(self._bars), 2))
             self._bars = [[*pair[-1][:2], sum(bar[2] for bar in pair)] for pair in pairs]
-        while len(self._beats) > 2 * BINS:
-            self._beats = self._beats[1::2]
-        bands = self._leads.get(group, [])
+        while len(self._ticks) > 2 * BINS:
+            self._ticks = self._ticks[1::2]
+        bands = self._bands.get(group, [])
         elected = [
             {"n": b["n"], "t": b["t0"], "glyph": "◎", "text": b["text"], "name": ""} for b in bands[1:]
         ]
@@ -77,16 +77,16 @@ class Track:
         return {
             "op": "track", "n0": tape.first, "head": head,
             "t0": round(self._t0, 3), "t1": round(max(self._t1, now), 3),
-            "pubs": self._bars, "beats": self._beats, "signs": signs, "bands": bands,
+            "pubs": self._bars, "beats": self._ticks, "signs": signs, "bands": bands,
         }  # fmt: skip
 
-    def _leader(self, event: Leader) -> None:
+    def _add_leader(self, event: Leader) -> None:
         """End the group's current leader band if the leader or term changed, and start the new leader's."""
-        bands = self._leads.get(event.group)
+        bands = self._bands.get(event.group)
         if bands is None:
-            if len(self._leads) >= GROUPS:
+            if len(self._bands) >= MAX_GROUPS:
                 return
-            bands = self._leads[event.group] = []
+            bands = self._bands[event.group] = []
         if bands and "t1" not in bands[-1]:
             if bands[-1]["name"] == event.leader and event.term in (0, bands[-1]["term"]):
                 return
@@ -97,15 +97,15 @@ class Track:
                 "n": event.n, "t0": round(event.t, 3), "name": event.leader[:20], "term": event.term,
                 "text": f"{event.leader[:20]} leads{term}",
             })  # fmt: skip
-            del bands[:-TERMS]
+            del bands[:-MAX_TERMS]
 
-    def _died(self, event: Server) -> None:
+    def _end_leadership(self, event: Server) -> None:
         """End the leader bands of a server that went down, which is seconds before its peers notice."""
-        for bands in self._leads.values():
+        for bands in self._bands.values():
             if bands and bands[-1]["name"] == event.name[:20]:
                 bands[-1].setdefault("t1", round(event.t, 3))
 
-    def _wire(self, event: Link) -> None:
+    def _add_link_change(self, event: Link) -> None:
         """Add a sign for a link that was cut, held, delayed or healed; simultaneous changes share one."""
         pair = (event.a, event.b)
         before = self._links.get(pair, "open")
@@ -115,9 +115,9 @@ class Track:
         self._links[pair] = event.state
         if event.state == before:
             return
-        glyph = _WIRES[event.state]
+        glyph = _LINK_GLYPHS[event.state]
         last = self._signs[-1] if self._signs else None
-        if last and last["glyph"] == glyph and self._changed and event.t - last["t"] < TOGETHER:
+        if last and last["glyph"] == glyph and self._changed and event.t - last["t"] < MERGE_WINDOW:
             self._changed.append(pair)
             self._signs.pop()
         else:
@@ -129,9 +129,9 @@ class Track:
         text = f"the wire {name} is {status}" if count == 1 else f"the wires of {name} are {status}"
         if count > 1 and not common:
             text = f"{name} are {status}"
-        self._sign(event.n, event.t, glyph, text, name)
+        self._add_sign(event.n, event.t, glyph, text, name)
 
-    def _bar(self, n: int, t: float, count: int) -> None:
+    def _add_bar(self, n: int, t: float, count: int) -> None:
         """Add `count` publishes at event `n` and time `t`, to the last bar if that is under 20 ms old."""
         if self._bars and t - self._bars[-1][1] < 0.02:
             self._bars[-1][0] = n
@@ -139,14 +139,14 @@ class Track:
         else:
             self._bars.append([n, round(t, 3), count])
 
-    def _beat(self, n: int, t: float) -> None:
+    def _add_tick(self, n: int, t: float) -> None:
         """Add a tick at event `n` and time `t`, or extend the last tick if that is under 100 ms old."""
-        if self._beats and t - self._beats[-1][1] < 0.1:
-            self._beats[-1][0] = n
+        if self._ticks and t - self._ticks[-1][1] < 0.1:
+            self._ticks[-1][0] = n
         else:
-            self._beats.append([n, round(t, 3)])
+            self._ticks.append([n, round(t, 3)])
 
-    def _sign(self, n: int, t: float, glyph: str, text: str, name: str = "") -> None:
+    def _add_sign(self, n: int, t: float, glyph: str, text: str, name: str = "") -> None:
         """Add a sign at event `n` and time `t`, keeping the newest 60."""
         self._signs.append({"n": n, "t": round(t, 3), "glyph": glyph, "text": text[:80], "name": name[:20]})
         del self._signs[:-60]

@@ -11,15 +11,15 @@ from natslab._util.text import join_names
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg
 from natslab.playback import html_page
-from natslab.playback.filmstrip import strip
+from natslab.playback.filmstrip import build_filmstrip
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import Frames
+from natslab.playback.stage_protocol import FrameSender
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from natslab.views._contract import Table
 
 if TYPE_CHECKING:
-    from natslab.playback.widget import Stage
+    from natslab.playback.widget import ViewWidget
 
 
 #: The MIME type that identifies the view an output shows; see labextension/src/still.ts.
@@ -64,8 +64,8 @@ class View:
         self._settle = settle or (lambda: None)
         self._act = act
         self._watched = watched
-        self._stage: Stage | None = None
-        self._others: weakref.WeakSet[Frames] = weakref.WeakSet()
+        self._widget: ViewWidget | None = None
+        self._senders: weakref.WeakSet[FrameSender] = weakref.WeakSet()
 
     @property
     def state(self) -> Any:
@@ -120,8 +120,10 @@ class View:
         >>> lab.view("routing").picture()
         """
         svg = self.svg(patterns=patterns)
-        self._shown()
-        return Picture(self.name, self.text(), svg, html_page.note(self.player, self.player.tape.head))
+        self._mark_shown()
+        return Picture(
+            self.name, self.text(), svg, html_page.register_output(self.player, self.player.tape.head)
+        )
 
     def film(self, *, patterns: bool = True) -> Picture:
         """Return a filmstrip as a static `Picture`: a few moments of the latest episode, side by side.
@@ -131,8 +133,8 @@ class View:
         >>> lab.view("raft", "ORDERS").film()  # after an election
         """
         self._settle()
-        filmstrip = strip(self.player)
-        self._shown()
+        filmstrip = build_filmstrip(self.player)
+        self._mark_shown()
         text = f"[{self.name}] {filmstrip.sentence}\n\n{filmstrip.table.text()}"
         return Picture(self.name, text, to_svg(filmstrip.scene, patterns=patterns))
 
@@ -155,20 +157,20 @@ class View:
             raise CommandError(f"The {self.name} view is not a graph.", hint)
         return Graph(source)
 
-    def widget(self) -> Stage:
+    def widget(self) -> ViewWidget:
         """Return the widget that shows the view live, creating it on first use."""
-        self._shown()
-        if self._stage is None:
-            from natslab.playback.widget import Stage
+        self._mark_shown()
+        if self._widget is None:
+            from natslab.playback.widget import ViewWidget
 
-            self._stage = Stage(self.player, self._act, self._watched)
-        return self._stage
+            self._widget = ViewWidget(self.player, self._act, self._watched)
+        return self._widget
 
-    def frames(self, send: Callable[[dict[str, Any]], None]) -> Frames:
+    def frames(self, send: Callable[[dict[str, Any]], None]) -> FrameSender:
         """Return a new sender of live frames, for a renderer outside a cell; `send` receives its messages."""
-        sender = Frames(self.player, send, self._act, self._watched)
-        self._others.add(sender)
-        self._shown()
+        sender = FrameSender(self.player, send, self._act, self._watched)
+        self._senders.add(sender)
+        self._mark_shown()
         return sender
 
     def show(self, n: int, key: str = "") -> bool:
@@ -176,28 +178,28 @@ class View:
 
         Returns False, and does nothing, if this view is not open anywhere.
         """
-        senders = self._open()
+        senders = self._open_senders()
         for sender in senders:
-            sender.look(n, key)
+            sender.reveal(n, key)
         return bool(senders)
 
     @property
     def stages(self) -> int:
         """The number of open live displays of this view: its widget, and docked views."""
-        return len(self._open())
+        return len(self._open_senders())
 
-    def _shown(self) -> None:
+    def _mark_shown(self) -> None:
         """Add this view to the tape's recently shown views."""
-        self.player.tape.show((self.name, *self.player.of))
+        self.player.tape.show((self.name, *self.player.filters))
 
-    def _lab_ends(self) -> None:
+    def _on_lab_down(self) -> None:
         """End this tape's live views in an export now, so that the page does not show the shutdown."""
         html_page.turn(self.player.tape)
 
-    def _open(self) -> list[Frames]:
+    def _open_senders(self) -> list[FrameSender]:
         """Return the frame senders of this view that have a renderer connected."""
-        in_cell = [] if self._stage is None else [self._stage.frames]
-        return [sender for sender in (*in_cell, *self._others) if sender.open]
+        in_cell = [] if self._widget is None else [self._widget.frames]
+        return [sender for sender in (*in_cell, *self._senders) if sender.is_open]
 
     def __repr__(self) -> str:
         return f"[{self.name}] the live view"
@@ -208,8 +210,8 @@ class View:
         data, meta = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
         # Without a kernel, natslab's JupyterLab extension shows an image instead of the widget; other
         # frontends show the text.
-        fallback = {MIME: {"view": self.name, "of": list(self.player.of)}, "text/plain": repr(self)}
-        return {**data, **fallback, **html_page.note(self.player, settle=self._settle)}, meta
+        fallback = {MIME: {"view": self.name, "of": list(self.player.filters)}, "text/plain": repr(self)}
+        return {**data, **fallback, **html_page.register_output(self.player, settle=self._settle)}, meta
 
 
 class Picture:
@@ -231,13 +233,13 @@ class Picture:
         self.name = name
         self.text = text
         self.svg = svg
-        self._more = more or {}
+        self._extra_mime = more or {}
 
     def __repr__(self) -> str:
         return escape_controls(self.text)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return {"text/plain": repr(self), "image/svg+xml": self.svg, **self._more}
+        return {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
 
 
 class Graph(str):

@@ -13,7 +13,7 @@ import traitlets
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import CommandError
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import Frames
+from natslab.playback.stage_protocol import FrameSender
 
 
 @cache
@@ -22,21 +22,21 @@ def _stylesheets() -> str:
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
 
 
-_stages: weakref.WeakValueDictionary[str, Stage] = weakref.WeakValueDictionary()
+_widgets: weakref.WeakValueDictionary[str, ViewWidget] = weakref.WeakValueDictionary()
 
 
-def still(model: str) -> str:
+def current_svg(model: str) -> str:
     """Return the newest scene of the widget with this model id as SVG, even if its lab has stopped.
 
     Raises CommandError if this kernel has no such widget.
     """
-    widget = _stages.get(model)
+    widget = _widgets.get(model)
     if widget is None:
         raise CommandError("This live view is of an earlier kernel.", "Run its cell again.")
     return to_svg(widget.player.scene(mode="paused"), patterns=False)
 
 
-class Stage(anywidget.AnyWidget):
+class ViewWidget(anywidget.AnyWidget):
     """The widget of one live view. Its `FrameSender` does the work, and documents the parameters."""
 
     _esm = STATIC / "stage.js"
@@ -53,19 +53,19 @@ class Stage(anywidget.AnyWidget):
         watched: Callable[[int], None] | None = None,
     ) -> None:
         attached = player.tape.lab if player.tape.foreign else ""
-        super().__init__(view=player.name, of=list(player.of), attached=attached, _css=_stylesheets())
+        super().__init__(view=player.name, of=list(player.filters), attached=attached, _css=_stylesheets())
         # Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a
         # running cell blocks, so use the subshell that the frontend opened for this.
         if hasattr(self.comm, "_reply_subshell_for"):
             self.comm._reply_subshell_for = lambda data, default: default
         self.player = player
-        _stages[self.model_id] = self
-        self.frames = Frames(player, self.send, act, watched)
-        self.on_msg(self._said)
+        _widgets[self.model_id] = self
+        self.frames = FrameSender(player, self.send, act, watched)
+        self.on_msg(self._on_message)
 
-    def _said(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+    def _on_message(self, widget: object, content: dict[str, Any], buffers: object) -> None:
         """Pass a message from the browser to the frame sender."""
-        self.frames.heard(content)
+        self.frames.receive(content)
 
     def __repr__(self) -> str:
         return f"[{self.view}] the live view"

@@ -64,10 +64,10 @@ class Cursor:
         """The time that is shown, in seconds since the tape began."""
         if self.mode == "live":
             return self._tape.now()
-        event_time = self._time(self.n)
+        event_time = self._time_of(self.n)
         if self.mode != "replay" or self._n >= self._tape.head:
             return event_time
-        return max(event_time, min(self._t, self._time(self._n + 1)))
+        return max(event_time, min(self._t, self._time_of(self._n + 1)))
 
     def live(self) -> None:
         """Follow the newest event from now on, ending any slow motion."""
@@ -93,12 +93,12 @@ class Cursor:
             self._slowed.add(once)
         self._stop()
         first, last = self._within(first), self._within(last)
-        span = max(0.0, self._time(last) - self._time(first + 1))
+        span = max(0.0, self._time_of(last) - self._time_of(first + 1))
         self._end, self.shows = (last, self.speed), words
         self.speed = min(PACES, key=lambda speed: abs(speed - span / SLOW))
         self._n, self.mode = first, "paused"
         self.replay()
-        self._t = min(self._t, self._time(first + 1))  # an earlier event may have a later timestamp
+        self._t = min(self._t, self._time_of(first + 1))  # an earlier event may have a later timestamp
 
     def _stop(self) -> None:
         """End slow motion, if any: restore the previous speed and clear the caption."""
@@ -124,7 +124,7 @@ class Cursor:
     def replay(self) -> None:
         """Start replaying from the current event, at `speed` times the recorded pace."""
         self._n = self.n
-        self._t, self._walked = self._time(self._n), time.monotonic()
+        self._t, self._walked = self._time_of(self._n), time.monotonic()
         self.mode = "replay"
         self._changed()
 
@@ -145,11 +145,11 @@ class Cursor:
         self._walked = now
         before = self._n
         if self._end is not None and self._n >= self._end[0]:
-            if self._t >= self._time(self._n) + REST * self.speed:
+            if self._t >= self._time_of(self._n) + REST * self.speed:
                 self.live()
             return True
         while self._n < (self._tape.head if self._end is None else self._end[0]):
-            next_time = self._time(self._n + 1)
+            next_time = self._time_of(self._n + 1)
             if next_time - self._t > IDLE * self.speed:
                 self._t = next_time - IDLE * self.speed
             if next_time > self._t:
@@ -178,7 +178,7 @@ class Cursor:
         at = n + direction
         while self._tape.first < at < self._tape.head:
             following = at + 1 if direction > 0 else at
-            if self._time(following) - self._time(following - 1) > BURST:
+            if self._time_of(following) - self._time_of(following - 1) > BURST:
                 return at if direction > 0 else at - 1
             at += direction
         return at

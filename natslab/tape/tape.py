@@ -160,7 +160,7 @@ class Tape:
             if contiguous and a + 1 >= ring[0].n:
                 start = a + 1 - ring[0].n
                 return [ring[i] for i in range(start, start + b - a)]
-            if self._journal.open:
+            if self._journal.is_open:
                 return list(self._journal.between(a, b))
             return [e for e in ring if a < e.n <= b]
 
@@ -196,7 +196,7 @@ class Tape:
         from natslab import __version__
 
         with self._lock:
-            if not self._journal.open:
+            if not self._journal.is_open:
                 raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
             head = _Head(
                 FORMAT, self.started, mended(self.lab), self._first, self.cut, self.foreign, __version__,

@@ -11,7 +11,7 @@ import comm
 from comm.base_comm import BaseComm
 
 from natslab.playback.view import View
-from natslab.playback.widget import Stage
+from natslab.playback.widget import ViewWidget
 
 
 class Frame:
@@ -56,9 +56,9 @@ class Window:
 
     def __init__(self, view: View) -> None:
         self.view = view
-        self.stage = Stage(view.player, None, view._watched)
+        self.stage = ViewWidget(view.player, None, view._watched)
         self.comm_id: str = self.stage.comm.comm_id
-        self.stage.frames.heard({"op": "hello"})
+        self.stage.frames.receive({"op": "hello"})
         wait(lambda: self.frames)
 
     @property

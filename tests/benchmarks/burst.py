@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 import natslab
-from natslab.playback.stage_protocol import FRAME, FULL
+from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE
 from natslab.tape.event import Many, Pub, Recv
 from natslab.views import _contract
 from tests.benchmarks import browserless
@@ -113,8 +113,8 @@ def run() -> list[Row]:
                     f"burst: scenes a second, {name}", rate, RATE, "/s",
                     note=f"{len(frames)} messages in {seconds:.1f} s",
                 ),
-                at_most(f"burst: largest frame, {name}", largest / 1000, FRAME / 1000, "KB"),
-                at_most(f"burst: full scene, {name}", full / 1000, FULL / 1000, "KB"),
+                at_most(f"burst: largest frame, {name}", largest / 1000, MAX_DELTA_SIZE / 1000, "KB"),
+                at_most(f"burst: full scene, {name}", full / 1000, MAX_SCENE_SIZE / 1000, "KB"),
             ]  # fmt: skip
             window.close()
     return rows

@@ -11,7 +11,7 @@ import time
 from typing import Any
 
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import Frames
+from natslab.playback.stage_protocol import FrameSender
 from natslab.tape.tape import RING, Tape
 from natslab.views import _contract
 from tests.benchmarks.measure import Row, at_most
@@ -34,8 +34,8 @@ def _filled(name: str, events: int) -> Tape:
 
 def _steps(tape: Tape, name: str) -> dict[str, list[tuple[float, float]]]:
     """Return the wall-clock and CPU milliseconds of each seek, by kind of seek."""
-    frames = Frames(Player(tape, name), lambda frame: None)
-    frames._frame()  # fold the whole tape once, as a live view would have
+    frames = FrameSender(Player(tape, name), lambda frame: None)
+    frames._send_frame()  # fold the whole tape once, as a live view would have
     dice = random.Random(7)
     places = [dice.randrange(1, tape.head) for _ in range(STEPS)]
     near = [n for _ in range(STEPS // 15) for n in _walk(dice.randrange(50, tape.head - 50))]
@@ -45,7 +45,7 @@ def _steps(tape: Tape, name: str) -> dict[str, list[tuple[float, float]]]:
         for n in wanted:
             tape.cursor.seek(n)
             clock, spent = time.perf_counter(), time.thread_time()
-            frames._frame()
+            frames._send_frame()
             samples.append((1000 * (time.perf_counter() - clock), 1000 * (time.thread_time() - spent)))
     return found
 

@@ -25,7 +25,7 @@ def test_a_lab_that_a_click_has_started_is_not_called_missing(
     shown = card.widget()
     try:
         before = shown.html
-        shown._pressed(shown, {"line": "%natslab up"}, None)
+        shown._on_message(shown, {"line": "%natslab up"}, None)
         assert "%natslab up" not in shown.html
         assert [visible(before), visible(shown.html)] == snapshot
     finally:
@@ -34,5 +34,5 @@ def test_a_lab_that_a_click_has_started_is_not_called_missing(
 
 def test_what_a_button_is_refused_is_a_sentence(snapshot) -> None:
     shown = parse("natslab check x", "assert 1 == 2").run().widget()
-    shown._pressed(shown, {"line": "%natslab solution nothing"}, None)
+    shown._on_message(shown, {"line": "%natslab solution nothing"}, None)
     assert mentions(visible(shown.html), "nothing") and visible(shown.html) == snapshot

@@ -57,7 +57,7 @@ def test_an_open_view_goes_there_and_without_one_the_card_shows_it(names: dict[s
 
     said: queue.Queue[dict[str, Any]] = queue.Queue()
     frames = names["routing"].frames(said.put)
-    frames.heard({"op": "hello"})
+    frames.receive({"op": "hello"})
     try:
         assert said.get(timeout=5)["op"] == "scene"
         parse("pub news.b 2").run()
@@ -69,6 +69,6 @@ def test_an_open_view_goes_there_and_without_one_the_card_shows_it(names: dict[s
             seen |= {frame["op"]: True, **({"cursor": frame["cursor"]} if "cursor" in frame else {})}
         assert (seen["cursor"]["n"], seen["cursor"]["selection"]) == (at, f"msg/{message}")
     finally:
-        frames.heard({"op": "mode", "mode": "live"})
-        frames.heard({"op": "select", "key": ""})
+        frames.receive({"op": "mode", "mode": "live"})
+        frames.receive({"op": "select", "key": ""})
         frames.close()

@@ -12,7 +12,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import FRAME, FULL, Frames
+from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, FrameSender
 from tests.kit.agreeing import agree, call
 
 
@@ -26,7 +26,7 @@ def test_many_messages_and_consumers(
     name = f"BIG{messages}"
     frames: dict[str, list[dict[str, Any]]] = {"acks": [], "stream": []}
     stages = [
-        Frames(Player(lab.tape, view, (name,)), frames[view].append, watched=lab._monitor.watch)
+        FrameSender(Player(lab.tape, view, (name,)), frames[view].append, watched=lab._monitor.watch)
         for view in frames
     ]
     run(call(lab, f"STREAM.CREATE.{name}", {"name": name, "subjects": [f"{name}.>"], "storage": "file"}))
@@ -42,7 +42,7 @@ def test_many_messages_and_consumers(
             )
         )
     for stage in stages:
-        stage.heard({"op": "hello"})
+        stage.receive({"op": "hello"})
     begun = time.monotonic()
 
     async def fill() -> None:
@@ -85,5 +85,7 @@ def test_many_messages_and_consumers(
         assert len(scenes) <= 10 * took + 2, f"{view}: at most ten frames a second"
         for frame in scenes:
             size = len(msgspec.json.encode(frame))
-            assert size <= (FULL if frame["op"] == "scene" else FRAME), f"{view}: {size} bytes"
+            assert size <= (MAX_SCENE_SIZE if frame["op"] == "scene" else MAX_DELTA_SIZE), (
+                f"{view}: {size} bytes"
+            )
     run(call(lab, f"STREAM.DELETE.{name}"))

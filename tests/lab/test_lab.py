@@ -54,9 +54,9 @@ def test_a_click_on_a_picture_acts_without_magics(lab: Lab) -> None:
         pytest.fail(f"no {op}: {said}")
 
     frames = lab.view("topology").frames(said.append)
-    frames.heard({"op": "hello"})
+    frames.receive({"op": "hello"})
     wait("scene")
-    frames.heard({"op": "act", "key": "srv/n1", "i": 0})
+    frames.receive({"op": "act", "key": "srv/n1", "i": 0})
     wait("said")
     assert lab.server("n1").state == "down"
     frames.close()

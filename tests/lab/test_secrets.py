@@ -57,7 +57,7 @@ def unpacked(data):
 )
 def test_all_works_and_no_secret_is_shown(mode, tmp_path, monkeypatch, capfd, caplog):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("natslab.playback.html_page.LOOKED_AT", 8)
+    monkeypatch.setattr("natslab.playback.html_page.MAX_SAMPLES", 8)
     shown, secrets = {}, {GUESS, AT_REST}
 
     def go(line, body=None):

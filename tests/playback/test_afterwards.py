@@ -27,42 +27,42 @@ def documented(start: str) -> str:
 
 
 @pytest.fixture
-def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.Sheet:
+def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.PageData:
     """The page state of a kernel that is running a notebook for export."""
-    made = pages.Sheet()
-    monkeypatch.setenv(pages.NOTE, str(tmp_path / "scenes.json"))
-    monkeypatch.setattr(pages, "_noted", made)
+    made = pages.PageData()
+    monkeypatch.setenv(pages.SCENES_VARIABLE, str(tmp_path / "scenes.json"))
+    monkeypatch.setattr(pages, "_collector", made)
     return made
 
 
 def test_an_early_picture_is_not_spoiled_by_what_comes_later(
-    sheet: pages.Sheet, monkeypatch: pytest.MonkeyPatch
+    sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("natslab.tape.tape.RING", 100)
-    monkeypatch.setattr(pages, "LOOKED_AT", 60)
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 60)
     tape = Tape()
     view = Recording(tape).view("routing")
     tape.append(Server(name="n1", state="up"))
     for i in range(12):
         tape.append(Sub(client=f"w{i}", sid=1, subject="jobs", t=1.0 + i))
-    early = view.picture()._repr_mimebundle_()[pages.PLACE]
+    early = view.picture()._repr_mimebundle_()[pages.PLACE_MIME]
     for i in range(2_000):
         tape.append(Pub(id="", client="a", subject="", t=20.0) if i % 20 else Server(name="n1", state="up"))
     view.picture()
     tape.close()
-    carried = sheet.carried()
+    carried = sheet.build()
     assert {frame["n"] for frame in carried[early["reel"]]["frames"]} >= set(range(2, 14))
     track = carried[f"{early['tape']}-13"]
     assert (track["t1"], track["pubs"], [sign["n"] for sign in track["signs"]]) == (12.0, [], [1])
 
 
-def test_the_time_line_of_a_page_says_who_led(sheet: pages.Sheet, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "LOOKED_AT", 10)
-    place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE]
-    assert sheet.carried()[f"{place['tape']}-{place['to']}"]["bands"]
+def test_the_time_line_of_a_page_says_who_led(sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 10)
+    place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE_MIME]
+    assert sheet.build()[f"{place['tape']}-{place['to']}"]["bands"]
 
 
-def test_a_live_view_ends_before_its_lab_goes_down(sheet: pages.Sheet) -> None:
+def test_a_live_view_ends_before_its_lab_goes_down(sheet: pages.PageData) -> None:
     with natslab.Lab.up() as lab:
         view = lab.view("topology")
         view._repr_mimebundle_()

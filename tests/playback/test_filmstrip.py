@@ -10,7 +10,7 @@ import pytest
 from natslab.drawing.scene import Path, Text, walk
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.errors import CommandError
-from natslab.playback.filmstrip import WIDE, Strip, strip
+from natslab.playback.filmstrip import WIDE, Filmstrip, build_filmstrip
 from natslab.playback.player import Player
 from natslab.playback.view import View
 from natslab.tape.event import Server, Snap
@@ -38,7 +38,7 @@ def told(rig: Rig) -> Player:
     return Player(tape, "raft", rig.state.of)
 
 
-def held(made: Strip, snapshot: bool = True) -> Strip:
+def held(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
     """Assert the invariants of a filmstrip, add it to the test's snapshot and return it."""
     scene = made.scene
     assert unknown_classes(scene) == set()
@@ -56,16 +56,16 @@ def held(made: Strip, snapshot: bool = True) -> Strip:
     return made
 
 
-def words(made: Strip) -> list[str]:
+def words(made: Filmstrip) -> list[str]:
     return [row[1] for row in made.table.rows]
 
 
-def texts(made: Strip) -> str:
+def texts(made: Filmstrip) -> str:
     return " ".join("".join(t for t, _ in m.runs) for m in walk(made.scene.marks) if isinstance(m, Text))
 
 
 def test_a_death_is_healthy_silence_votes_after(real: Player) -> None:
-    made = held(strip(real))
+    made = held(build_filmstrip(real))
     assert mentions(snapshotted(made.sentence), "n1", "n2", 3, "n3", 2)
     assert mentions(snapshotted(made.scene.sentence[0][0]), "7.9", "n2")
     assert words(made) == ["healthy", "silence", "votes", "after"]
@@ -78,7 +78,7 @@ def test_a_death_is_healthy_silence_votes_after(real: Player) -> None:
 
 
 def test_a_partition_has_two_leaders_and_an_entry_that_will_go(real: Player) -> None:
-    made = held(strip(real, CUT_OFF))
+    made = held(build_filmstrip(real, CUT_OFF))
     assert mentions(snapshotted(made.sentence), "n3", "n1", 2, "n2")
     assert mentions(snapshotted(made.table.rows[3][-1]), "n1")
     keyed = {m.key: m for m in walk(made.scene.marks)}
@@ -88,7 +88,7 @@ def test_a_partition_has_two_leaders_and_an_entry_that_will_go(real: Player) -> 
 
 
 def test_every_frame_is_what_was_then(real: Player) -> None:
-    made = strip(real)
+    made = build_filmstrip(real)
     keyed = {m.key: m for m in walk(made.scene.marks)}
     assert made.at == sorted(made.at)
     for i, n in enumerate(made.at):
@@ -113,7 +113,7 @@ def test_at_every_moment_there_is_a_film_or_a_sentence(real: Player) -> None:
     made, said = 0, set()
     for n in range(1, real.tape.head + 1):
         try:
-            held(strip(real, n), snapshot=False)
+            held(build_filmstrip(real, n), snapshot=False)
             made += 1
         except CommandError as e:
             said.add(e.what.split(":")[0])
@@ -133,7 +133,7 @@ def test_more_servers_are_a_smaller_ring(servers: int) -> None:
     rig.wait(2.5)
     rig.elect("n2", 2)
     rig.publish()
-    made = held(strip(told(rig)))
+    made = held(build_filmstrip(told(rig)))
     assert words(made) == ["healthy", "silence", "votes", "after"]
     assert mentions(snapshotted(made.sentence), servers - 1, servers)
     assert sum(
@@ -145,7 +145,7 @@ def test_a_hand_over_has_no_silence() -> None:
     rig = Rig().healthy()
     rig.append(ops=["leader transfer"])
     rig.elect("n3", 2)
-    made = held(strip(told(rig)))
+    made = held(build_filmstrip(told(rig)))
     assert words(made) == ["healthy", "votes", "after"]
     assert mentions(snapshotted(made.sentence), "n1", "n3", 2)
 
@@ -158,7 +158,7 @@ def test_an_election_that_the_story_no_longer_tells_of_has_its_frames() -> None:
     for _ in range(12):
         rig.server("n1", "up")
         rig.server("n1", "down")
-    made = held(strip(told(rig)))
+    made = held(build_filmstrip(told(rig)))
     assert mentions(snapshotted(made.sentence), "n2", 2, "n3", 3)
     assert words(made) == ["healthy", "silence", "votes", "after"]
     assert made.table.rows[0][2] == "n1"
@@ -172,7 +172,7 @@ def test_a_death_before_the_group_had_a_name_begins_with_the_silence() -> None:
     rig.events += [msgspec.structs.replace(e, t=rig.t) for e in named]
     rig.wait(6)
     rig.elect("n2", 2)
-    assert words(held(strip(told(rig)))) == ["silence", "votes", "after"]
+    assert words(held(build_filmstrip(told(rig)))) == ["silence", "votes", "after"]
 
 
 def test_without_a_name_all_frames_are_of_one_group() -> None:
@@ -181,7 +181,7 @@ def test_without_a_name_all_frames_are_of_one_group() -> None:
     rig.wait(6)
     meta(rig, 0)
     rig.elect("n3", 2)
-    made = held(strip(told(rig)))
+    made = held(build_filmstrip(told(rig)))
     assert mentions(snapshotted(made.sentence), "n3", 2)
     assert [row[2] for row in made.table.rows] == ["n1", "nobody", "nobody", "n3"]
     assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS", "n1", "n2", "n3")
@@ -201,16 +201,16 @@ def test_names_of_any_length_stay_in_their_frame() -> None:
     rig.isolate(rig.names[0])
     rig.wait(6)
     rig.elect(rig.names[1], 2)
-    held(strip(told(rig)))
+    held(build_filmstrip(told(rig)))
 
 
 def test_what_has_no_film_says_so() -> None:
     with pytest.raises(CommandError) as no_election:
-        strip(told(Rig().healthy()))
+        build_filmstrip(told(Rig().healthy()))
     with pytest.raises(CommandError) as other_view:
         View(Tape(), "routing").film()
     with pytest.raises(CommandError) as too_many_servers:
-        strip(told(Rig(9).healthy(2)))
+        build_filmstrip(told(Rig(9).healthy(2)))
     assert mentions(no_election.value, "ORDERS") and mentions(other_view.value, "routing")
     snapshotted([stable(error.value) for error in (no_election, other_view, too_many_servers)])
 
@@ -228,14 +228,14 @@ def test_a_recording_that_lacks_the_election_and_an_attached_system_have_no_film
     attached = Tape(foreign=True)
     for tape in (late, attached):
         with pytest.raises(CommandError) as error:
-            strip(Player(tape, "raft", ("ORDERS",)))
+            build_filmstrip(Player(tape, "raft", ("ORDERS",)))
         snapshotted(stable(error.value))
 
 
 def test_a_recording_that_begins_during_the_silence_still_shows_the_healthy_group(real: Player) -> None:
-    whole = strip(real)
+    whole = build_filmstrip(real)
     late = real.tape.part(whole.at[1], real.tape.head)
-    assert strip(Player(late, "raft", ("ORDERS",))).at == whole.at
+    assert build_filmstrip(Player(late, "raft", ("ORDERS",))).at == whole.at
 
 
 def test_a_film_ignores_trouble_before_the_last_election() -> None:
@@ -250,5 +250,5 @@ def test_a_film_ignores_trouble_before_the_last_election() -> None:
     rig.wait(6)
     rig.ask("n3", 3)
     rig.win("n3")
-    made = held(strip(told(rig)))
+    made = held(build_filmstrip(told(rig)))
     assert not mentions(made.sentence, "frozen")

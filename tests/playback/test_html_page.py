@@ -52,11 +52,11 @@ def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", views.names())
 def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "LOOKED_AT", 40)
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 40)
     player = Player(tape, name)
-    reel = pages.reel(player, [700, tape.head], most=20)
+    reel = pages.build_reel(player, [700, tape.head], max_frames=20)
     assert len(reel["frames"]) <= 20
-    assert len(msgspec.json.encode(reel["frames"])) <= pages.BUDGET
+    assert len(msgspec.json.encode(reel["frames"])) <= pages.MAX_REEL_SIZE
     for n in (0, 700, tape.head):
         scene = player.scene(n, mode="paused")
         drawn = {m.key: m for m in [*headline(scene), *scene.marks]}
@@ -67,7 +67,7 @@ def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: p
 
 
 def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "LOOKED_AT", 100)
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 100)
     tape = Tape()
     for i in range(1_000):
         # A long stretch with no visible change, between two short active ones.
@@ -77,9 +77,9 @@ def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatc
             else Pub(id="", client="a", subject="")
         )
         tape.append(event)
-    reel = pages.reel(Player(tape, "queue", ("none",)), most=60)
+    reel = pages.build_reel(Player(tape, "queue", ("none",)), max_frames=60)
     assert len(reel["frames"]) == 1, "nothing that this view knows changes"
-    places = [f["n"] for f in pages.reel(Player(tape, "routing"), most=60)["frames"]]
+    places = [f["n"] for f in pages.build_reel(Player(tape, "routing"), max_frames=60)["frames"]]
     assert places == sorted(set(places))
     assert len(places) > 3
     assert places[-1] > 900
@@ -87,18 +87,18 @@ def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatc
 
 def test_a_page_has_a_picture_wherever_a_step_through_the_story_ends() -> None:
     player = Player(Tape.open(TAPE), "raft", ("ORDERS",))
-    reel = pages.reel(player)
+    reel = pages.build_reel(player)
     places = [frame["n"] for frame in reel["frames"]]
     assert len(reel["stops"]) > 20 and any(turn for _, turn in reel["stops"])
     n, walked = player.tape.first, list[int]()
-    while (n := player.stop(n, 1) or 0) < player.tape.head:  # as with a kernel
+    while (n := player.next_stop(n, 1) or 0) < player.tape.head:  # as with a kernel
         walked.append(n)
     assert set(walked) <= {at for at, _ in reel["stops"]}
     shown = {next(p for p in reversed(places) if p <= at) for at, _ in reel["stops"]}
     assert len(shown) > 0.8 * len(reel["stops"]), (
         "each has a picture of its own, where it shows something new"
     )
-    assert "stops" not in pages.reel(Player(player.tape, "topology"))
+    assert "stops" not in pages.build_reel(Player(player.tape, "topology"))
 
 
 class Scripts(HTMLParser):
@@ -172,19 +172,19 @@ def test_what_cannot_be_exported_is_said(tmp_path: Path) -> None:
 def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
     tape: Tape, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pages, "LOOKED_AT", 10)
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 10)
     view = Recording(tape).view("queue")
-    assert pages.PLACE not in view.picture()._repr_mimebundle_()
+    assert pages.PLACE_MIME not in view.picture()._repr_mimebundle_()
     note = tmp_path / "scenes.json"
-    monkeypatch.setenv(pages.NOTE, str(note))
-    monkeypatch.setattr(pages, "_noted", None)
-    place = view.picture()._repr_mimebundle_()[pages.PLACE]
+    monkeypatch.setenv(pages.SCENES_VARIABLE, str(note))
+    monkeypatch.setattr(pages, "_collector", None)
+    place = view.picture()._repr_mimebundle_()[pages.PLACE_MIME]
     assert place["to"] == tape.head
-    live = [view._repr_mimebundle_()[0][pages.PLACE]["live"]]
+    live = [view._repr_mimebundle_()[0][pages.PLACE_MIME]["live"]]
     pages.turn()
     then = tape.head
     tape.append(Pub(id="c/9/9", client="late", subject="jobs", t=tape.now()))
-    live.append(view._repr_mimebundle_()[0][pages.PLACE]["live"])
+    live.append(view._repr_mimebundle_()[0][pages.PLACE_MIME]["live"])
     pages.write()
     told = json.loads(note.read_text())
     assert set(told["carried"]) == {place["reel"], *(f"{place['tape']}-{n}" for n in (then, then + 1))}
@@ -192,8 +192,8 @@ def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
 
 
 def test_a_page_over_its_budget_has_fewer_pictures(tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "LOOKED_AT", 60)
+    monkeypatch.setattr(pages, "MAX_SAMPLES", 60)
     player = Player(tape, "queue")
-    unlimited = len(pages.reel(player)["frames"])
-    monkeypatch.setattr(pages, "BUDGET", 1)
-    assert len(pages.reel(player)["frames"]) <= 20 < unlimited
+    unlimited = len(pages.build_reel(player)["frames"])
+    monkeypatch.setattr(pages, "MAX_REEL_SIZE", 1)
+    assert len(pages.build_reel(player)["frames"]) <= 20 < unlimited

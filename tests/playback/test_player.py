@@ -9,7 +9,7 @@ from natslab.drawing.scene import walk
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.errors import CommandError
 from natslab.playback import player as player_module
-from natslab.playback.player import BATCH, READ, Player
+from natslab.playback.player import FOLD_BATCH, READ_BATCH, Player
 from natslab.tape.event import Event, Server, Snap, Sub
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
@@ -43,7 +43,7 @@ def test_a_replayed_journal_gives_the_live_state(
 
 @pytest.mark.parametrize("name", views.names())
 def test_seeking_back_gives_the_state_of_then(name: str, tape: Tape) -> None:
-    there = [1, 17, BATCH - 1, BATCH, BATCH + 1, 777, READ, READ + 1, tape.head]
+    there = [1, 17, FOLD_BATCH - 1, FOLD_BATCH, FOLD_BATCH + 1, 777, READ_BATCH, READ_BATCH + 1, tape.head]
     fresh = {n: msgspec.json.encode(Player(tape, name).at(n)) for n in there}
     player = Player(tape, name)
     player.at()
@@ -77,10 +77,10 @@ def test_looking_changes_nothing_that_is_known(name: str, tape: Tape) -> None:
 
 
 def test_a_long_tape_has_few_keyframes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(player_module, "WORTH", 0.0)
-    monkeypatch.setattr(player_module, "MOST", 0.0)
-    monkeypatch.setattr(player_module, "KEPT", 300_000)
-    monkeypatch.setattr(player_module, "SQUEEZED", 200_000)
+    monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 0.0)
+    monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
+    monkeypatch.setattr(player_module, "MAX_KEYFRAME_BYTES", 300_000)
+    monkeypatch.setattr(player_module, "COMPRESS_ABOVE", 200_000)
     tape = Tape()
     for event in life(5, 400):
         tape.append(event)
@@ -89,18 +89,18 @@ def test_a_long_tape_has_few_keyframes(monkeypatch: pytest.MonkeyPatch) -> None:
     for n in range(0, tape.head + 1, 3):
         player.at(n)
         kept = sum(map(len, player._keyframes.values()))
-        assert kept == player._size <= 300_000 + len(player._keyframes[player._places[-1]])
-        assert player._places == sorted(player._keyframes)
+        assert kept == player._size <= 300_000 + len(player._keyframes[player._positions[-1]])
+        assert player._positions == sorted(player._keyframes)
         most = max(most, len(player._keyframes))
     assert 8 < len(player._keyframes) < most, "some were let go"
-    assert player._squeezed, "and some were compressed"
+    assert player._compressed, "and some were compressed"
     for n in (tape.head, 5, tape.head // 2, 1, tape.head - 1, tape.head // 3):
         assert msgspec.json.encode(player.at(n)) == msgspec.json.encode(Player(tape, "queue").at(n))
 
 
 def test_a_step_back_folds_only_what_is_since_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(player_module, "WORTH", 0.0)
-    monkeypatch.setattr(player_module, "MOST", 0.0)
+    monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 0.0)
+    monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
     tape = Tape()
     for event in life(6, 2_000):
         tape.append(event)
@@ -114,7 +114,7 @@ def test_a_step_back_folds_only_what_is_since_the_nearest_keyframe(monkeypatch: 
     for n in (5_555, 5_554, 1_234, 9_000, 9_001):
         folded.clear()
         player.at(n)
-        assert len(folded) <= 2 * BATCH, "forwards too it starts at a keyframe"
+        assert len(folded) <= 2 * FOLD_BATCH, "forwards too it starts at a keyframe"
 
 
 @pytest.mark.parametrize("name", views.names())
@@ -141,9 +141,9 @@ def test_steps_skip_events_that_change_no_picture() -> None:
         tape.append(Snap(what="varz", t=t))
     player = Player(tape, "routing")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(player_module, "PATIENCE", 60)
-        assert [player.stop(n, 1) for n in (0, 1, 5, 9)] == [1, 3, 7, 10]
-        assert (player.stop(0, 1, far=True), player.stop(10, -1, far=True)) == (5, 6)
+        patch.setattr(player_module, "STEP_TIMEOUT", 60)
+        assert [player.next_stop(n, 1) for n in (0, 1, 5, 9)] == [1, 3, 7, 10]
+        assert (player.next_stop(0, 1, far=True), player.next_stop(10, -1, far=True)) == (5, 6)
     assert player.stops() == []
 
 

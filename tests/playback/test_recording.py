@@ -154,7 +154,7 @@ def test_views_of_a_cut_tape_know_what_still_held(short: Tape) -> None:
 def test_a_view_that_was_open_goes_on_when_the_tape_is_cut(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(journal, "LIMIT", 60_000)
     monkeypatch.setattr("natslab.tape.tape.RING", 100)
-    monkeypatch.setattr("natslab.playback.player.WORTH", 0.0)
+    monkeypatch.setattr("natslab.playback.player.KEYFRAME_INTERVAL", 0.0)
     tape = Tape()
     player = Player(tape, "queue")
     for i, event in enumerate(lives.core(4, 600)):
@@ -165,7 +165,7 @@ def test_a_view_that_was_open_goes_on_when_the_tape_is_cut(monkeypatch: pytest.M
     live = player.at()
     assert sum(live.shares["q"].values()) > sum(Player(tape, "queue").at().shares["q"].values())
     player.at(tape.cut)
-    assert all(n == 0 or n >= tape.cut for n in player._places)
+    assert all(n == 0 or n >= tape.cut for n in player._positions)
 
 
 def test_an_event_that_is_not_understood_is_said(tmp_path: Path) -> None:

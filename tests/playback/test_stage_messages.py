@@ -7,7 +7,7 @@ from natslab.loop import run
 from natslab.playback import scene_diff
 from natslab.playback.card import CardWidget
 from natslab.playback.view import View
-from natslab.playback.widget import still
+from natslab.playback.widget import current_svg
 from natslab.tape.event import Sub
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions
@@ -29,7 +29,7 @@ class Browser:
         async def handled():
             pass
 
-        self.frames.heard({"op": op, **fields})
+        self.frames.receive({"op": op, **fields})
         run(handled())
 
     def all(self, op):
@@ -155,7 +155,7 @@ def test_a_button_that_only_reads_returns_its_shortened_output(open_stage):
 
 
 def test_marks_that_do_not_fit_a_frame_follow_in_the_next(open_stage, tape, monkeypatch):
-    monkeypatch.setattr(scene_diff, "FULL", 9_000)
+    monkeypatch.setattr(scene_diff, "MAX_SCENE_SIZE", 9_000)
     tape.cursor.pause()
     browser = open_stage()
     expected = {mark.key for mark in browser.view.player.scene(mode="paused").marks}
@@ -167,10 +167,10 @@ def test_marks_that_do_not_fit_a_frame_follow_in_the_next(open_stage, tape, monk
 def test_a_widget_is_reused_and_gives_its_picture_as_svg(tape, wait_for):
     view = View(tape, "raft")
     widget = view.widget()
-    assert view.widget() is widget and still(widget.model_id) == view.svg(patterns=False)
+    assert view.widget() is widget and current_svg(widget.model_id) == view.svg(patterns=False)
     with pytest.raises(CommandError):
-        still("unknown-model")
-    widget.frames.heard({"op": "hello"})
+        current_svg("unknown-model")
+    widget.frames.receive({"op": "hello"})
     wait_for(lambda: view.stages == 1)
     widget.close()
     wait_for(lambda: view.stages == 0)
@@ -187,7 +187,9 @@ def test_only_graph_views_give_dot(tape):
 
 
 def test_a_card_redraws_after_a_button():
-    card = CardWidget("", say=lambda choice: f"chose {choice}", do=lambda command: f"ran {command}")
+    card = CardWidget(
+        "", on_say=lambda choice: f"chose {choice}", on_command=lambda command: f"ran {command}"
+    )
     for message, html in (({"say": "a"}, "chose a"), ({"line": "up"}, "ran up"), ({"say": 5}, "ran up")):
         card._handle_custom_msg(message, [])
         assert card.html == html

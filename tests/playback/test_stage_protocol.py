@@ -15,8 +15,8 @@ from natslab.drawing.scene import NARROW, WIDTH, Scene
 from natslab.loop import loop
 from natslab.playback import stage_protocol
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import EASE, PERIOD, Frames
-from natslab.playback.timeline import BINS, Track
+from natslab.playback.stage_protocol import PERIOD, RECOVERY_TIME, FrameSender
+from natslab.playback.timeline import BINS, Timeline
 from natslab.tape.event import Ack, Pub, Snap, Sub
 from natslab.tape.tape import Tape
 from tests.views.rafts import Rig
@@ -29,8 +29,8 @@ class Wire:
         self.tape = Tape()
         self.at: list[float] = []  # arrival times of the frames
         self.over = False  # whether the newest frame marks the tape as ended
-        self.frames = Frames(Player(self.tape, "routing"), self._send)
-        self.frames.heard({"op": "hello"})
+        self.frames = FrameSender(Player(self.tape, "routing"), self._send)
+        self.frames.receive({"op": "hello"})
 
     def _send(self, frame: dict[str, Any]) -> None:
         if frame["op"] in ("scene", "delta"):
@@ -56,7 +56,7 @@ class Clock:
         self.now, self.wait_for = 0.0, wait_for
         self.tape = Tape()
         self.player = Player(self.tape, "routing")
-        self.frames = Frames(self.player, lambda frame: None)
+        self.frames = FrameSender(self.player, lambda frame: None)
 
     async def sleep(self, seconds: float) -> None:
         if asyncio.current_task() is not self.frames._task:
@@ -77,7 +77,7 @@ class Clock:
 
         self.player.scene = timed_draw
         for op in ["behind"] * behind + ["hello"]:
-            self.frames.heard({"op": op})
+            self.frames.receive({"op": op})
         self.wait_for(lambda: len(starts) > count, 30)
         return [round(b - a, 6) for a, b in itertools.pairwise(starts[: count + 1])]
 
@@ -89,7 +89,7 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
     monkeypatch.setattr(stage_protocol, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": clock.sleep}))
     yield clock
     clock.frames.close()
-    wait_for(lambda: not clock.frames.open)
+    wait_for(lambda: not clock.frames.is_open)
     clock.tape.close()
 
 
@@ -112,7 +112,7 @@ def test_a_stage_that_is_behind_gets_fewer_until_it_has_caught_up(clock: Clock) 
     intervals = clock.intervals(20, behind=2)
     assert intervals == sorted(intervals, reverse=True)
     assert set(intervals) == {4 * PERIOD, 2 * PERIOD, PERIOD}
-    assert intervals.count(4 * PERIOD) * 4 * PERIOD == pytest.approx(EASE, abs=5 * PERIOD)
+    assert intervals.count(4 * PERIOD) * 4 * PERIOD == pytest.approx(RECOVERY_TIME, abs=5 * PERIOD)
 
 
 def test_the_lab_has_most_of_the_time(clock: Clock) -> None:
@@ -130,10 +130,10 @@ def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., f
         if not known:
             wide = Scene(view="raft", title="RAFT", height=200)
             player.view = SimpleNamespace(draw=lambda state, wide=wide: wide, fold=None)
-        frames = Frames(player, got.append)
+        frames = FrameSender(player, got.append)
         for hello, narrow in (({}, False), ({"narrow": True}, True), ({}, False)):
             del got[:]
-            frames.heard({"op": "hello", **hello})
+            frames.receive({"op": "hello", **hello})
             wait_for(lambda got=got: any(f["op"] == "scene" for f in got))
             scene = next(f["scene"] for f in got if f["op"] == "scene")
             assert scene.get("width", WIDTH) == (NARROW if narrow and known else WIDTH)
@@ -147,7 +147,7 @@ def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., f
 def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., float]) -> None:
     tape = Tape()
     got: list[dict[str, Any]] = []
-    frames = Frames(Player(tape, "raft"), got.append)
+    frames = FrameSender(Player(tape, "raft"), got.append)
 
     def width() -> int:
         wait_for(lambda: any(f["op"] == "scene" for f in got))
@@ -155,25 +155,25 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
         del got[:]
         return found
 
-    frames.heard({"op": "hello", "stage": "phone", "narrow": True})
+    frames.receive({"op": "hello", "stage": "phone", "narrow": True})
     assert width() == NARROW
-    frames.heard({"op": "hello", "stage": "projector"})
+    frames.receive({"op": "hello", "stage": "projector"})
     assert width() == WIDTH
-    frames.heard({"op": "hello", "stage": "phone", "narrow": True})
+    frames.receive({"op": "hello", "stage": "phone", "narrow": True})
     assert width() == WIDTH, "nobody's picture becomes narrow because somebody else's window is"
-    frames.heard({"op": "table", "stage": "projector", "open": True})
+    frames.receive({"op": "table", "stage": "projector", "open": True})
     wait_for(lambda: any(f["op"] == "table" for f in got))
-    frames.heard({"op": "bye", "stage": "projector"})
+    frames.receive({"op": "bye", "stage": "projector"})
     assert width() == NARROW
     tape.append(Sub(client="w1", sid=1, subject="orders.*"))
     wait_for(lambda: any(f["op"] == "track" for f in got))
     assert not any(f["op"] == "table" for f in got)
     # Drawing stops when the last renderer leaves, and resumes when one returns.
-    frames.heard({"op": "bye", "stage": "phone"})
-    wait_for(lambda: not frames.open)
+    frames.receive({"op": "bye", "stage": "phone"})
+    wait_for(lambda: not frames.is_open)
     del got[:]
-    frames.heard({"op": "hello", "stage": "phone"})
-    assert width() == WIDTH and frames.open
+    frames.receive({"op": "hello", "stage": "phone"})
+    assert width() == WIDTH and frames.is_open
     frames.close()
     tape.close()
 
@@ -181,7 +181,7 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
 def test_a_step_ends_where_the_view_has_something_to_show(
     wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("natslab.playback.player.PATIENCE", 60)  # or a busy machine ends the search early
+    monkeypatch.setattr("natslab.playback.player.STEP_TIMEOUT", 60)  # or a busy machine ends the search early
     rig = Rig().healthy()
     rig.server("n1", "down", "kill")
     tape = Tape()
@@ -194,9 +194,9 @@ def test_a_step_ends_where_the_view_has_something_to_show(
     for _ in range(300):  # monitoring reports of an idle lab
         tape.append(Snap(place="n1", what="varz", data={}, t=tape.now()))
     for view, ends in (("raft", died), ("routing", last - 1)):
-        frames = Frames(Player(tape, view), lambda frame: None)
+        frames = FrameSender(Player(tape, view), lambda frame: None)
         tape.cursor.live()
-        frames.heard({"op": "step", "by": -1, "burst": False})
+        frames.receive({"op": "step", "by": -1, "burst": False})
         wait_for(lambda ends=ends: tape.cursor.n == ends and tape.cursor.mode == "paused")
     tape.close()
 
@@ -206,8 +206,8 @@ def test_a_stage_without_a_lab_has_no_buttons(wait_for: Callable[..., float]) ->
     tape.append(Sub(client="w1", sid=1, subject="orders.*", queue="workers"))
     for act, there in ((None, False), (print, True)):
         got: list[dict[str, Any]] = []
-        frames = Frames(Player(tape, "queue"), got.append, act)
-        frames.heard({"op": "hello"})
+        frames = FrameSender(Player(tape, "queue"), got.append, act)
+        frames.receive({"op": "hello"})
         wait_for(lambda got=got: got)
         assert bool(got[0]["scene"]["controls"]) is there
         frames.close()
@@ -217,12 +217,12 @@ def test_a_stage_without_a_lab_has_no_buttons(wait_for: Callable[..., float]) ->
 @pytest.mark.parametrize("bursts", [2 * BINS + 1, 2 * BINS + 2, 5 * BINS + 3])
 def test_every_publish_is_on_the_scrubber(bursts: int) -> None:
     tape = Tape()
-    track = Track(tape)
+    track = Timeline(tape)
     for i in range(bursts):
         tape.append(Pub(id=f"c/1/{i}", client="a", subject="x", t=float(i)))
         if i % 50 == 49:
-            track.painted()
-    pubs = track.painted()["pubs"]
+            track.update()
+    pubs = track.update()["pubs"]
     assert sum(count for _, _, count in pubs) == bursts
     assert len(pubs) <= 2 * BINS
     assert pubs[-1][:2] == [bursts, bursts - 1.0]
@@ -243,8 +243,8 @@ def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
         return drawn(*args, **options)
 
     monkeypatch.setattr(player, "scene", scene)
-    frames = Frames(player, said.append)
-    frames.heard({"op": "hello"})
+    frames = FrameSender(player, said.append)
+    frames.receive({"op": "hello"})
     wait_for(lambda: any(f["op"] == "said" for f in said))
     broken[0] = False
     wait_for(lambda: any(f["op"] == "scene" for f in said))
@@ -254,10 +254,10 @@ def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
 
 def test_what_becomes_of_messages_is_on_the_scrubber_too() -> None:
     tape = Tape()
-    track = Track(tape)
+    track = Timeline(tape)
     for i in range(5 * BINS):
         tape.append(Ack(stream="ORDERS", consumer="billing", seq=i, verb="ack", t=i / 5))
-        beats = track.painted()["beats"]
+        beats = track.update()["beats"]
         assert len(beats) <= 2 * BINS
     assert len(beats) > BINS / 2
     assert beats[-1] == [tape.head, (tape.head - 1) / 5]

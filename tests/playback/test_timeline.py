@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.playback.timeline import GROUPS, Track
+from natslab.playback.timeline import MAX_GROUPS, Timeline
 from natslab.tape.event import Deliver, Leader, Link, Many, Mark, Pub, Raft, Server
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions
@@ -11,15 +11,15 @@ from tests.views.pictures import snapshotted
 
 def test_who_led_is_told_of_the_group_that_is_asked_for() -> None:
     tape = Tape()
-    track = Track(tape)
+    track = Timeline(tape)
     for t, name, term in ((1.0, "n1", 1), (1.5, "n1", 1), (6.0, "", 2), (6.1, "n2", 2)):
         tape.append(Leader(t=t, group="S", leader=name, term=term))
     tape.append(Leader(t=7.0, group="M", leader="n3", term=4))
-    told = track.painted("S")
+    told = track.update("S")
     assert mentions(snapshotted([(b["t0"], b.get("t1"), b["text"]) for b in told["bands"]]), "n1", 1, "n2", 2)
     assert mentions(snapshotted([(s["glyph"], s["t"], s["text"]) for s in told["signs"]]), "n2", 2)
-    assert [b["name"] for b in track.painted("M")["bands"]] == ["n3"]
-    assert track.painted()["bands"] == []
+    assert [b["name"] for b in track.update("M")["bands"]] == ["n3"]
+    assert track.update()["bands"] == []
     tape.close()
 
 
@@ -29,13 +29,13 @@ def test_a_lead_ends_when_the_leader_dies() -> None:
     tape.append(Server(t=2.0, name="n3", state="down"))
     tape.append(Server(t=3.0, name="n1", state="down"))
     tape.append(Leader(t=9.0, group="S", leader="n2", term=2))
-    assert [(b["t0"], b.get("t1")) for b in Track(tape).painted("S")["bands"]] == [(1.0, 3.0), (9.0, None)]
+    assert [(b["t0"], b.get("t1")) for b in Timeline(tape).update("S")["bands"]] == [(1.0, 3.0), (9.0, None)]
     tape.close()
 
 
 def test_wires_that_change_together_have_one_sign() -> None:
     tape = Tape()
-    track = Track(tape)
+    track = Timeline(tape)
     for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n3")):
         tape.append(Link(t=0.5, a=a, b=b, connected=True))
     tape.append(Link(t=2.0, a="n1", b="n2", state="cut"))
@@ -44,7 +44,7 @@ def test_wires_that_change_together_have_one_sign() -> None:
     tape.append(Server(t=4.0, name="n2", state="frozen"))
     tape.append(Link(t=8.0, a="n2", b="n3", state="held", connected=True))
     tape.append(Link(t=9.0, a="n1", b="n2", state="open"))
-    signs = track.painted()["signs"]
+    signs = track.update()["signs"]
     assert [row[:2] for row in snapshotted([(s["glyph"], s["name"], s["text"]) for s in signs])] == [
         ("┇", "n1"),
         ("‖", "n2"),
@@ -60,7 +60,7 @@ def test_heartbeats_are_no_news_and_votes_are() -> None:
         tape.append(Raft(t=1.0 + i, group="S", what="append", a="n1", b="n2"))
     tape.append(Raft(t=9.0, group="S", what="vote", a="n2", b="n3"))
     tape.append(Raft(t=9.5, group="S", what="append", a="n2", b="n3", entries=1))
-    assert [beat[1] for beat in Track(tape).painted()["beats"]] == [9.0, 9.5]
+    assert [beat[1] for beat in Timeline(tape).update()["beats"]] == [9.0, 9.5]
     tape.close()
 
 
@@ -70,7 +70,7 @@ def painted(*events, group=""):
     for t, event in events:
         event.t = t
         tape.append(event)
-    track = Track(tape).painted(group)
+    track = Timeline(tape).update(group)
     tape.close()
     return track
 
@@ -112,5 +112,5 @@ def test_a_lead_ends_when_its_server_dies_and_groups_are_bounded() -> None:
     elected = Leader(group="S", leader="n1", term=1)
     (band,) = painted((1, elected), (2, Server(name="n1", state="down")), group="S")["bands"]
     assert (band["t0"], band["t1"]) == (1, 2)
-    others = [(1, Leader(group=str(n), leader="n1")) for n in range(GROUPS)]
+    others = [(1, Leader(group=str(n), leader="n1")) for n in range(MAX_GROUPS)]
     assert painted(*others, (2, elected), group="S")["bands"] == []

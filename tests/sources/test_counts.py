@@ -17,7 +17,7 @@ import pytest
 import natslab
 from natslab.clients.client import Client
 from natslab.loop import loop
-from natslab.playback.stage_protocol import FRAME, FULL, Frames
+from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, FrameSender
 from natslab.tape.event import Hop, Many, Pub, Recv, Sub
 from natslab.views import _contract
 from tests.kit.waiting import until
@@ -34,9 +34,9 @@ class Wall:
 
     def __init__(self, lab: natslab.Lab) -> None:
         self.sent: dict[str, list[dict[str, Any]]] = {name: [] for name in _contract.names()}
-        self.frames = [Frames(lab.view(n).player, sent.append) for n, sent in self.sent.items()]
+        self.frames = [FrameSender(lab.view(n).player, sent.append) for n, sent in self.sent.items()]
         for frames in self.frames:
-            frames.heard({"op": "hello"})
+            frames.receive({"op": "hello"})
 
     def close(self) -> None:
         for frames in self.frames:
@@ -163,7 +163,9 @@ def test_frames_stay_small_and_few(lab: natslab.Lab, wall: Wall) -> None:
         assert scenes, name
         assert len(scenes) <= 10 * seconds + 2, name
         for frame in sent:
-            assert len(msgspec.json.encode(frame)) <= (FULL if frame["op"] == "scene" else FRAME), name
+            assert len(msgspec.json.encode(frame)) <= (
+                MAX_SCENE_SIZE if frame["op"] == "scene" else MAX_DELTA_SIZE
+            ), name
 
 
 @pytest.mark.parametrize("how", ["close", "drain", "unsubscribe", "auto"])

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from natslab.drawing.scene import Mark, walk
 from natslab.drawing.svg import to_svg
 from natslab.playback.player import Player
-from natslab.playback.scene_diff import FRAME, FULL, Deltas
+from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE, SceneEncoder
 from natslab.tape.event import Event, Leader, Link, Pub, Quorum, Raft, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views import raft
@@ -92,7 +92,7 @@ def test_an_election_is_walked_through_in_a_few_steps() -> None:
         """Step until the position stops changing, and return the newest story line at each stop."""
         out = []
         while len(out) < 99:
-            n, before = player.stop(n, by, far) or 0, n
+            n, before = player.next_stop(n, by, far) or 0, n
             if n == before:
                 return out
             group = player.at(n).groups.get(rig.name)
@@ -201,14 +201,14 @@ def test_what_is_known_is_what_each_server_said_last(real: Tape) -> None:
 
 def test_each_moment_of_a_real_run_has_a_picture(real: Tape) -> None:
     state = raft.start(("ORDERS",))
-    deltas = Deltas()
+    deltas = SceneEncoder()
     for event in real.between(0, real.head):
         raft.fold(state, event)
         state.mode = "paused" if event.n % 2 else "live"
         scene = check(raft, state)
         size = len(msgspec.json.encode(deltas.frame(scene)))
-        assert size < (FULL if event.n == 1 else FRAME)
-    assert not deltas.left_out
+        assert size < (MAX_SCENE_SIZE if event.n == 1 else MAX_DELTA_SIZE)
+    assert not deltas.truncated
 
 
 def test_going_back_shows_the_same(real: Tape) -> None:
@@ -279,7 +279,7 @@ def test_any_order_of_events_has_a_picture(events: list[Event], of: tuple[str, .
         raft.fold(state, event)
     state.mode = "live" if live else "paused"
     scene = check(raft, state)
-    assert len(msgspec.json.encode(Deltas().frame(scene))) < FRAME
+    assert len(msgspec.json.encode(SceneEncoder().frame(scene))) < MAX_DELTA_SIZE
     assert raft.dot(state).startswith("graph")
 
 

@@ -97,7 +97,7 @@ class Reader:
         self.broken = False  # it ended because of a failure
         self._delivered = 0
         self._task: asyncio.Task[None] | None = None
-        self._heard: MessageCallback | None = None
+        self._on_message: MessageCallback | None = None
         self._on_end: EndCallback | None = None
 
     async def prepare(self, client: Client) -> None:
@@ -106,7 +106,7 @@ class Reader:
 
     def start_reading(self, on_message: MessageCallback, on_end: EndCallback) -> None:
         """Start a background task that calls `on_message` for each message, and finally `on_end(reason)`."""
-        self._heard, self._on_end = on_message, on_end
+        self._on_message, self._on_end = on_message, on_end
         self._task = loop().spawn(self._read_and_report())
 
     async def unsubscribe(self) -> None:
@@ -134,8 +134,8 @@ class Reader:
     async def _deliver(self, message: Message) -> None:
         """Count a message and pass it to the message callback."""
         self._delivered += 1
-        if self._heard is not None:
-            await self._heard(message)
+        if self._on_message is not None:
+            await self._on_message(message)
 
     def _mark_deleted(self, label: str = "") -> str:
         """Set `broken`, and return "<label> was deleted"; `label` defaults to the stream or its bucket."""

@@ -43,7 +43,7 @@ class Evidence:
         views = [self.view]
         with contextlib.suppress(LabError):
             # An unfiltered view of the same kind shows it too.
-            views += [v for v in current_lab().views if v.name == self.view.name and not v.player.of]
+            views += [v for v in current_lab().views if v.name == self.view.name and not v.player.filters]
         key = self.best_mark()
         return any(view.show(self.at, key) for view in views if view.player.tape is tape)
 

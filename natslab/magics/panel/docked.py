@@ -23,7 +23,7 @@ from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.panel.comms import comm_data, discard_comm
 from natslab.playback.html_page import stylesheet
-from natslab.playback.stage_protocol import Frames
+from natslab.playback.stage_protocol import FrameSender
 from natslab.session import DEFAULT_SESSION
 
 
@@ -46,17 +46,17 @@ class DockedView:
         self._attached = attached  # the attached NATS's name; "" for the lab
         self._on_end = on_end
         self._lab: Lab | Attached | None = None
-        self._sender: Frames | None = None
+        self._sender: FrameSender | None = None
         self._renderer_sent = False
         self._last_error = ""
-        comm.on_msg(lambda m: self._heard(comm_data(m)))
+        comm.on_msg(lambda m: self._on_message(comm_data(m)))
         comm.on_close(lambda m: loop().post(self.end))
 
     def _on_message(self, message: dict[str, Any]) -> None:
         """Pass a renderer's message to the frame sender, if there is one."""
         sender = self._sender
         if sender is not None:
-            sender.heard(message)
+            sender.receive(message)
 
     def update_target(self) -> None:
         """Switch to the view of the current lab or attached NATS, if that has changed.

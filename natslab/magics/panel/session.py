@@ -111,7 +111,7 @@ class PanelSession:
     def dock(self, view: Any, side: str, session: str) -> bool:
         """Ask the page with this Jupyter `session` to dock a view; return False if it has no panel."""
         pages = [panel for panel in tuple(self._panels.values()) if panel.session == session]
-        message = {"op": "dock", "view": view.name, "of": list(view.player.of), "side": side}
+        message = {"op": "dock", "view": view.name, "of": list(view.player.filters), "side": side}
         if view.player.tape.foreign:
             message["attached"] = view.player.tape.lab
         for panel in pages:
@@ -335,9 +335,9 @@ class PanelSession:
 
     def _handle_still(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the current image of the live view that a request names, under "svg"."""
-        from natslab.playback.widget import still  # already loaded, since a widget was shown
+        from natslab.playback.widget import current_svg  # already loaded, since a widget was shown
 
-        return {"svg": still(str(data.get("model", "")))}
+        return {"svg": current_svg(str(data.get("model", "")))}
 
     def _handle_complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the completions at the request's position in a cell."""

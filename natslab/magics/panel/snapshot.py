@@ -418,7 +418,7 @@ def view_rows(lab: Lab | Attached) -> Rows:
     rows = [
         {
             "name": view.name,
-            "of": [safe_name(value) for value in view.player.of],
+            "of": [safe_name(value) for value in view.player.filters],
             "title": view_title(view.name),
         }
         for view in lab.views
