@@ -37,7 +37,7 @@ from natslab.servers.config.topology import (
     supercluster,
 )
 from natslab.servers.proxy.link import Link
-from natslab.servers.proxy.wires import End
+from natslab.servers.proxy.wires import LinkEnd
 from natslab.session import Session, current_session
 from natslab.session import current_lab as current  # noqa: F401  a released import path
 from natslab.sources.acks import Acks
@@ -329,7 +329,7 @@ class Lab:
         lab = cls(fleet, ClientRegistry(trace=watch), tape, name, watch)
         try:
             # Start the sources concurrently, so that the tape shows the servers getting ready.
-            ready = asyncio.ensure_future(fleet.ready(on_progress))
+            ready = asyncio.ensure_future(fleet.wait_ready(on_progress))
             try:
                 await lab._open()
                 await ready
@@ -571,11 +571,11 @@ class Lab:
         """
         return list(self._group(stream, consumer).followers)
 
-    def _group(self, stream: str | None, consumer: str | None) -> leaders.Group:
+    def _group(self, stream: str | None, consumer: str | None) -> leaders.RaftGroup:
         """Query and return the RAFT group of a stream or consumer, or without `stream` the meta group."""
         if stream is None:
-            return self.do(leaders.meta(self.fleet))
-        return self.do(leaders.group(self.fleet, stream, consumer))
+            return self.do(leaders.find_meta_group(self.fleet))
+        return self.do(leaders.find_group(self.fleet, stream, consumer))
 
     # --- links ----------------------------------------------------------------------------------
 
@@ -634,14 +634,14 @@ class Lab:
         Links whose state is in `but` are skipped. Returns the pairs of server names whose links were changed.
         Raises LabError if there are none.
         """
-        links = self.do(self.fleet.wiring.change(act, but, *map(self._end, names)))
+        links = self.do(self.fleet.wiring.apply(act, but, *map(self._end, names)))
         return [link.names for link in links]
 
-    def _end(self, name: str) -> End:
+    def _end(self, name: str) -> LinkEnd:
         """Return the server or cluster called `name` as one end of links. Raises CommandError if unknown."""
         if name not in self.fleet.topology.clusters:
             self.server(name)
-        return self.fleet.end(name)
+        return self.fleet.link_end(name)
 
     async def connect(self, name: str, **options: Any) -> Client:
         """Connect and return a new nats-py client on the caller's loop; views show its activity as `name`.
@@ -693,7 +693,7 @@ class Lab:
         for _ in range(100):
             if server is None or server.state != "up":
                 return
-            report = await self.fleet.ask(server_name, "connz")
+            report = await self.fleet.query(server_name, "connz")
             if cid not in {c["cid"] for c in report.get("connections", [])}:
                 return
             await asyncio.sleep(0.01)
@@ -810,7 +810,7 @@ class Lab:
                 self._advisories,
                 max(0.01, deadline - time.monotonic()),
             )
-            await self.fleet.caught_up()
+            await self.fleet.sync_links()
             self._raft.flush()
 
     def look(self) -> None:

@@ -127,7 +127,7 @@ class LabServer:
         'n1'
         >>> report = lab.server("n1").report("subsz", subscriptions=True)
         """
-        return self._lab.do(self._lab.fleet.ask(self.name, what, **body))
+        return self._lab.do(self._lab.fleet.query(self.name, what, **body))
 
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None

@@ -192,7 +192,7 @@ def test_nats(natslab: Run, fleet: Fleet, env: dict[str, str], tmp_path: Path) -
         env=env, cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
     )  # fmt: skip
     end = time.monotonic() + 30
-    while "orders.>" not in str(run(fleet.ask("n1", "connz", acc="A", subscriptions=True))):
+    while "orders.>" not in str(run(fleet.query("n1", "connz", acc="A", subscriptions=True))):
         assert time.monotonic() < end
         time.sleep(0.05)
     assert (

@@ -34,7 +34,7 @@ def test_any_text_is_a_duration_or_none(text):
 @pytest.mark.parametrize(("value", "seconds"), [("500us", 0.0005), ("1m30s", 90), (1.5, 1.5), (None, 2)])
 def test_callout_timeout(value, seconds):
     settings = {"authorization": {} if value is None else {"timeout": value}}
-    assert callout.timeout(settings) == pytest.approx(seconds)
+    assert callout.get_timeout(settings) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(

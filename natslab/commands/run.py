@@ -23,7 +23,7 @@ from natslab.errors import Cancelled, ClientError, CommandError, LabError, Natsl
 from natslab.session import current_session
 
 if TYPE_CHECKING:
-    from natslab.servers.process.server import Change
+    from natslab.servers.process.server import StateChange
 
 registry.load_command = load_command
 
@@ -171,7 +171,7 @@ async def _run_monitored(context: Context, work: Coroutine[Any, Any, Any]) -> An
         task = asyncio.ensure_future(work)
     server_down: asyncio.Future[ServerError] = asyncio.get_running_loop().create_future()
 
-    def on_change(change: Change) -> None:
+    def on_change(change: StateChange) -> None:
         """Resolve `server_down` with a ServerError if this change took down the command's server."""
         cause = context.explain_outage() if change.state == "down" else None
         if isinstance(cause, ServerError) and not server_down.done():

@@ -102,7 +102,7 @@ class FrameSender:
     def close(self) -> None:
         """Stop sending frames; callable from any thread."""
         if self._task is not None:
-            loop().post(self._end)
+            loop().post(self._stop)
 
     # --- from the renderer, on the loop ------------------------------------------------------
 
@@ -152,7 +152,7 @@ class FrameSender:
         if self._renderers.pop(renderer, None) is None:
             return
         if not self._renderers:
-            self._end()
+            self._stop()
         elif self._width != width:
             self._reset()
             self._awake.set()

@@ -23,7 +23,7 @@ from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
-from natslab.servers.process.server import Change
+from natslab.servers.process.server import StateChange
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.attempts import Attempts
 from natslab.sources.cluster_subscription import ClusterSubscription, Ear
@@ -126,7 +126,7 @@ class Acks:
         self._tape = tape
         self._monitor = monitor
         # One subscription for all consumers; while any is throttled, one for each of the others.
-        self._ears = ClusterSubscription(fleet, fleet.watcher)
+        self._ears = ClusterSubscription(fleet, fleet.watcher_client)
         self._all: Ear | None = None
         self._each: dict[_Key, Ear] = {}
         self._turning = False
@@ -494,7 +494,7 @@ class Acks:
         replicas = config.get("num_replicas") or (asset.stream.get("config") or {}).get("num_replicas") or 1
         if replicas > 1 and config.get("deliver_policy") == "last_per_subject":
             return None  # its file omits pending messages of the initial set (measured, 2.15.1)
-        account = self._fleet.names.key(LEARNER)
+        account = self._fleet.names.to_key(LEARNER)
         folder = server.config.store / "jetstream" / account / "streams" / str(asset.stream["name"])
         return None if (folder / "meta.key").exists() else StateFile(folder / "obs" / asset.key[1])
 
@@ -667,7 +667,7 @@ class Acks:
             if attempt is not None and attempt.due == at and not attempt.over:
                 self._expired(*key, tracked, seq, max(at, self._up[tracked.place]))
 
-    def _changed(self, change: Change) -> None:
+    def _changed(self, change: StateChange) -> None:
         """Track which servers are running, and reset the consumers led by one that has restarted."""
         if change.state == "frozen":
             self._frozen.add(change.name)

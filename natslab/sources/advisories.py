@@ -45,7 +45,7 @@ class Advisories:
         self._tape = tape
         self._acks = acks
         self._monitor = monitor
-        self._ears = ClusterSubscription(fleet, fleet.watcher)
+        self._ears = ClusterSubscription(fleet, fleet.watcher_client)
         self._heard: list[Msg] = []
         self._timer: asyncio.TimerHandle | None = None
         self._rates: dict[str, tuple[float, int]] = {}

@@ -53,7 +53,7 @@ class Clients:
     async def start(self) -> None:
         """Start polling the client registry, and let clients with lab credentials request traces."""
         self._trust()
-        self._fleet.accounts.changed.add(self._trust)
+        self._fleet.accounts.listeners.add(self._trust)
         self._hub.flush = self.flush
         self._task = asyncio.create_task(self._follow())
 

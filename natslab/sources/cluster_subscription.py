@@ -19,7 +19,7 @@ from nats.aio.subscription import Subscription
 
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.process.server import Change
+from natslab.servers.process.server import StateChange
 
 KEPT = 50_000  # messages remembered for deduplication
 PATIENCE = 0.5  # seconds for a server to confirm a subscription or flush
@@ -182,7 +182,7 @@ class ClusterSubscription:
         if ear not in self._ears:
             await ear.close(server)  # it was unsubscribed meanwhile
 
-    def _changed(self, change: Change) -> None:
+    def _changed(self, change: StateChange) -> None:
         """Subscribe on a server that came up, and forget a removed one; reconnects need no action."""
         if change.state == "removed":
             for listener in self._ears:

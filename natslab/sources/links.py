@@ -10,8 +10,8 @@ from dataclasses import asdict
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.topology import WireType
-from natslab.servers.process.server import Change
+from natslab.servers.config.topology import LinkType
+from natslab.servers.process.server import StateChange
 from natslab.servers.proxy.link import Link as Wire
 from natslab.servers.proxy.relay import State
 from natslab.tape.event import Link, Snap
@@ -26,7 +26,7 @@ class Links:
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
-        self._told: dict[tuple[str, str], tuple[WireType, State, float, bool, str]] = {}
+        self._told: dict[tuple[str, str], tuple[LinkType, State, float, bool, str]] = {}
         self._counts: dict[tuple[str, str], dict[str, int]] = {}
         self._ends: list[Callable[[], None]] = []
         self._task: asyncio.Task[None] | None = None
@@ -74,7 +74,7 @@ class Links:
             await self.poll()
             await asyncio.sleep(EVERY)
 
-    def _changed(self, change: Change) -> None:
+    def _changed(self, change: StateChange) -> None:
         """Append Link events for a server's links, if its new state changes why they are disconnected."""
         for pair, link in tuple(self._fleet.links.items()):
             if change.name in pair:

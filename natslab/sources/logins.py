@@ -115,7 +115,7 @@ class Logins:
 
     def _name(self, identity: str) -> str:
         """Return the lab's name for a public key, or `identity` itself if it has none."""
-        return self._fleet.names.name(identity)
+        return self._fleet.names.to_name(identity)
 
     def _chain(self, server: Server) -> TrustChain:
         """Return the JWT trust chain (operator and accounts) of a server in operator mode."""
@@ -178,7 +178,7 @@ class Logins:
         if self._task is None or not servers:
             return
         with contextlib.suppress(NatslabError):  # a server went down, or a file is being removed
-            reports = [await self._fleet.ask(server.name, "connz", auth=True) for server in servers]
+            reports = [await self._fleet.query(server.name, "connz", auth=True) for server in servers]
             # A server may still list a client that closed a moment ago.
             gone = {
                 (attempt.info["server_id"], attempt.info.get("client_id"))

@@ -159,8 +159,8 @@ class Monitor:
         self._one = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         self._ears = {
-            SYS: ClusterSubscription(fleet, fleet.system),
-            LAB: ClusterSubscription(fleet, fleet.watcher),
+            SYS: ClusterSubscription(fleet, fleet.system_client),
+            LAB: ClusterSubscription(fleet, fleet.watcher_client),
         }
         self._news = 0  # how many of _WAKE_SUBJECTS are subscribed to
         self._stopped = False
@@ -174,7 +174,7 @@ class Monitor:
         self._stopped = False
         self._hub.is_traceable = self._traceable
         self._hub.on_stream_subjects = self._captured
-        self._fleet.accounts.look = self.poll
+        self._fleet.accounts.after_change = self.poll
         self._hub.stream_label = self._merger.told_as
         if self._fleet.store is not None:
             await self._listen()
@@ -187,7 +187,7 @@ class Monitor:
         """Subscribe to connection, stream and consumer advisories, so that changes trigger a poll at once."""
         while self._news < len(_NEWS):
             account, subject = _NEWS[self._news]
-            subject = subject.format(learner=self._fleet.names.key(LEARNER))
+            subject = subject.format(learner=self._fleet.names.to_key(LEARNER))
             await self._ears[account].listen(subject, self._woken)
             self._news += 1
 
@@ -335,11 +335,11 @@ class Monitor:
         details: list[dict[str, Any]] = []
         kinds, requested = self._between.due(server), self._tape.now()
         connz, varz, accountz, jsz, *links = await asyncio.gather(
-            self._ask(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
-            self._ask(server, "varz"),
-            self._ask(server, "accountz", account=LEARNER),
-            self._ask(server, "jsz", accounts=True, streams=True, consumer=True, config=True),
-            *(self._ask(server, kind, **_OPTIONS.get(kind, {})) for kind in kinds),
+            self._request(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
+            self._request(server, "varz"),
+            self._request(server, "accountz", account=LEARNER),
+            self._request(server, "jsz", accounts=True, streams=True, consumer=True, config=True),
+            *(self._request(server, kind, **_OPTIONS.get(kind, {})) for kind in kinds),
         )
         for kind, reply in zip(kinds, links, strict=True):
             if reply is not None:
@@ -369,7 +369,7 @@ class Monitor:
                 await self._slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
         if jsz is None:
             return None
-        if server == next((name for name in self._fleet.topology.home if self._is_up(name)), None):
+        if server == next((name for name in self._fleet.topology.default_servers if self._is_up(name)), None):
             seen = [conn["account"] for report in self.heard.values() for conn in report.connections]
             await self._sharing(server, seen)
         # A server that has just started does not know yet that it is in a cluster (measured).
@@ -379,7 +379,7 @@ class Monitor:
     async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
         """Return a server's monitoring report of this kind (e.g. "varz"), or None on an error or timeout."""
         try:
-            return await asyncio.wait_for(self._fleet.ask(server, what, **body), PATIENCE)
+            return await asyncio.wait_for(self._fleet.query(server, what, **body), PATIENCE)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None  # going down, frozen, or without JetStream
 
@@ -414,7 +414,7 @@ class Monitor:
         `seen` lists accounts that have clients, which reveals those from a user's own configuration or JWTs.
         """
         names = [*self._fleet.accounts.tenants, *self._shared, *seen]
-        shared = await sharing(names, lambda name: self._ask(server, "accountz", account=name))
+        shared = await sharing(names, lambda name: self._request(server, "accountz", account=name))
         # If the reply for a lab account is missing, the server is shutting down or too busy.
         if shared != self._shared and all(
             name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
@@ -611,7 +611,7 @@ class Monitor:
     async def _closed(self, server: str) -> list[dict[str, Any]]:
         """Request and return a server's closed connections (CONNZ rows); empty if it does not reply."""
         # The filter by account knows open connections only (measured).
-        closed = await self._ask(server, "connz", state=1, auth=True, limit=10_000)
+        closed = await self._request(server, "connz", state=1, auth=True, limit=10_000)
         return (closed or {}).get("connections") or []
 
     async def _slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.process.server import Change
+from natslab.servers.process.server import StateChange
 from natslab.tape.event import Server
 from natslab.tape.tape import Tape
 
@@ -23,7 +23,7 @@ class Servers:
     async def start(self) -> None:
         """Append the current state of every server, then listen for changes."""
         for server in self._fleet.servers.values():
-            self._heard(Change(server.name, server.state, server.version, "", time.time()))
+            self._heard(StateChange(server.name, server.state, server.version, "", time.time()))
         self._stop = self._fleet.listen(self._heard)
 
     async def stop(self) -> None:
@@ -32,7 +32,7 @@ class Servers:
             self._stop()
             self._stop = None
 
-    def _heard(self, change: Change) -> None:
+    def _heard(self, change: StateChange) -> None:
         """Append a Server event for a state change."""
         self._tape.append(
             Server(

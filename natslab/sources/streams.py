@@ -300,7 +300,7 @@ class Streams:
         compressed = config.get("compression", "none") not in ("", "none")
         if config.get("storage") != "file" or compressed or not process.version.startswith(VERSIONS):
             return None
-        account = self._fleet.names.key(LEARNER)
+        account = self._fleet.names.to_key(LEARNER)
         blocks = Blocks(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 

@@ -38,7 +38,7 @@ class Traces:
         self._fleet = fleet
         self._hub = registry
         self._tape = tape
-        self._ears = ClusterSubscription(fleet, fleet.watcher)
+        self._ears = ClusterSubscription(fleet, fleet.watcher_client)
         self._heard: list[Msg] = []
         self._journeys: dict[str, Journey] = {}
         self._ended = asyncio.Event()
@@ -96,7 +96,7 @@ class Traces:
         """Append the Hops of each waiting report whose cause is known, and finish the trace if it is
         complete.
         """
-        names = Names(self._hub.get_label, self._fleet.names.name)
+        names = Names(self._hub.get_label, self._fleet.names.to_name)
         progress = True
         while progress:
             progress = False

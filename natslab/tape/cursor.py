@@ -73,13 +73,13 @@ class Cursor:
         """Follow the newest event from now on, ending any slow motion."""
         self._stop()
         self.mode = "live"
-        self._changed()
+        self._notify()
 
     def pause(self) -> None:
         """Pause the views at the current event; the servers keep running."""
         self._n = self.n
         self.mode = "paused"
-        self._changed()
+        self._notify()
 
     def slow(self, first: int, last: int, words: str = "", once: str = "") -> None:
         """Replay the events after `first` up to `last` in slow motion, then go live again.
@@ -110,7 +110,7 @@ class Cursor:
         self._stop()
         self._n = self._within(n)
         self.mode = "paused"
-        self._changed()
+        self._notify()
 
     def step(self, by: int, burst: bool = False) -> None:
         """Move forward by `by` events (back if negative) and pause; with `burst`, by that many bursts of
@@ -126,12 +126,12 @@ class Cursor:
         self._n = self.n
         self._t, self._walked = self._time_of(self._n), time.monotonic()
         self.mode = "replay"
-        self._changed()
+        self._notify()
 
     def select(self, key: str) -> None:
         """Highlight the entity `key` in every view; "" clears the selection."""
         self.selection = key
-        self._changed()
+        self._notify()
 
     def walk(self) -> bool:
         """Advance a replay by the time since the last call, and return whether the views need redrawing.

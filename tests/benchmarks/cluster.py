@@ -27,11 +27,11 @@ from nats.aio.client import Client
 
 from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import SYS, Logins
-from natslab.servers.config.topology import WireType, cluster
+from natslab.servers.config.server import SYS, Passwords
+from natslab.servers.config.topology import LinkType, cluster
 from natslab.servers.process import binary
 from natslab.servers.process.supervisor import supervisor
-from natslab.servers.proxy.framing import account
+from natslab.servers.proxy.framing import account_prefix
 from tests.benchmarks.measure import Row, at_least, at_most, interleaved, middle, ratio
 
 SERVERS = 3
@@ -66,11 +66,11 @@ def _bare_start() -> float:
             probe.bind(("127.0.0.1", 0))
             ports[name] = probe.getsockname()[1]
 
-    def dial(type: WireType, a: str, b: str) -> int:
+    def dial(type: LinkType, a: str, b: str) -> int:
         return ports[b]
 
     with tempfile.TemporaryDirectory() as at, contextlib.ExitStack() as servers:
-        folder, logins = Path(at), Logins.fresh()
+        folder, logins = Path(at), Passwords.generate()
         for name, config in cluster(SERVERS, wires=False).configs(logins, folder, None, dial).items():
             (folder / name).mkdir()
             (folder / name / "conf").write_text(config.text())
@@ -116,7 +116,7 @@ def _our_start() -> float:
     began = time.perf_counter()
     fleet = loop().run(Fleet.start(cluster(SERVERS)))
     try:
-        loop().run(fleet.ready())
+        loop().run(fleet.wait_ready())
 
         async def first() -> None:
             client = await nats.connect(**fleet.login())
@@ -206,9 +206,9 @@ def _rates() -> dict[str, list[float]]:
 
     try:
         for fleet in (ours, bare):
-            loop().run(fleet.ready())
+            loop().run(fleet.wait_ready())
         for link in ours.links.values():
-            loop().post(partial(link.listen, watch, account(SYS), sampled=True))  # as a lab does
+            loop().post(partial(link.listen, watch, account_prefix(SYS), sampled=True))  # as a lab does
         found = interleaved(
             REPEATS,
             stored=lambda: rate(ours, stored),

@@ -59,7 +59,7 @@ class Watched:
         if watch:
             loop().run(self.raft.start())
             self.tape.listen(self._told)
-        loop().run(self.fleet.ready())
+        loop().run(self.fleet.wait_ready())
 
     def _told(self) -> None:
         now = time.time()

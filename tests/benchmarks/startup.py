@@ -21,7 +21,7 @@ from typing import Any
 
 from jupyter_client.manager import KernelManager
 
-from natslab.servers.config.server import Logins
+from natslab.servers.config.server import Passwords
 from natslab.servers.config.topology import single
 from natslab.servers.process import binary
 from tests.benchmarks.measure import ROOT, Row, at_most, environment, interleaved, middle, ratio
@@ -83,7 +83,7 @@ def _time(how: str, pause: float, *, loading: bool = False) -> float:
     """
     tool = "natslab" if how in ("natslab", "magics") else "bare"
     with tempfile.TemporaryDirectory() as name:
-        folder, logins = Path(name), Logins.fresh()
+        folder, logins = Path(name), Passwords.generate()
         (folder / "n1").mkdir()
         (folder / "conf").write_text(single().configs(logins, folder, None)["n1"].text())
         given = {"program": str(binary.find()), "folder": name, "word": logins.app}

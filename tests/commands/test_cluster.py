@@ -41,7 +41,7 @@ def reported(lab: Lab, stream: str) -> dict[str, str]:
     for name, server in lab.fleet.servers.items():
         if server.state != "up":
             continue
-        said = run(lab.fleet.ask(name, "jsz", accounts=True, streams=True))
+        said = run(lab.fleet.query(name, "jsz", accounts=True, streams=True))
         for account in said.get("account_details") or []:
             for one in account.get("stream_detail") or []:
                 if one["name"] == stream:
@@ -264,7 +264,7 @@ class TestPeerRemove:
 
 class TestMeta:
     def leader(self, lab: Lab) -> str:
-        found = {name: run(lab.fleet.ask(name, "raftz"))["SYS"]["_meta_"] for name in lab.fleet.servers}
+        found = {name: run(lab.fleet.query(name, "raftz"))["SYS"]["_meta_"] for name in lab.fleet.servers}
         return next(n for n, group in found.items() if group["state"] == "LEADER")
 
     def test_step_down(self, lab: Lab, go: Bench, snapshot) -> None:
@@ -289,7 +289,7 @@ class TestMeta:
         one = other(lab, leader)
         refused(f"server raft peer-remove {one}", CommandError, f"%nats server raft peer-remove {one} -f")
         assert refused("server raft peer-remove n9 -f", CommandError, "n9", *NAMES) == snapshot
-        assert run(lab.fleet.ask(leader, "jsz"))["meta_cluster"]["cluster_size"] == 3
+        assert run(lab.fleet.query(leader, "jsz"))["meta_cluster"]["cluster_size"] == 3
 
 
 class TestMissing:
@@ -564,7 +564,7 @@ def test_a_trace_waits_for_the_first_server_s_report_though_a_later_one_comes_fi
     lab: Lab, go: Bench
 ) -> None:
     # the server that collects the trace reports
-    watched = run(lab.fleet.watcher())._server_info["server_name"]
+    watched = run(lab.fleet.watcher_client())._server_info["server_name"]
     first, second = (name for name in NAMES if name != watched)
     go(f"sub news --as ear --on {second}")
     go(f"trace news --as mouth --on {first}")  # connects both clients and propagates the interest

@@ -42,7 +42,7 @@ def test_command_leaves_no_subscription(go, lab, line):
     def subscriptions():
         go(line)
         lab.do(lab.hub.sync())
-        lab.do(job.sync(lab.do(lab.fleet.watcher())))  # the connection on which `trace` listened
+        lab.do(job.sync(lab.do(lab.fleet.watcher_client())))  # the connection on which `trace` listened
         return lab.server("n1").report("varz")["subscriptions"]
 
     go.make()
@@ -324,7 +324,7 @@ class TestEvents:
     def test_stopped_listener_leaves_no_subscription(self, go, lab):
         def subscriptions():
             go("events").stop()
-            lab.do(job.sync(lab.do(lab.fleet.system())))  # the connection on which it listened
+            lab.do(job.sync(lab.do(lab.fleet.system_client())))  # the connection on which it listened
             return lab.server("n1").report("varz")["subscriptions"]
 
         assert subscriptions() == subscriptions()

@@ -305,7 +305,7 @@ def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
     joe = go("auth user add joe TEAM --bearer --credential joe.creds").facts["sub"]
     operator = Operator.all()[0]
     accounts = {account.subject: account.token for account in operator.accounts()}
-    trust = Trust(operator.token, operator.nats["system_account"], accounts).lines(tmp_path / "jwt", "2m")
+    trust = Trust(operator.token, operator.nats["system_account"], accounts).to_lines(tmp_path / "jwt", "2m")
     with Standalone(tmp_path, "\n".join(trust), port) as server:
         token = operator.account("TEAM").user("joe").token
         for flags in (f"--jwt {token}", "--jwt file://joe.creds --seed file://joe.creds"):

@@ -37,7 +37,9 @@ def home(tmp_path, monkeypatch):
 def trusting_server():
     operator = holder("ACME")
     accounts = {account.subject: account.token for account in operator.accounts()}
-    trust = Trust(operator.token, operator.nats["system_account"], accounts).lines(Path.cwd() / "jwt", "2m")
+    trust = Trust(operator.token, operator.nats["system_account"], accounts).to_lines(
+        Path.cwd() / "jwt", "2m"
+    )
     return Standalone(Path.cwd(), "\n".join([*trust, 'jetstream {store_dir: "js"}']))
 
 

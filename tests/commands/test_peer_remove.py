@@ -24,7 +24,7 @@ def test_a_server_that_is_up(lab: Lab, snapshot) -> None:
     assert mentions(made.notes[0], 2) and by_role(repr(made), removed=gone) == snapshot
     left = sorted(set(lab.servers) - {gone})
     assert made.facts["peers"] == left
-    meta = run(lab.fleet.ask(leader, "jsz"))["meta_cluster"]
+    meta = run(lab.fleet.query(leader, "jsz"))["meta_cluster"]
     assert (meta["cluster_size"], [r["name"] for r in meta["replicas"]]) == (
         2, [n for n in left if n != leader],
     )  # fmt: skip

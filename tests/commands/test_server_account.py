@@ -23,7 +23,7 @@ def test_info(lab: Lab) -> None:
     made = go("server account info A")
     clients = 0
     for name in lab.servers:
-        said = run(lab.fleet.ask(name, "accountz", account="A"))["account_detail"]
+        said = run(lab.fleet.query(name, "accountz", account="A"))["account_detail"]
         clients += said["client_connections"]
         assert {e["subject"] for e in said["exports"]} == {e["subject"] for e in made.exports}
     assert clients >= 2

@@ -43,7 +43,7 @@ def orders(shared: Lab) -> None:
 
 
 def ask(lab: Lab, server: str, what: str, **body: Any) -> dict[str, Any]:
-    return run(lab.fleet.ask(server, what, **body))
+    return run(lab.fleet.query(server, what, **body))
 
 
 def close_reason(lab: Lab, server: str, cid: int) -> str:

@@ -21,10 +21,10 @@ def test_interest_is_not_awaited_over_two_routes(lab, monkeypatch):
 
 def test_a_cancellation_that_comes_with_the_answer_is_kept(lab):
     async def cancelled():
-        system = await lab.fleet.system("n1")
-        await lab.fleet.ask("n1", "varz")
+        system = await lab.fleet.system_client("n1")
+        await lab.fleet.query("n1", "varz")
         others = set(system._resp_map)
-        asking = asyncio.create_task(lab.fleet.ask("n1", "varz"))
+        asking = asyncio.create_task(lab.fleet.query("n1", "varz"))
         await asyncio.sleep(0)
         for token in system._resp_map.keys() - others:
             system._resp_map[token].add_done_callback(lambda _: asking.cancel())

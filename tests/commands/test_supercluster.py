@@ -28,7 +28,7 @@ def test_reports(lab: Lab) -> None:
     assert outbound == [[n, n[:4], "Outbound", other[n[:4]]] for n in names]
     for row in gates:
         if row["kind"] == "Outbound":
-            own = run(lab.fleet.ask(row["server"], "gatewayz"))["outbound_gateways"]
+            own = run(lab.fleet.query(row["server"], "gatewayz"))["outbound_gateways"]
             assert list(own) == [row["cluster"]]
             assert row["to"] in names
     assert len(go("server report gateways --filter-name WEST --cluster EAST").rows) >= 2
@@ -87,8 +87,8 @@ def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float]
     states = {pair: link.state for pair, link in lab.fleet.links.items()}
     assert {pair for pair, state in states.items() if state == "cut"} == between
     for name in ("EAST-n1", "WEST-n2"):
-        wait_for(lambda name=name: not run(lab.fleet.ask(name, "gatewayz"))["outbound_gateways"])
-        assert run(lab.fleet.ask(name, "routez"))["num_routes"] == 1, "nothing else was cut"
+        wait_for(lambda name=name: not run(lab.fleet.query(name, "gatewayz"))["outbound_gateways"])
+        assert run(lab.fleet.query(name, "routez"))["num_routes"] == 1, "nothing else was cut"
         assert go(f"pub {name[:4]} x -J --on {name}").seq == 1
     error = refusal("pub EAST x -J --on WEST-n1")
     assert mentions(error, "EAST", 2, "%natslab heal", "--on EAST-n1") and error.what == snapshot
@@ -98,7 +98,7 @@ def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float]
     assert refused("natslab cut WEST EAST", LabError, "%natslab heal WEST EAST") == snapshot
     assert repr(go("natslab heal WEST EAST")) == snapshot
     assert {link.state for link in lab.fleet.links.values()} == {"open"}
-    wait_for(lambda: "WEST" in run(lab.fleet.ask("EAST-n1", "gatewayz"))["outbound_gateways"], 10)
+    wait_for(lambda: "WEST" in run(lab.fleet.query("EAST-n1", "gatewayz"))["outbound_gateways"], 10)
 
 
 def test_a_cluster_and_a_server(lab: Lab, snapshot) -> None:

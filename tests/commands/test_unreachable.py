@@ -11,55 +11,55 @@ from hypothesis import strategies as st
 from natslab.commands.common.leader_balance import plan_moves
 from natslab.commands.common.leadership import Leadership
 from natslab.commands.common.quorum import describe_lost_quorum
-from natslab.servers.cluster.reachability import Wire, reached
+from natslab.servers.cluster.reachability import LinkState, reachable_from
 from tests.kit.wording import mentions
 
 UP = {"n1": "up", "n2": "up", "n3": "up"}
 
 
-def routes(*cut: tuple[str, str], state: str = "cut") -> list[Wire]:
+def routes(*cut: tuple[str, str], state: str = "cut") -> list[LinkState]:
     pairs = itertools.combinations(UP, 2)
-    return [Wire(a, b, "route", state if (a, b) in cut else "open") for a, b in pairs]
+    return [LinkState(a, b, "route", state if (a, b) in cut else "open") for a, b in pairs]
 
 
 def test_all_reach_all() -> None:
-    assert reached("n2", UP, routes()) == set(UP)
-    assert reached("n2", UP, []) == set(UP)  # without proxied links
+    assert reachable_from("n2", UP, routes()) == set(UP)
+    assert reachable_from("n2", UP, []) == set(UP)  # without proxied links
 
 
 @pytest.mark.parametrize("state", ["down", "frozen", "starting", "removed"])
 def test_a_server_that_sleeps_is_not_reached_and_reaches_nobody(state: str) -> None:
     states = {**UP, "n3": state}
-    assert reached("n1", states, routes()) == {"n1", "n2"}
-    assert reached("n3", states, routes()) == set()
+    assert reachable_from("n1", states, routes()) == {"n1", "n2"}
+    assert reachable_from("n3", states, routes()) == set()
 
 
 @pytest.mark.parametrize("state", ["cut", "held", "removed"])
 def test_a_dead_wire(state: str) -> None:
     between = routes(("n1", "n2"), ("n1", "n3"), state=state)
-    assert reached("n1", UP, between) == {"n1"}
-    assert reached("n3", UP, between) == {"n2", "n3"}
+    assert reachable_from("n1", UP, between) == {"n1"}
+    assert reachable_from("n3", UP, between) == {"n2", "n3"}
 
 
 def test_a_slow_wire_is_a_wire() -> None:
-    assert reached("n1", UP, routes(("n1", "n2"), state="delayed")) == set(UP)
+    assert reachable_from("n1", UP, routes(("n1", "n2"), state="delayed")) == set(UP)
 
 
 def test_a_route_passes_nothing_on_to_another_route() -> None:
     """After one link is cut, the third server reaches both ends but cannot connect them."""
-    assert reached("n1", UP, routes(("n1", "n2"))) == {"n1", "n3"}
-    assert reached("n3", UP, routes(("n1", "n2"))) == set(UP)
+    assert reachable_from("n1", UP, routes(("n1", "n2"))) == {"n1", "n3"}
+    assert reachable_from("n3", UP, routes(("n1", "n2"))) == set(UP)
 
 
 def test_between_clusters_one_gateway_is_enough() -> None:
     states = dict.fromkeys(("E1", "E2", "W1", "W2"), "up")
-    between = [Wire("E1", "E2", "route", "open"), Wire("W1", "W2", "route", "open")]
-    gates = [Wire(e, w, "gateway", "open") for e in ("E1", "E2") for w in ("W1", "W2")]
-    assert reached("E1", states, [*between, *gates]) == set(states)
-    one_cut = [Wire(g.a, g.b, g.type, "cut" if (g.a, g.b) == ("E1", "W2") else "open") for g in gates]
-    assert reached("E1", states, [*between, *one_cut]) == set(states)
-    all_cut = [Wire(g.a, g.b, g.type, "cut") for g in gates]
-    assert reached("E1", states, [*between, *all_cut]) == {"E1", "E2"}
+    between = [LinkState("E1", "E2", "route", "open"), LinkState("W1", "W2", "route", "open")]
+    gates = [LinkState(e, w, "gateway", "open") for e in ("E1", "E2") for w in ("W1", "W2")]
+    assert reachable_from("E1", states, [*between, *gates]) == set(states)
+    one_cut = [LinkState(g.a, g.b, g.type, "cut" if (g.a, g.b) == ("E1", "W2") else "open") for g in gates]
+    assert reachable_from("E1", states, [*between, *one_cut]) == set(states)
+    all_cut = [LinkState(g.a, g.b, g.type, "cut") for g in gates]
+    assert reachable_from("E1", states, [*between, *all_cut]) == {"E1", "E2"}
 
 
 @pytest.mark.parametrize(

@@ -150,7 +150,7 @@ def test_another_version_is_fetched_in_an_environment_without_pip(tmp_path):
     for path in Path(sysconfig.get_path("purelib")).iterdir():
         if path.name != "pip":
             (packages / path.name).symlink_to(path)
-    env = {"XDG_CACHE_HOME": str(tmp_path), binary.VARIABLE: str(binary.find())}
+    env = {"XDG_CACHE_HOME": str(tmp_path), binary.ENV_VARIABLE: str(binary.find())}
     env["PYTHONPATH"] = os.pathsep.join([str(Path(natslab.__file__).parents[1]), str(packages)])
     code = "from natslab.servers.process import releases; print(releases.program('2.14.6'))"
     program = subprocess.check_output(

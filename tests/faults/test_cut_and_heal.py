@@ -26,7 +26,7 @@ MB = 1024 * 1024
 
 def routes(lab: Lab, name: str) -> set[str]:
     """Return the server's route peers by name. A route that bypasses the proxy also shows its port."""
-    said = run(lab.fleet.ask(name, "routez")).get("routes") or []
+    said = run(lab.fleet.query(name, "routez")).get("routes") or []
     # The proxy's listening ports, and the local ports of its outgoing connections.
     ours = tcp_ports(lab.fleet.wiring.carrier.pid)
     return {

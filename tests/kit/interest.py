@@ -13,8 +13,8 @@ async def until_interest(fleet, server, subject, links=1):
     """
     deadline = time.monotonic() + TIMEOUT
     while True:
-        routes = (await fleet.ask(server, "routez", subscriptions=True)).get("routes") or []
-        leafnodes = (await fleet.ask(server, "leafz", subscriptions=True)).get("leafs") or []
+        routes = (await fleet.query(server, "routez", subscriptions=True)).get("routes") or []
+        leafnodes = (await fleet.query(server, "leafz", subscriptions=True)).get("leafs") or []
         interested = [link for link in routes + leafnodes if subject in link.get("subscriptions_list", ())]
         if len(interested) == links:
             return

@@ -27,7 +27,7 @@ def mend(lab: Lab) -> None:
             server.start()
     if any(link.state != "open" for link in lab.fleet.links.values()):
         lab.heal()
-    lab.do(lab.fleet.ready())
+    lab.do(lab.fleet.wait_ready())
     lab.do(lab.reconnected())
 
 

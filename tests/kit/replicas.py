@@ -127,7 +127,7 @@ class Trio:
 
     def says(self, server: str) -> dict[str, Any]:
         """Return that server's current RAFTZ report for the group."""
-        said = run(self.lab.fleet.ask(server, "raftz", account=LEARNER))
+        said = run(self.lab.fleet.query(server, "raftz", account=LEARNER))
         report: dict[str, Any] = said[LEARNER][self.group.name]
         return report
 

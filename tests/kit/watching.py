@@ -83,7 +83,7 @@ async def watching(
     parts: list[Any] = [servers, clients, traces, acks, advisories, streams, monitor]
     started = []
     try:
-        await fleet.ready()
+        await fleet.wait_ready()
         if sources:
             for part in parts:
                 await part.start()

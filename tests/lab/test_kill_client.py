@@ -22,5 +22,5 @@ def test_subscriber_receives_what_was_published_before_it_is_killed(lab):
     assert published.wait(10)
     go("natslab kill reader")
     assert subscriber.count == 1
-    connections = lab.do(lab.fleet.ask("n1", "connz"))["connections"]
+    connections = lab.do(lab.fleet.query("n1", "connz"))["connections"]
     assert {"reader", "writer"} & {connection.get("name") for connection in connections} == {"writer"}

@@ -64,7 +64,7 @@ def no_meta_leader(lab):
     leader = lab.leader()
     for follower in lab.followers():
         lab.hold(leader, follower)
-    system = lab.do(lab.fleet.system(leader))
+    system = lab.do(lab.fleet.system_client(leader))
     lab.do(system.publish("$JS.API.META.LEADER.STEPDOWN", reply="nobody"))  # faster than a timeout
     yield
     lab.heal()

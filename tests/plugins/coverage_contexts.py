@@ -44,8 +44,8 @@ def pytest_configure():
     from natslab.servers.process import supervisor
     from natslab.servers.proxy import process
 
-    supervisor._CHILD = START + IMPORT_FROM_PACKAGE + supervisor._CHILD
-    process._CHILD = START + SAVE_PERIODICALLY + process._CHILD
+    supervisor._CHILD_CODE = START + IMPORT_FROM_PACKAGE + supervisor._CHILD_CODE
+    process._CHILD_CODE = START + SAVE_PERIODICALLY + process._CHILD_CODE
     processes._LEADER_CODE = START + SAVE_BEFORE_REPORTING + processes._LEADER_CODE
 
 

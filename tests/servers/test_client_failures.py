@@ -229,7 +229,7 @@ def test_on_the_learners_loop() -> None:
             # This thread's loop is blocked here, as it is while a cell runs.
             deadline = time.monotonic() + 5
             while True:
-                conn = run(fleet.ask("n1", "connz", account="A"))["connections"][0]
+                conn = run(fleet.query("n1", "connz", account="A"))["connections"][0]
                 if conn["in_msgs"] == 1:
                     break
                 assert time.monotonic() < deadline

@@ -286,7 +286,7 @@ def test_labels_and_numbers() -> None:
         assert set(it.hub.clients) == {"a", "a#3"}
         again = await it.connect("a")
         assert (again.label, again.no) == ("a#2", 4)
-        names = [c["name"] for c in (await it.fleet.ask("n1", "connz", account="A"))["connections"]]
+        names = [c["name"] for c in (await it.fleet.query("n1", "connz", account="A"))["connections"]]
         assert names == ["a", "a", "a"]
 
     in_lab(go)

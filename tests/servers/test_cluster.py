@@ -28,7 +28,7 @@ WaitFor = Callable[..., float]
 def started() -> Iterator[Fleet]:
     fleet = run(Fleet.start(cluster(3)))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         yield fleet
     finally:
         run(fleet.stop())
@@ -45,12 +45,12 @@ def three(started: Fleet, wait_for: WaitFor) -> Fleet:
 
 def routes(fleet: Fleet, name: str) -> set[str]:
     """Return the names of the servers to which this server reports a route."""
-    return {one["remote_name"] for one in run(fleet.ask(name, "routez")).get("routes") or []}
+    return {one["remote_name"] for one in run(fleet.query(name, "routez")).get("routes") or []}
 
 
 def test_it_is_complete_when_it_is_ready(three: Fleet) -> None:
-    leader = run(three.ask("n1", "jsz"))["meta_cluster"]["leader"]
-    meta = run(three.ask(leader, "jsz"))["meta_cluster"]
+    leader = run(three.query("n1", "jsz"))["meta_cluster"]["leader"]
+    meta = run(three.query(leader, "jsz"))["meta_cluster"]
     assert meta["cluster_size"] == 3
     assert [one["current"] for one in meta["replicas"]] == [True, True]
 
@@ -76,10 +76,10 @@ def test_ready_lets_everybody_be_known(three: Fleet) -> None:
         async def told(msg: Any) -> None:
             heard.add(msg.subject.split(".")[2])
 
-        leader = (await three.ask("n1", "jsz"))["meta_cluster"]["leader"]
-        system = await three.system(leader)
+        leader = (await three.query("n1", "jsz"))["meta_cluster"]["leader"]
+        system = await three.system_client(leader)
         sub = await system.subscribe("$SYS.SERVER.*.STATSZ", cb=told)
-        await three.ready()
+        await three.wait_ready()
         await sub.unsubscribe()
         return heard
 
@@ -90,7 +90,7 @@ def through_links(fleet: Fleet) -> bool:
     """Return whether every route connects to a proxy port instead of directly to another server."""
     dialled = tcp_ports(fleet.wiring.carrier.pid)
     for name in fleet.servers:
-        for route in run(fleet.ask(name, "routez")).get("routes") or []:
+        for route in run(fleet.query(name, "routez")).get("routes") or []:
             link = fleet.link(name, route["remote_name"])
             if route["port"] not in {link.port(name), *dialled}:
                 return False
@@ -108,7 +108,7 @@ def test_no_connection_bypasses_a_link(three: Fleet, wait_for: WaitFor) -> None:
 
 def test_cut_and_healed(three: Fleet, wait_for: WaitFor) -> None:
     try:
-        for link in three.wiring.of(three.end("n1")):
+        for link in three.wiring.links_of(three.link_end("n1")):
             run(link.cut())
         wait_for(lambda: not routes(three, "n1"))
         assert routes(three, "n2") == {"n3"}
@@ -125,11 +125,11 @@ def test_cut_and_healed(three: Fleet, wait_for: WaitFor) -> None:
 
 def test_ready_waits_for_the_route_between_two_followers(three: Fleet) -> None:
     """The meta group is complete without it."""
-    run(three.ready())
-    a, b = run(leaders.meta(three)).followers
+    run(three.wait_ready())
+    a, b = run(leaders.find_meta_group(three)).followers
     run(three.link(a, b).cut())
     run(three.link(a, b).heal())
-    run(three.ready())
+    run(three.wait_ready())
     assert b in routes(three, a) and a in routes(three, b)
 
 
@@ -139,7 +139,7 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
 
     def counted() -> tuple[int, int, int]:
         """Return the messages that n1 sent on the route, and the link's surplus in each direction."""
-        rows = run(three.ask("n1", "routez"))["routes"]
+        rows = run(three.query("n1", "routez"))["routes"]
         row = next(row for row in rows if row["remote_name"] == "n2")
         now = run(link.counts())
         return row["out_msgs"], now.ab_msgs - row["out_msgs"], now.ba_msgs - row["in_msgs"]
@@ -177,14 +177,14 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
 def test_each_side_is_asked_by_itself(three: Fleet, wait_for: WaitFor) -> None:
     """An isolated server still replies, and a frozen one does not delay requests to the others."""
     try:
-        for link in three.wiring.of(three.end("n3")):
+        for link in three.wiring.links_of(three.link_end("n3")):
             run(link.cut())
-        assert run(three.ask("n3", "varz"))["server_name"] == "n3"
+        assert run(three.query("n3", "varz"))["server_name"] == "n3"
         run(three.servers["n3"].freeze())
         for name in ("n1", "n2"):
-            assert run(three.ask(name, "varz"))["server_name"] == name
+            assert run(three.query(name, "varz"))["server_name"] == name
         with pytest.raises(ServerError, match="n3 is frozen"):
-            run(three.ask("n3", "varz"))
+            run(three.query("n3", "varz"))
     finally:
         run(three.servers["n3"].thaw())
         run(three.wiring.heal())
@@ -193,7 +193,7 @@ def test_each_side_is_asked_by_itself(three: Fleet, wait_for: WaitFor) -> None:
 
 def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: WaitFor) -> None:
     async def pinned() -> Any:
-        return await three.system("n2")
+        return await three.system_client("n2")
 
     connection = run(pinned())
     run(three.servers["n2"].kill())
@@ -202,7 +202,7 @@ def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: Wai
     assert not connection.is_connected, "it went to another server"
     run(three.servers["n2"].start())
     wait_for(lambda: connection.is_connected)
-    assert run(three.ask("n2", "varz"))["server_name"] == "n2"
+    assert run(three.query("n2", "varz"))["server_name"] == "n2"
 
 
 def test_a_client_goes_to_another_server(three: Fleet, wait_for: WaitFor) -> None:
@@ -245,7 +245,7 @@ async def _quiet(_: Exception) -> None:
 
 
 def test_the_meta_leader_and_a_streams_group(three: Fleet, wait_for: WaitFor) -> None:
-    run(three.ready())
+    run(three.wait_ready())
 
     async def make() -> str:
         client = await nats.connect(**three.login())
@@ -257,32 +257,34 @@ def test_the_meta_leader_and_a_streams_group(three: Fleet, wait_for: WaitFor) ->
         return str(info.cluster.leader)
 
     led = run(make())
-    group = run(leaders.group(three, "LED"))
+    group = run(leaders.find_group(three, "LED"))
     assert group.leader == led and set(group.followers) == set(three.servers) - {led}
-    wait_for(lambda: run(leaders.group(three, "LED", "C")).leader in three.servers)
-    assert run(leaders.meta(three)).leader == run(three.ask("n1", "jsz"))["meta_cluster"]["leader"]
+    wait_for(lambda: run(leaders.find_group(three, "LED", "C")).leader in three.servers)
+    assert (
+        run(leaders.find_meta_group(three)).leader == run(three.query("n1", "jsz"))["meta_cluster"]["leader"]
+    )
     with pytest.raises(LabError, match="no stream called 'NONE'"):
-        run(leaders.group(three, "NONE"))
+        run(leaders.find_group(three, "NONE"))
     with pytest.raises(LabError, match="no consumer called 'NONE'"):
-        run(leaders.group(three, "LED", "NONE"))
+        run(leaders.find_group(three, "LED", "NONE"))
 
 
 def test_one_that_was_cut_off_is_not_believed(three: Fleet, wait_for: WaitFor) -> None:
     """The old leader still claims to lead, but the one elected later is returned."""
-    old = run(leaders.group(three, "LED")).leader
+    old = run(leaders.find_group(three, "LED")).leader
     try:
-        for link in three.wiring.of(three.end(old)):
+        for link in three.wiring.links_of(three.link_end(old)):
             run(link.cut())
 
         def another() -> bool:
             try:
-                return run(leaders.group(three, "LED")).leader != old
+                return run(leaders.find_group(three, "LED")).leader != old
             except LabError:
                 return False
 
         wait_for(another, 25)
-        said = run(three.ask(old, "raftz", account="A"))["A"]
-        group = run(three.ask(old, "jsz", accounts=True, streams=True, raft=True))["account_details"][0]
+        said = run(three.query(old, "raftz", account="A"))["A"]
+        group = run(three.query(old, "jsz", accounts=True, streams=True, raft=True))["account_details"][0]
         ours = next(one for one in group["stream_detail"] if one["name"] == "LED")["stream_raft_group"]
         assert said[ours]["state"] == "LEADER", "it has given up already: nothing was shown"
     finally:
@@ -320,7 +322,7 @@ def test_what_is_ready_takes_a_stream_at_once(rounds: int) -> None:
     async def once(size: int) -> None:
         fleet = await Fleet.start(cluster(size))
         try:
-            await fleet.ready()
+            await fleet.wait_ready()
             client = await nats.connect(**fleet.login())
             await client.jetstream(timeout=3).add_stream(name="ALL", subjects=["all"], num_replicas=size)
             await client.close()
@@ -356,7 +358,7 @@ def test_without_the_process_for_wires_nothing_starts(
 ) -> None:
     supervisor()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("natslab.servers.proxy.process._CHILD", "raise SystemExit('no wires today')")
+    monkeypatch.setattr("natslab.servers.proxy.process._CHILD_CODE", "raise SystemExit('no wires today')")
     with pytest.raises(ServerError, match="no wires today"):
         run(Fleet.start(cluster(3)))
     long = tmp_path / ("a" * 99)
@@ -371,7 +373,7 @@ def test_without_the_process_for_wires_nothing_starts(
 def test_without_wires(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(cluster(2, wires=False)))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         assert fleet.links == {}
         assert routes(fleet, "n1") == {"n2"}
         with pytest.raises(LabError, match="no wires"):

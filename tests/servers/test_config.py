@@ -13,7 +13,7 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import quoting
 from natslab.servers.config import server as server_config
-from natslab.servers.config.server import Account, Config, Logins, Target, User
+from natslab.servers.config.server import Account, Config, Passwords, Target, User
 from natslab.servers.config.topology import single
 from natslab.servers.process import binary
 
@@ -36,7 +36,7 @@ NASTY = [
 
 
 def a_config(folder: Path, **changes: object) -> Config:
-    made = single().configs(Logins.fresh(), folder, None)["n1"]
+    made = single().configs(Passwords.generate(), folder, None)["n1"]
     return dataclasses.replace(made, **changes)  # type: ignore[arg-type]
 
 
@@ -55,7 +55,7 @@ def test_nats_server_takes_it(tmp_path: Path) -> None:
         "near": (Target("near.east", 100, cluster="east"),),
     }
     topology = single(port=4999, http=True, max_payload=2048, mappings=mappings)
-    text = topology.configs(Logins.fresh(), tmp_path, None)["n1"].text()
+    text = topology.configs(Passwords.generate(), tmp_path, None)["n1"].text()
     assert accepted(text, tmp_path), text
     assert 'http: "127.0.0.1:-1"' in text
     assert 'listen: "127.0.0.1:4999"' in text
@@ -75,7 +75,7 @@ def test_no_text_breaks_out(tmp_path: Path, foreign: str) -> None:
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_no_key_breaks_out(tmp_path: Path, foreign: str) -> None:
     try:
-        quoted = quoting.key(foreign)
+        quoted = quoting.quote_key(foreign)
     except LabError:  # keys have no escapes
         return
     text = a_config(tmp_path).text() + f"server_metadata {{ {quoted}: x }}\n"
@@ -89,13 +89,13 @@ def test_keys_and_values_arrive_whole(fleet: Fleet) -> None:
     for number, nasty in enumerate([*NASTY, "include x", "true", "0x1", "-5", "2026-01-01T00:00:00Z"]):
         said[f"k{number}"] = nasty
         with contextlib.suppress(LabError):
-            quoting.key(nasty)
+            quoting.quote_key(nasty)
             said[nasty] = "v"
-    rows = "".join(f"  {quoting.key(key)}: {quoting.quote(value)}\n" for key, value in said.items())
+    rows = "".join(f"  {quoting.quote_key(key)}: {quoting.quote(value)}\n" for key, value in said.items())
     # This block cannot be reloaded, so put it in the file that a restart reads.
     server._text = server.config.text() + f"server_metadata {{\n{rows}}}\n"
     run(server.restart())
-    assert run(fleet.ask("n1", "varz"))["metadata"] == said
+    assert run(fleet.query("n1", "varz"))["metadata"] == said
 
 
 def test_foreign_text_arrives_whole(fleet: Fleet) -> None:
@@ -128,7 +128,7 @@ def test_half_a_character(tmp_path: Path) -> None:
 def test_masks_come_back(tmp_path: Path) -> None:
     text = a_config(tmp_path).with_account(Account("X", users=(User("u", 'p"w, x'),))).text()
     text += "authorization { token = t0ken, password 'single' }\n"
-    masked, hidden = server_config.mask(text)
+    masked, hidden = server_config.mask_passwords(text)
     for secret in (
         "p\\",
         "t0ken",
@@ -137,11 +137,11 @@ def test_masks_come_back(tmp_path: Path) -> None:
     ):
         assert secret in text
         assert secret not in masked
-    assert server_config.unmask(masked, hidden) == text
+    assert server_config.unmask_passwords(masked, hidden) == text
 
 
 def test_passwords_are_new_each_time_and_not_in_a_repr(tmp_path: Path) -> None:
-    one, other = Logins.fresh(), Logins.fresh()
+    one, other = Passwords.generate(), Passwords.generate()
     assert len({*vars(one).values(), *vars(other).values()}) == 8
     shown = repr(single().configs(one, tmp_path, None)) + repr(one)
     assert not any(password in shown for password in vars(one).values())

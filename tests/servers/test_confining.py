@@ -4,7 +4,7 @@ import pytest
 
 from natslab.errors import LabError
 from natslab.servers.config import overlay
-from natslab.servers.config.confining import Confined, caveats
+from natslab.servers.config.confining import ConfinedSettings, find_caveats
 from natslab.servers.config.server import LAB, TRACES
 from tests.kit.wording import mentions
 
@@ -34,7 +34,7 @@ OPERATOR = {"operator": "lab.jwt"}
     ],
 )
 def test_settings_that_stay_the_labs(wanted, base, settings, kept):
-    confined = Confined(wanted, base, first=True)
+    confined = ConfinedSettings(wanted, base, first=True)
     assert (confined.settings, confined.kept) == (settings, kept)
 
 
@@ -47,12 +47,12 @@ def test_settings_that_stay_the_labs(wanted, base, settings, kept):
     ],
 )
 def test_risky_setting_gets_a_note(wanted, fact):
-    (note,) = Confined(wanted, {}, first=True).notes
+    (note,) = ConfinedSettings(wanted, {}, first=True).notes
     assert mentions(note, fact)
 
 
 def test_only_the_first_server_gets_a_fixed_port():
-    first, second = (Confined({"http": 8222}, {}, first=first) for first in (True, False))
+    first, second = (ConfinedSettings({"http": 8222}, {}, first=first) for first in (True, False))
     assert (first.settings, first.notes) == ({"http": "127.0.0.1:8222"}, [])
     assert second.settings == {"http": "127.0.0.1:-1"} and mentions(second.notes, 8222, "http")
 
@@ -60,29 +60,29 @@ def test_only_the_first_server_gets_a_fixed_port():
 @pytest.mark.parametrize("name", ["accounts", "mappings"])
 def test_operator_mode_refuses_what_belongs_in_a_jwt(name):
     with pytest.raises(LabError, match=f"{name}.*JWT"):
-        Confined({name: {"a": {}}}, OPERATOR, first=True)
+        ConfinedSettings({name: {"a": {}}}, OPERATOR, first=True)
 
 
 def test_leafnode_user_with_an_allow_list_may_carry_traces():
     permissions = {"publish": {"allow": ["orders.>"]}, "subscribe": "news"}
     wanted = {"accounts": {"SHOP": {"users": [{"user": "leaf-shop", "permissions": permissions}]}}}
-    (user,) = Confined(wanted, {}, first=True).settings["accounts"]["SHOP"]["users"]
+    (user,) = ConfinedSettings(wanted, {}, first=True).settings["accounts"]["SHOP"]["users"]
     assert user["permissions"] == {"publish": {"allow": ["orders.>", TRACES]}, "subscribe": ["news", TRACES]}
 
 
 @pytest.mark.parametrize(("name", "fact"), [("ocsp", "tls"), ("no_header_support", "JetStream")])
 def test_setting_without_effect_or_with_harm_gets_a_caveat(name, fact):
-    (caveat,) = caveats({name: True}, {name: True})
+    (caveat,) = find_caveats({name: True}, {name: True})
     assert mentions(caveat, fact)
-    assert list(caveats({name: False}, {name: False})) == []
+    assert list(find_caveats({name: False}, {name: False})) == []
 
 
 def test_imports_are_added_to_the_labs_but_replace_an_earlier_overlay():
     under, over = {"imports": ["a", "b"]}, {"imports": ["b", "c"]}
-    assert overlay.merged(under, over) == {"imports": ["a", "b", "c"]}
-    assert overlay.merged(under, over, revising=True) == over
+    assert overlay.merge(under, over) == {"imports": ["a", "b", "c"]}
+    assert overlay.merge(under, over, revising=True) == over
 
 
 def test_malformed_remote_is_left_for_the_server_to_refuse():
     own = {"urls": ["nats://127.0.0.1:7422"]}
-    assert overlay.merged({"remotes": [own]}, {"remotes": ["text"]}) == {"remotes": [own, "text"]}
+    assert overlay.merge({"remotes": [own]}, {"remotes": ["text"]}) == {"remotes": [own, "text"]}

@@ -17,27 +17,27 @@ WaitFor = Callable[..., float]
 
 
 def test_monitoring_over_the_system_account(fleet: Fleet) -> None:
-    assert run(fleet.ask("n1", "varz"))["server_name"] == "n1"
-    assert run(fleet.ask("n1", "jsz", accounts=True))["account_details"] is not None
+    assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
+    assert run(fleet.query("n1", "jsz", accounts=True))["account_details"] is not None
     for key in ("acc", "account"):
-        one = run(fleet.ask("n1", "accountz", **{key: "A"}))
+        one = run(fleet.query("n1", "accountz", **{key: "A"}))
         assert one["account_detail"]["account_name"] == "A"
-        subs = run(fleet.ask("n1", "subsz", subscriptions=True, **{key: "A"}))["subscriptions_list"]
+        subs = run(fleet.query("n1", "subsz", subscriptions=True, **{key: "A"}))["subscriptions_list"]
         assert {sub["account"] for sub in subs} == {"A"}
-        assert run(fleet.ask("n1", "connz", **{key: "A"}))["connections"] == []
-    assert run(fleet.ask("n1", "statsz"))["connections"] == 1
-    conns = run(fleet.ask("n1", "connz", auth=True))["connections"]
+        assert run(fleet.query("n1", "connz", **{key: "A"}))["connections"] == []
+    assert run(fleet.query("n1", "statsz"))["connections"] == 1
+    conns = run(fleet.query("n1", "connz", auth=True))["connections"]
     assert [(c["name"], c["account"]) for c in conns] == [("natslab sys", "SYS")]
-    assert run(fleet.ask("n1", "healthz"))["status"] == "ok"
+    assert run(fleet.query("n1", "healthz"))["status"] == "ok"
     with pytest.raises(ServerError, match=r"refused jsz: .*bool"):
-        run(fleet.ask("n1", "jsz", accounts=1))
+        run(fleet.query("n1", "jsz", accounts=1))
     with pytest.raises(LabError, match="no server 'n2'"):
-        run(fleet.ask("n2", "varz"))
+        run(fleet.query("n2", "varz"))
 
 
 def test_starting_makes_no_connections(fleet: Fleet) -> None:
     """The only connection is the system connection that makes this request."""
-    assert run(fleet.ask("n1", "varz"))["total_connections"] == 1
+    assert run(fleet.query("n1", "varz"))["total_connections"] == 1
 
 
 def test_the_watcher_sees_what_the_learner_may_not(fleet: Fleet) -> None:
@@ -51,7 +51,7 @@ def test_the_watcher_sees_what_the_learner_may_not(fleet: Fleet) -> None:
         async def see(msg: Msg) -> None:
             seen.append(msg.subject)
 
-        watcher = await fleet.watcher()
+        watcher = await fleet.watcher_client()
         for subject in ("_NATSLAB.>", "A.$JS.EVENT.>", "A.$JS.ACK.>"):
             await watcher.subscribe(subject, cb=watch)
         await watcher.flush()
@@ -106,7 +106,7 @@ def test_nobody_is_there_is_still_told(fleet: Fleet) -> None:
     """The watcher's imports do not count as interest: a request still gets "no responders"."""
 
     async def go() -> None:
-        watcher = await fleet.watcher()
+        watcher = await fleet.watcher_client()
         await watcher.subscribe("_NATSLAB.>")
         await watcher.subscribe("A.$JS.ACK.>")
         await watcher.flush()
@@ -125,20 +125,20 @@ def test_connections_come_back_after_a_restart(fleet: Fleet, wait_for: WaitFor) 
     got: list[str] = []
 
     async def watch() -> Any:
-        watcher = await fleet.watcher()
+        watcher = await fleet.watcher_client()
 
         async def heard(msg: Msg) -> None:
             got.append(msg.subject)
 
         await watcher.subscribe("_NATSLAB.>", cb=heard)
-        await fleet.system()
+        await fleet.system_client()
         return watcher
 
     watcher = run(watch())
     run(fleet.servers["n1"].kill())
     wait_for(lambda: not watcher.is_connected)
     run(fleet.servers["n1"].start())
-    assert run(fleet.ask("n1", "varz"))["server_name"] == "n1"
+    assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
     wait_for(lambda: watcher.is_connected)
 
     async def publish() -> None:
@@ -152,12 +152,12 @@ def test_connections_come_back_after_a_restart(fleet: Fleet, wait_for: WaitFor) 
 
 
 async def _same(fleet: Fleet) -> Any:
-    return await fleet.watcher()
+    return await fleet.watcher_client()
 
 
 def test_ask_at_once_makes_one_connection(fleet: Fleet) -> None:
     async def go() -> list[Any]:
-        return await asyncio.gather(*(fleet.ask("n1", "varz") for _ in range(5)))
+        return await asyncio.gather(*(fleet.query("n1", "varz") for _ in range(5)))
 
     assert [varz["connections"] for varz in run(go())] == [1] * 5
 
@@ -165,20 +165,20 @@ def test_ask_at_once_makes_one_connection(fleet: Fleet) -> None:
 def test_no_server_up(fleet: Fleet) -> None:
     run(fleet.servers["n1"].kill())
     with pytest.raises(ServerError, match="No server"):
-        run(fleet.watcher())
+        run(fleet.watcher_client())
 
 
 def test_first_connection_to_a_frozen_server(fleet: Fleet) -> None:
     run(fleet.servers["n1"].freeze())
     with pytest.raises(ServerError, match="answers"):
-        run(fleet.system())
+        run(fleet.system_client())
     run(fleet.servers["n1"].thaw())
-    assert run(fleet.ask("n1", "varz"))["server_name"] == "n1"
+    assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
 
 
 def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
     fleet = run(Fleet.start(single()))
-    run(fleet.watcher())
+    run(fleet.watcher_client())
     pid = fleet.servers["n1"].pid
     assert fleet.folder.is_dir()
     run(fleet.stop())
@@ -186,7 +186,7 @@ def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
     assert not fleet.folder.exists()
     run(fleet.stop())  # stopping twice is harmless
     with pytest.raises(ServerError):
-        run(fleet.watcher())
+        run(fleet.watcher_client())
 
 
 def test_a_failed_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

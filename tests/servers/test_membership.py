@@ -35,7 +35,7 @@ async def jetstream(fleet: Fleet) -> AsyncIterator[JetStreamContext]:
 
 
 def meta_size(fleet: Fleet) -> int:
-    said = [run(fleet.ask(name, "jsz")).get("meta_cluster") or {} for name in fleet.servers]
+    said = [run(fleet.query(name, "jsz")).get("meta_cluster") or {} for name in fleet.servers]
     return max(int(one.get("cluster_size", 0)) for one in said)
 
 
@@ -46,7 +46,7 @@ def test_from_one_to_four_and_back(alive: Callable[[int], bool], wait_for: WaitF
     fleet.listen(lambda change: states.append((change.name, change.state)))
     fleet.listen_links(lambda link: wires.append((link.a, link.b, link.state)))
     try:
-        run(fleet.ready())  # returns immediately
+        run(fleet.wait_ready())  # returns immediately
         for name in ("n2", "n3", "n4"):
             assert run(fleet.add()).name == name
         assert fleet.topology == cluster(4) and meta_size(fleet) == 4
@@ -86,7 +86,7 @@ def test_from_one_to_four_and_back(alive: Callable[[int], bool], wait_for: WaitF
 
 
 def _has(fleet: Fleet, name: str, stream: str) -> bool:
-    said = run(fleet.ask(name, "jsz", accounts=True, streams=True))
+    said = run(fleet.query(name, "jsz", accounts=True, streams=True))
     return any(
         one["name"] == stream
         for account in said.get("account_details") or []
@@ -106,16 +106,16 @@ def test_a_server_alone_cannot_be_joined(fleet: Fleet) -> None:
 def test_the_first_one_is_asked_itself_also_after_others_joined(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(cluster(1)))
     try:
-        run(fleet.ask("n1", "varz"))
-        known = run(fleet.system())
+        run(fleet.query("n1", "varz"))
+        known = run(fleet.system_client())
         run(fleet.add())
-        assert run(fleet.system()) is known, "it was there before"
-        assert run(fleet.system("n1")) is not known, "which goes elsewhere when n1 ends"
+        assert run(fleet.system_client()) is known, "it was there before"
+        assert run(fleet.system_client("n1")) is not known, "which goes elsewhere when n1 ends"
         run(fleet.servers["n1"].stop())
         wait_for(lambda: known._server_info["server_name"] == "n2" and known.is_connected)
         run(fleet.servers["n1"].start())
-        assert run(fleet.ask("n1", "varz"))["server_name"] == "n1"
-        assert run(fleet.system("n1"))._server_info["server_name"] == "n1"
+        assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
+        assert run(fleet.system_client("n1"))._server_info["server_name"] == "n1"
     finally:
         run(fleet.stop())
 
@@ -123,7 +123,7 @@ def test_the_first_one_is_asked_itself_also_after_others_joined(wait_for: WaitFo
 def test_two_become_one_that_works() -> None:
     fleet = run(Fleet.start(cluster(2)))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         for wrong, say in (("n3", "no server 'n3'"),):
             with pytest.raises(LabError, match=say):
                 run(fleet.remove(wrong))
@@ -153,13 +153,13 @@ def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_fo
             await fleet.link("n3", other).cut()
 
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         run(cut_off())
         assert run(fleet.add()).name == "n4"
 
         def known(name: str) -> bool:
             """A follower learns of the new server shortly after the leader does."""
-            replicas = run(fleet.ask(name, "jsz"))["meta_cluster"]
+            replicas = run(fleet.query(name, "jsz"))["meta_cluster"]
             return replicas["cluster_size"] == 4 and replicas.get("leader") in ("n1", "n2", "n4")
 
         wait_for(lambda: all(map(known, ("n1", "n2", "n4"))))
@@ -172,7 +172,7 @@ def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
     """Servers connect directly, and reconnect after each of them restarts."""
     fleet = run(Fleet.start(description))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         for name in (run(fleet.add()).name, run(fleet.add()).name):
             assert fleet.servers[name].state == "up"
         count = len(fleet.servers)
@@ -186,9 +186,9 @@ def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
         run(fill())
         for server in fleet.servers.values():
             run(server.restart())
-        run(fleet.ready())
+        run(fleet.wait_ready())
         for name in fleet.servers:
-            wait_for(lambda name=name: run(fleet.ask(name, "routez"))["num_routes"] == count - 1)
+            wait_for(lambda name=name: run(fleet.query(name, "routez"))["num_routes"] == count - 1)
 
         async def kept() -> bool:
             async with jetstream(fleet) as js:
@@ -204,7 +204,7 @@ def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
 def test_without_a_majority_nothing_is_removed_or_added() -> None:
     fleet = run(Fleet.start(cluster(3)))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         for name in ("n1", "n2"):
             run(fleet.servers[name].kill())
         for act, say in ((fleet.remove("n1"), "cannot be removed now"), (fleet.add(), "n4 cannot join now")):
@@ -220,7 +220,7 @@ def test_without_a_majority_nothing_is_removed_or_added() -> None:
 def test_one_that_does_not_start_leaves_all_as_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
     fleet = run(Fleet.start(cluster(2)))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         monkeypatch.setattr(fleet.server("n1"), "program", fleet.folder / "nothing")
         with pytest.raises(ServerError):
             run(fleet.add())
@@ -235,7 +235,7 @@ def test_one_that_does_not_start_leaves_all_as_it_was(monkeypatch: pytest.Monkey
 def test_one_leafnode_more(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(leafnodes("hub", ("edge1",))))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         assert run(fleet.add()).name == "edge2"
         assert run(fleet.add("shop")).name == "shop"
         assert {pair[1] for pair in fleet.links} == {"hub"} and len(fleet.links) == 3

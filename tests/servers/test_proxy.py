@@ -19,19 +19,19 @@ from hypothesis import strategies as st
 
 from natslab.errors import LabError, ServerError
 from natslab.loop import loop, run
-from natslab.servers.config.topology import WireType
+from natslab.servers.config.topology import LinkType
 from natslab.servers.process.supervisor import Supervisor, supervisor
-from natslab.servers.proxy.framing import Frame, Framer, account
-from natslab.servers.proxy.ipc import AB, WORDS, Cutter, message, words
+from natslab.servers.proxy.framing import Frame, Framer, account_prefix
+from natslab.servers.proxy.ipc import AB, CONTROL, FrameDecoder, encode_control, encode_message
 from natslab.servers.proxy.link import Link
-from natslab.servers.proxy.process import Carrier
+from natslab.servers.proxy.process import ProxyProcess
 
 
 class Pair:
     """A link from "a" to "b" with both ends connected: what "a" writes, "b" should read."""
 
     link: Link
-    carrier: Carrier
+    carrier: ProxyProcess
     a: tuple[asyncio.StreamReader, asyncio.StreamWriter]
     b: tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
@@ -49,7 +49,7 @@ class Pair:
 
 
 @contextlib.asynccontextmanager
-async def pair(type: WireType = "route", dial: bool = True) -> AsyncIterator[Pair]:
+async def pair(type: LinkType = "route", dial: bool = True) -> AsyncIterator[Pair]:
     made = Pair()
 
     async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -58,12 +58,12 @@ async def pair(type: WireType = "route", dial: bool = True) -> AsyncIterator[Pai
     server = await asyncio.start_server(accept, "127.0.0.1", 0, limit=1 << 26)
     port = server.sockets[0].getsockname()[1]
 
-    async def where(name: str, type: WireType) -> int | None:
+    async def where(name: str, type: LinkType) -> int | None:
         return port if name == "b" else None
 
     own = Supervisor()  # of this test's loop
     folder = await own.make_folder()
-    made.carrier = Carrier(where, own, folder)
+    made.carrier = ProxyProcess(where, own, folder)
     made.link = Link(
         "a", "b", type, made.carrier, lambda link: made.changes.append((link.state, link.connected))
     )
@@ -375,7 +375,7 @@ def test_messages_of_one_account() -> None:
     data = b"".join(ODD)
     for step in (1, 5, len(data)):
         chunks = [data[at : at + step] for at in range(0, len(data), step)]
-        count, frames = framed(chunks, lambda at: (account("SYS"),))
+        count, frames = framed(chunks, lambda at: (account_prefix("SYS"),))
         assert count == len(WHAT) and said(frames) == [WHAT[1]]
 
 
@@ -392,14 +392,16 @@ def test_any_payload(payloads: list[bytes], data: st.DataObject) -> None:
 @given(st.lists(st.tuples(st.binary(max_size=99), st.binary(max_size=300)), max_size=20), st.data())
 @settings(max_examples=60, deadline=None)
 def test_parcels_come_as_they_were_sent(sent: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
-    stream = b"".join(message(AB, n, n / 2, *one, n) for n, one in enumerate(sent)) + words(op="end")
+    stream = b"".join(encode_message(AB, n, n / 2, *one, n) for n, one in enumerate(sent)) + encode_control(
+        op="end"
+    )
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)), max_size=20)))
     got: list[Any] = []
-    cutter = Cutter(lambda *parcel: got.append(parcel))
+    cutter = FrameDecoder(lambda *parcel: got.append(parcel))
     for a, b in zip([0, *cuts], [*cuts, len(stream)], strict=True):
         cutter.feed(stream[a:b])
     assert got[:-1] == [(AB, n, n / 2, *one, n) for n, one in enumerate(sent)]
-    assert got[-1] == (WORDS, 0, 0.0, b'{"op": "end"}', b"", 0)
+    assert got[-1] == (CONTROL, 0, 0.0, b'{"op": "end"}', b"", 0)
 
 
 def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:
@@ -422,7 +424,7 @@ def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:
             assert await p.cross(data) == data
             end_bad()
             await p.link.counts()
-            assert len(heard) == 1 and not p.link.wanted
+            assert len(heard) == 1 and not p.link.prefixes
 
     go(test)
 
@@ -544,12 +546,12 @@ def test_bytes_pass_whatever_natslab_computes() -> None:
 
     with socket.create_server(("127.0.0.1", 0)) as there:
 
-        async def where(name: str, type: WireType) -> int | None:
+        async def where(name: str, type: LinkType) -> int | None:
             return int(there.getsockname()[1])
 
-        async def begin() -> tuple[Carrier, Link]:
+        async def begin() -> tuple[ProxyProcess, Link]:
             one = supervisor()
-            carrier = Carrier(where, one, await one.make_folder())
+            carrier = ProxyProcess(where, one, await one.make_folder())
             link = Link("a", "b", "route", carrier, lambda link: None)
             await link.open()
             return carrier, link
@@ -570,7 +572,7 @@ def test_bytes_pass_whatever_natslab_computes() -> None:
 
 
 def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
-    monkeypatch.setattr("natslab.servers.proxy.process._ANSWER", 600)
+    monkeypatch.setattr("natslab.servers.proxy.process._REPLY_TIMEOUT", 600)
 
     async def test() -> None:
         async with pair() as p:

@@ -27,7 +27,7 @@ WaitFor = Callable[..., float]
 def hub() -> Iterator[Fleet]:
     fleet = run(Fleet.start(leafnodes("hub", ("edge1",))))
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         yield fleet
     finally:
         run(fleet.stop())
@@ -39,7 +39,7 @@ async def _both(fleet: Fleet, a: str, b: str) -> tuple[Any, Any]:
 
 def test_the_ports_are_those_that_the_servers_say(hub: Fleet) -> None:
     """The port is read from the log, because the ports file does not list it."""
-    assert hub.servers["hub"].inner == {"leafnode": run(hub.ask("hub", "varz"))["leaf"]["port"]}
+    assert hub.servers["hub"].inner == {"leafnode": run(hub.query("hub", "varz"))["leaf"]["port"]}
     assert hub.servers["edge1"].inner == {}
 
 
@@ -56,7 +56,7 @@ def test_a_message_crosses_to_the_hub(hub: Fleet) -> None:
         sub = await main.subscribe("up.*")
         await until_interest(hub, "edge1", "up.*")
         stop = hub.link("hub", "edge1").listen(heard.append)
-        await hub.caught_up()  # the proxy process knows of the listener
+        await hub.sync_links()  # the proxy process knows of the listener
         await edge.publish("up.now", b"x\r\ny", headers={"K": "v"})
         data = (await sub.next_msg(30)).data
         await hub.link("hub", "edge1").counts()  # waits for pending frames
@@ -92,7 +92,7 @@ def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
 
     async def go() -> None:
         for name in ("hub", "edge1"):
-            watcher = await hub.watcher(name)
+            watcher = await hub.watcher_client(name)
 
             async def hear(msg: Msg, name: str = name) -> None:
                 seen.append((name, msg.subject))
@@ -162,16 +162,16 @@ def test_two_clusters(wait_for: WaitFor) -> None:
     link = fleet.link("EAST-n1", "WEST-n1")
 
     def outbound(name: str) -> list[str]:
-        return list(run(fleet.ask(name, "gatewayz"))["outbound_gateways"] or {})
+        return list(run(fleet.query(name, "gatewayz"))["outbound_gateways"] or {})
 
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         assert link.type == "gateway" and link.connected
         for name, server in fleet.servers.items():
-            varz = run(fleet.ask(name, "varz"))
+            varz = run(fleet.query(name, "varz"))
             assert server.inner["gateway"] == varz["gateway"]["port"] or varz["gateway"]["port"] == 1
         assert outbound("EAST-n1") == ["WEST"] and outbound("WEST-n1") == ["EAST"]
-        rows = run(fleet.ask("EAST-n1", "gatewayz"))["outbound_gateways"]
+        rows = run(fleet.query("EAST-n1", "gatewayz"))["outbound_gateways"]
         assert rows["WEST"]["connection"]["port"] == link.port("EAST-n1"), "it goes through the wire"
         assert len(fleet.login()["servers"]) == 1
 
@@ -203,7 +203,7 @@ def test_a_hub_that_is_a_cluster(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(leafnodes("main", ("edge1",), servers=2)))
     heard: list[Frame] = []
     try:
-        run(fleet.ready())
+        run(fleet.wait_ready())
         leafs = [link for link in fleet.links.values() if link.type == "leafnode"]
         wait_for(lambda: sum(link.connected for link in leafs) == 1)
 
@@ -214,7 +214,7 @@ def test_a_hub_that_is_a_cluster(wait_for: WaitFor) -> None:
             sub = await main.subscribe("far.away")
             await until_interest(fleet, "edge1", "far.away")
             stop = fleet.link("n1", "n2").listen(heard.append)
-            await fleet.caught_up()  # the proxy process knows of the listener
+            await fleet.sync_links()  # the proxy process knows of the listener
             await edge.publish("far.away", b"hello", headers={"K": "v"})
             data = (await sub.next_msg(30)).data
             await fleet.link("n1", "n2").counts()  # waits for pending frames

@@ -4,7 +4,7 @@ import struct
 
 import pytest
 
-from natslab.servers.proxy.sampling import RATE, Sampler
+from natslab.servers.proxy.sampling import MAX_PER_WINDOW, Sampler
 from natslab.sources.raft.codec import decode
 
 
@@ -29,7 +29,10 @@ def sampled(messages, apart=0.0001):
 
 def test_a_run_is_its_last_message_and_a_count():
     out = sampled([one for i in range(100) for one in (append(i), answer(i))])
-    assert out[2 * RATE :] == [(append(99)[1], 100 - RATE), (answer(99)[1], 100 - RATE)]
+    assert out[2 * MAX_PER_WINDOW :] == [
+        (append(99)[1], 100 - MAX_PER_WINDOW),
+        (answer(99)[1], 100 - MAX_PER_WINDOW),
+    ]
 
 
 def test_calm_traffic_passes_singly():

@@ -21,7 +21,7 @@ from natslab.servers.config.server import LEARNER, Target
 from natslab.servers.config.topology import single
 from natslab.servers.process import disk
 from natslab.servers.process.ports import free_port
-from natslab.servers.process.server import Change
+from natslab.servers.process.server import StateChange
 from tests.kit.disk import full_disk
 
 WaitFor = Callable[..., float]
@@ -64,7 +64,7 @@ def with_mappings(config, mappings):
 def test_start(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     assert server.state == "up" and server.pid and server.version.startswith("2.")
-    varz = run(fleet.ask("n1", "varz"))
+    varz = run(fleet.query("n1", "varz"))
     assert varz["port"] == server.port
     assert varz["server_id"] == server.id
     assert varz["version"] == server.version
@@ -105,20 +105,20 @@ def test_restart_keeps_port_and_data(fleet: Fleet, end: str) -> None:
 def test_freeze_and_thaw(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     heard = states(fleet)
-    run(fleet.system())
+    run(fleet.system_client())
     run(server.freeze())
     assert server.state == "frozen"
     with pytest.raises(ServerError, match="does not answer"):
-        run(fleet.ask("n1", "varz"))
+        run(fleet.query("n1", "varz"))
     run(server.thaw())
     assert server.state == "up"
-    assert run(fleet.ask("n1", "varz"))["server_name"] == "n1"
+    assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
     assert heard == [("frozen", ""), ("up", "")]
 
 
 @pytest.mark.parametrize("end", ["stop", "kill", "restart"])
 def test_a_frozen_server_can_be_ended(fleet: Fleet, end: str, monkeypatch) -> None:
-    monkeypatch.setattr("natslab.servers.process.server._STOP", 600)  # so that no fallback kills it
+    monkeypatch.setattr("natslab.servers.process.server._STOP_TIMEOUT", 600)  # so that no fallback kills it
     server = fleet.servers["n1"]
     run(server.freeze())
     run(getattr(server, end)())
@@ -157,12 +157,12 @@ def test_reload_when_down(fleet: Fleet) -> None:
     with pytest.raises(ServerError, match="is down"):
         run(server.reload(server.config))
     with pytest.raises(ServerError, match="is down"):
-        run(fleet.ask("n1", "varz"))
+        run(fleet.query("n1", "varz"))
 
 
 def test_killed_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None:
     server = fleet.servers["n1"]
-    heard: list[Change] = []
+    heard: list[StateChange] = []
     fleet.listen(heard.append)
     os.kill(server.pid, signal.SIGKILL)
     wait_for(lambda: server.state == "down")
@@ -216,7 +216,7 @@ def test_reload_is_live(fleet: Fleet) -> None:
     pid = server.pid
 
     async def watch() -> Client:
-        return await fleet.watcher()
+        return await fleet.watcher_client()
 
     watcher = run(watch())
     assert routed(fleet, "old") == "old"
@@ -238,14 +238,14 @@ def test_reload_is_live(fleet: Fleet) -> None:
 def test_reload_of_text_with_masks(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     shown = server.conf()
-    for password in vars(fleet._logins).values():
+    for password in vars(fleet._passwords).values():
         assert password not in shown
     run(server.reload(shown.replace("max_payload: 1048576", "max_payload: 2222")))
-    assert run(fleet.ask("n1", "varz"))["max_payload"] == 2222
+    assert run(fleet.query("n1", "varz"))["max_payload"] == 2222
     assert "2222" in server.conf()
     assert "(password 1)" in server.conf()
     run(server.restart())
-    assert run(fleet.ask("n1", "varz"))["max_payload"] == 2222
+    assert run(fleet.query("n1", "varz"))["max_payload"] == 2222
 
 
 def test_masks_of_an_older_text_stand_for_the_same_passwords(fleet: Fleet) -> None:
@@ -256,7 +256,7 @@ def test_masks_of_an_older_text_stand_for_the_same_passwords(fleet: Fleet) -> No
     assert "password: till" not in server.conf()
     run(server.reload(first))
     run(server.reload(server.conf()))
-    assert run(fleet.ask("n1", "varz"))["max_payload"] == 1048576
+    assert run(fleet.query("n1", "varz"))["max_payload"] == 1048576
 
 
 def test_reload_reads_an_edited_file(fleet: Fleet) -> None:
@@ -264,7 +264,7 @@ def test_reload_reads_an_edited_file(fleet: Fleet) -> None:
     file = server.folder / "nats-server.conf"
     file.write_text(file.read_text().replace("max_payload: 1048576", "max_payload: 3333"))
     run(server.reload())
-    assert run(fleet.ask("n1", "varz"))["max_payload"] == 3333
+    assert run(fleet.query("n1", "varz"))["max_payload"] == 3333
 
 
 @pytest.mark.parametrize(
@@ -279,7 +279,7 @@ def test_reload_reads_an_edited_file(fleet: Fleet) -> None:
 def test_refused_reload_leaves_all_as_it_was(fleet: Fleet, old: str, new: str, reason: str) -> None:
     server = fleet.servers["n1"]
     file = server.folder / "nats-server.conf"
-    before, shown, varz = file.read_text(), server.conf(), run(fleet.ask("n1", "varz"))
+    before, shown, varz = file.read_text(), server.conf(), run(fleet.query("n1", "varz"))
     with pytest.raises(ServerError, match=r"n1.*configuration") as e:
         run(server.reload(shown.replace(old, new)))
     said = e.value.what.partition(": ")[2].lower()
@@ -287,7 +287,7 @@ def test_refused_reload_leaves_all_as_it_was(fleet: Fleet, old: str, new: str, r
     assert str(fleet.folder) not in e.value.what
     assert file.read_text() == before
     assert server.conf() == shown
-    after = run(fleet.ask("n1", "varz"))
+    after = run(fleet.query("n1", "varz"))
     assert after["config_load_time"] == varz["config_load_time"] and after["max_payload"] == 1048576
     run(server.restart())
     assert server.state == "up"

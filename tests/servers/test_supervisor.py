@@ -313,7 +313,7 @@ def test_folders_that_nobody_was_left_to_remove_go_with_the_next_lab(tmp_path: P
         (folder / "n1").mkdir(parents=True)
     for folder in (left, used, other):
         os.utime(folder, (1, 1))
-    lock = supervisor_child.locked(str(used))
+    lock = supervisor_child.lock_folder(str(used))
     supervisor_child.sweep(str(tmp_path), "natslab_")
     assert sorted(tmp_path.iterdir()) == sorted([used, new, other])
     os.close(lock)

@@ -7,17 +7,25 @@ from pathlib import Path
 import pytest
 
 from natslab.errors import LabError
-from natslab.servers.config.server import Config, Logins
-from natslab.servers.config.topology import Topology, Wire, WireType, cluster, leafnodes, single, supercluster
+from natslab.servers.config.server import Config, Passwords
+from natslab.servers.config.topology import (
+    LinkSpec,
+    LinkType,
+    Topology,
+    cluster,
+    leafnodes,
+    single,
+    supercluster,
+)
 
 
 def configs(topology: Topology) -> dict[str, Config]:
     """Return the configs. Ports encode 10000 + 100 * the dialling server's index + the target's index."""
 
-    def dial(type: WireType, a: str, b: str) -> int:
+    def dial(type: LinkType, a: str, b: str) -> int:
         return 10_000 + 100 * topology.names.index(a) + topology.names.index(b)
 
-    return topology.configs(Logins.fresh(), Path("/nowhere"), None, dial)
+    return topology.configs(Passwords.generate(), Path("/nowhere"), None, dial)
 
 
 def test_a_single_server_has_nothing_of_a_cluster() -> None:
@@ -31,7 +39,7 @@ def test_a_single_server_has_nothing_of_a_cluster() -> None:
 def test_a_cluster() -> None:
     topology = cluster(3)
     assert topology.names == ("n1", "n2", "n3")
-    assert topology.links == (Wire("n1", "n2"), Wire("n1", "n3"), Wire("n2", "n3"))
+    assert topology.links == (LinkSpec("n1", "n2"), LinkSpec("n1", "n3"), LinkSpec("n2", "n3"))
     assert [topology.cluster_of(name) for name in topology.names] == ["C1"] * 3
     for at, (name, made) in enumerate(configs(topology).items()):
         assert made.cluster is not None
@@ -56,9 +64,9 @@ def test_a_supercluster() -> None:
     topology = supercluster({"EAST": 2, "WEST": 1})
     assert topology.names == ("EAST-n1", "EAST-n2", "WEST-n1")
     assert topology.links == (
-        Wire("EAST-n1", "EAST-n2"),
-        Wire("EAST-n1", "WEST-n1", "gateway"),
-        Wire("EAST-n2", "WEST-n1", "gateway"),
+        LinkSpec("EAST-n1", "EAST-n2"),
+        LinkSpec("EAST-n1", "WEST-n1", "gateway"),
+        LinkSpec("EAST-n2", "WEST-n1", "gateway"),
     )
     made = configs(topology)
     gateway = made["WEST-n1"].gateway
@@ -71,7 +79,7 @@ def test_a_supercluster() -> None:
 def test_leafnodes() -> None:
     topology = leafnodes("hub", ("edge1", "edge2"))
     assert topology.names == ("hub", "edge1", "edge2")
-    assert topology.links == (Wire("edge1", "hub", "leafnode"), Wire("edge2", "hub", "leafnode"))
+    assert topology.links == (LinkSpec("edge1", "hub", "leafnode"), LinkSpec("edge2", "hub", "leafnode"))
     made = configs(topology)
     assert made["hub"].leafs is not None and made["hub"].remote is None
     assert made["edge1"].remote is not None and made["edge1"].remote.ports == (10_100,)
@@ -85,8 +93,8 @@ def test_leafnodes() -> None:
 def test_leafnodes_of_a_cluster() -> None:
     topology = leafnodes("main", ("edge1",), servers=3)
     assert topology.names == ("n1", "n2", "n3", "edge1")
-    assert topology.links[3:] == tuple(Wire("edge1", hub, "leafnode") for hub in ("n1", "n2", "n3"))
-    assert topology.home == ("n1", "n2", "n3")
+    assert topology.links[3:] == tuple(LinkSpec("edge1", hub, "leafnode") for hub in ("n1", "n2", "n3"))
+    assert topology.default_servers == ("n1", "n2", "n3")
     made = configs(topology)
     assert made["edge1"].remote is not None and len(made["edge1"].remote.ports) == 3
     assert {name: one.domain for name, one in made.items()} == {
@@ -95,17 +103,17 @@ def test_leafnodes_of_a_cluster() -> None:
 
 
 def test_where_clients_are_at_home() -> None:
-    assert single().home == ("n1",)
-    assert cluster(2).home == ("n1", "n2")
-    assert supercluster({"EAST": 2, "WEST": 1}).home == ("EAST-n1", "EAST-n2")
-    assert leafnodes("hub", ("edge1",)).home == ("hub",)
+    assert single().default_servers == ("n1",)
+    assert cluster(2).default_servers == ("n1", "n2")
+    assert supercluster({"EAST": 2, "WEST": 1}).default_servers == ("EAST-n1", "EAST-n2")
+    assert leafnodes("hub", ("edge1",)).default_servers == ("hub",)
 
 
 def test_one_more_and_one_less() -> None:
     assert cluster(2).with_server("n3", "C1") == cluster(3)
-    assert cluster(3).without("n3") == cluster(2)
+    assert cluster(3).without_server("n3") == cluster(2)
     assert leafnodes().with_server("edge2") == leafnodes("hub", ("edge1", "edge2"))
-    assert leafnodes("hub", ("edge1", "edge2")).without("edge2") == leafnodes()
+    assert leafnodes("hub", ("edge1", "edge2")).without_server("edge2") == leafnodes()
     grown = leafnodes("main", ("e",), servers=2).with_server("n3", "main")
     assert grown.hubs == {"e": ("n1", "n2", "n3")}
 
@@ -161,8 +169,8 @@ def test_passwords_of_the_wires_are_masked() -> None:
     for topology in (cluster(2), supercluster({"A": 1, "B": 1}), leafnodes()):
         for one in configs(topology).values():
             text = one.text()
-            masked, hidden = server_config.mask(text)
+            masked, hidden = server_config.mask_passwords(text)
             passwords = {user.password for account in one.accounts for user in account.users}
             assert not [password for password in passwords if password in masked]
             assert one.cluster is None or one.cluster.password not in masked
-            assert server_config.unmask(masked, hidden) == text
+            assert server_config.unmask_passwords(masked, hidden) == text

@@ -137,7 +137,7 @@ async def rafting(topology: Topology | None = None, *, watch: bool = True) -> As
     try:
         if watch:
             await raft.start()
-        await fleet.ready()
+        await fleet.wait_ready()
         yield Raftlab(fleet, hub, tape, monitor, raft)
     finally:
         if watch:

@@ -97,7 +97,7 @@ def test_a_fast_publisher_on_the_tape() -> None:
             assert all(m.since <= m.t and m.first for m in sent + got)
             # Messages that were recorded individually were traced, and arrived with their id.
             assert {p.id for p in w.all(Pub) if p.traced} >= {r.id for r in w.all(Recv)} - {""}
-            connz = (await w.fleet.ask("n1", "connz", account="A"))["connections"]
+            connz = (await w.fleet.query("n1", "connz", account="A"))["connections"]
             assert [c["in_msgs"] for c in connz if c["name"] == "a"] == [60_000]
             assert [c["out_msgs"] for c in connz if c["name"] == "b"] == [60_000]
 

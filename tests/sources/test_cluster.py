@@ -421,7 +421,7 @@ def test_what_they_say_of_their_connections(lab: Lab, wait_for: WaitFor) -> None
 
 
 def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_for: WaitFor) -> None:
-    ask_it, polled = lab.fleet.ask, threading.Event()
+    ask_it, polled = lab.fleet.query, threading.Event()
     monkeypatch.setattr("natslab.sources.monitor.PATIENCE", 600)
 
     async def slow(server: str, what: str, **body: Any) -> dict[str, Any]:
@@ -429,7 +429,7 @@ def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_fo
             await asyncio.sleep(0.01)
         return await ask_it(server, what, **body)
 
-    monkeypatch.setattr(lab.fleet, "ask", slow)
+    monkeypatch.setattr(lab.fleet, "query", slow)
     reports: list[Any] = []
     stop = lab._monitor.read(reports.append)
     try:

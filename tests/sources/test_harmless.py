@@ -132,11 +132,11 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     told["waiting"] = consumer.num_ack_pending, consumer.num_redelivered
     told["consumers"] = sorted(c.name for c in await js.consumers_info("S"))
     # natslab adds no stream, consumer or API request to the account.
-    jsz = await w.fleet.ask("n1", "jsz", account="A", accounts=True)
+    jsz = await w.fleet.query("n1", "jsz", account="A", accounts=True)
     (account,) = jsz["account_details"]
     told["API"] = account["api"]["total"], account["storage"], account["memory"]
     told["errors"] = [str(e) for c in (a, b) for e in c.mishaps]
-    varz = await w.fleet.ask("n1", "varz")
+    varz = await w.fleet.query("n1", "varz")
     told["slow consumers"] = varz["slow_consumers"]
     await alone.close()
     await w.fleet.servers["n1"].stop()

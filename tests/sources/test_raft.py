@@ -193,7 +193,7 @@ def test_what_stays_in_a_held_wire() -> None:
             head = lab.tape.head
             await client.jetstream().publish("S.x", b"one")
             await lab.until(lambda: lab.all(Raft, head, group=group, what="append", lost="held"))
-            await lab.fleet.caught_up()
+            await lab.fleet.sync_links()
             # It may still answer a heartbeat from before the hold, but it does not have the message.
             answers = lab.all(Raft, head, group=group, what="appended", a=follower)
             assert all(e.lost == "held" and e.index < 2 for e in answers)
@@ -220,7 +220,9 @@ def test_reports_are_told_when_they_change() -> None:
                 await asyncio.sleep(0.1)
             assert lab.all(Snap, head, what="raft") == lab.all(Snap, head, what="group") == []
             leader = lab.leader(group)
-            meta_leader = (await leaders.meta(lab.fleet)).leader  # has to answer the deletion below
+            meta_leader = (
+                await leaders.find_meta_group(lab.fleet)
+            ).leader  # has to answer the deletion below
             frozen = next(name for name in lab.fleet.servers if name not in (leader, meta_leader))
             await lab.fleet.servers[frozen].freeze()
             await asyncio.sleep(3.2)
@@ -230,7 +232,7 @@ def test_reports_are_told_when_they_change() -> None:
             silent = [data["peers"][frozen]["seen"] for data in said if data["group"] == group]
             assert len(silent) == 1 and 2.5 < silent[0] < 30
 
-            await lab.fleet.ready()
+            await lab.fleet.wait_ready()
             js = await lab.js()
             await js.delete_stream("S")
             await lab.until(lambda: lab.all(Snap, head, what="group"))
@@ -299,7 +301,7 @@ def test_at_speed_every_message_is_counted() -> None:
             async def hear(msg: Any) -> None:
                 heard.append(msg.subject)
 
-            others = await lab.fleet.system(leader)
+            others = await lab.fleet.system_client(leader)
             await others.subscribe(f"$NRG.AE.{group}", cb=hear)
             await others.flush()
             await others.flush()
@@ -370,7 +372,7 @@ async def _terms(lab: Raftlab) -> dict[str, Any]:
         told: dict[str, Any] = {}
         for name in lab.fleet.servers:
             for body in ({}, {"account": "A"}):
-                for groups in (await lab.fleet.ask(name, "raftz", **body)).values():
+                for groups in (await lab.fleet.query(name, "raftz", **body)).values():
                     for group, report in groups.items():
                         if isinstance(report, dict) and "term" in report:
                             told[group.partition("-R3")[0], name] = report["term"], report.get("leader", "")
@@ -402,7 +404,7 @@ def test_who_looks_may_not_speak() -> None:
         async with rafting(cluster(3, wires=False)) as lab:
             group = await lab.stream()
             await lab.rest()
-            system = await lab.fleet.system("n1")
+            system = await lab.fleet.system_client("n1")
             head, before = lab.tape.head, lab.raft.talk.groups[group].term
             for _ in range(3):
                 await system.publish(f"$NRG.V.{group}", b"\xff" * 24 + b"fjFyEjc1", reply="$NRG.R.x")

@@ -29,7 +29,7 @@ def test_malformed_acks_and_advisories_are_ignored():
             await message.ack_sync(5)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "ack 1"]
-            assert (await w.fleet.watcher("n1")).last_error is None
+            assert (await w.fleet.watcher_client("n1")).last_error is None
 
     run(go())
 

@@ -80,7 +80,7 @@ def test_the_matcher_agrees_with_the_server_on_random_pairs() -> None:
             await client.sync()
             said = {}
             for s in subjects:
-                data = await w.fleet.ask("n1", "subsz", account="A", test=s, subscriptions=True, limit=1000)
+                data = await w.fleet.query("n1", "subsz", account="A", test=s, subscriptions=True, limit=1000)
                 said[s] = {
                     sub["subject"]
                     for sub in data.get("subscriptions_list", [])

@@ -609,7 +609,7 @@ def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, m
     shop.publish(1)
     pull = run(shop.js("w1").pull_subscribe_bind(durable="billing", stream="ORDERS"))
     shop.quiet()
-    ask, fetches = shop.lab.fleet.ask, []
+    ask, fetches = shop.lab.fleet.query, []
 
     async def ask_and_read_late(server: str, report: str, **body: Any) -> Any:
         reply = await ask(server, report, **body)
@@ -618,7 +618,7 @@ def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, m
             await asyncio.sleep(LAG + 0.1)
         return reply
 
-    monkeypatch.setattr(shop.lab.fleet, "ask", ask_and_read_late)
+    monkeypatch.setattr(shop.lab.fleet, "query", ask_and_read_late)
     shop.until(lambda s: cells(s) == {1: "flight"})
     (attempt,) = shop.quiet().consumer("ORDERS", "billing").cells[1].attempts
     assert attempt.client == "w1"

@@ -40,7 +40,7 @@ def test_a_real_group_is_a_fair_draw() -> None:
                 await asyncio.sleep(0.001)
             assert await w.settle()
             await workers[2].close()
-            while len((await w.fleet.ask("n1", "connz", acc="A"))["connections"]) != 5:
+            while len((await w.fleet.query("n1", "connz", acc="A"))["connections"]) != 5:
                 await asyncio.sleep(0.001)  # the server could still choose it, and the message would be lost
             for _ in range(100):
                 await web.publish("orders.new", b"")

@@ -67,7 +67,9 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
 def trust_lines(operator: Operator, folder: Path) -> list[str]:
     """Return the server config lines that trust `operator` and run a full resolver stored in `folder`."""
     accounts = {account.subject: account.token for account in operator.accounts()}
-    return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).lines(folder, "2m")
+    return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).to_lines(
+        folder, "2m"
+    )
 
 
 @SERVER.verb("passwd", "mkpasswd", "pass", "password", example="%nats server passwd --generate", records="")

@@ -44,8 +44,12 @@ class BenchServer:
         else:
             context.require_running()
             fleet = context.lab.fleet
-            home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
-            self.name = str(flags.get("on") or "") or (home or fleet.topology.home)[0]
+            home = [
+                name
+                for name in fleet.topology.default_servers
+                if fleet.servers[name].state in ("up", "lame duck")
+            ]
+            self.name = str(flags.get("on") or "") or (home or fleet.topology.default_servers)[0]
             login = context.lab_login(self.name)
             address = parse_addresses(login["servers"][0])[0]
             lab_flags = {**login, "creds": login.get("user_credentials"), "nkey": login.get("nkeys_seed")}
@@ -201,7 +205,7 @@ class BenchJob:
         """
         if not self.server.name:
             return None
-        connz = await self.context.lab.fleet.ask(self.server.name, "connz", limit=10_000)
+        connz = await self.context.lab.fleet.query(self.server.name, "connz", limit=10_000)
         connections = [conn for conn in connz.get("connections") or [] if conn["cid"] in cids]
         return sum(conn["in_msgs"] for conn in connections) if len(connections) == len(cids) else None
 

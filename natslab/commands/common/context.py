@@ -29,8 +29,8 @@ from natslab.commands.common.results import one_line
 from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.loop import loop
-from natslab.servers.cluster.names import Names
-from natslab.servers.cluster.reachability import middle, reached, states, wires
+from natslab.servers.cluster.names import NameTranslator
+from natslab.servers.cluster.reachability import best_connected, link_states, reachable_from, server_states
 from natslab.session import current_session
 
 if TYPE_CHECKING:
@@ -141,9 +141,9 @@ class Context:
         """Seconds to wait for a leader election: at least 12, but just `timeout` if the lab has no quorum."""
         if not self.is_external:
             fleet = self.lab.fleet
-            state_of, links = states(fleet), wires(fleet)
-            origin = str(self.common.get("on") or self.connected_server or middle(fleet))
-            if len(reached(origin, state_of, links)) <= len(state_of) // 2:
+            state_of, links = server_states(fleet), link_states(fleet)
+            origin = str(self.common.get("on") or self.connected_server or best_connected(fleet))
+            if len(reachable_from(origin, state_of, links)) <= len(state_of) // 2:
                 return self.timeout
         return max(self.timeout, _ELECTION_TIMEOUT)
 
@@ -208,10 +208,10 @@ class Context:
         return not (only_server and self._lab_server_at(self.common["server_url"]) is not None)
 
     @property
-    def account_names(self) -> Names:
+    def account_names(self) -> NameTranslator:
         """The translator from an operator-mode lab's public keys to names; empty for other targets."""
         other_server = self.is_external and self.common.get("server_url")
-        return Names() if self.session.lab is None or other_server else self.session.lab.fleet.names
+        return NameTranslator() if self.session.lab is None or other_server else self.session.lab.fleet.names
 
     @property
     def target_name(self) -> str:
@@ -366,8 +366,8 @@ class Context:
         if not (peer_offline or error.code in (10008, 10009)) or self.is_external:
             return False
         fleet = self.lab.fleet
-        state_of = states(fleet)
-        return len(reached(middle(fleet), state_of, wires(fleet))) == len(state_of)
+        state_of = server_states(fleet)
+        return len(reachable_from(best_connected(fleet), state_of, link_states(fleet))) == len(state_of)
 
     def trace_callback(self) -> Callable[[str, bytes, bytes], None] | None:
         """Return the callback that records API requests and replies for --trace, or None without it."""
@@ -421,7 +421,9 @@ class Context:
         else:
             self.require_running()
             async with asyncio.timeout(self.timeout):
-                lab_client = await self.lab.fleet.system(self.common.get("on") or middle(self.lab.fleet))
+                lab_client = await self.lab.fleet.system_client(
+                    self.common.get("on") or best_connected(self.lab.fleet)
+                )
             yield self._note_server(lab_client)
 
     def require_running(self) -> None:

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING
 from natslab._util.text import join_names
 from natslab.errors import NobodyLeads, ServerError
 from natslab.loop import run
-from natslab.servers.cluster.reachability import ASLEEP, middle, reached, states, wires
+from natslab.servers.cluster.reachability import (
+    INACTIVE_STATES,
+    best_connected,
+    link_states,
+    reachable_from,
+    server_states,
+)
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -20,11 +26,11 @@ SEPARATE_SYSTEM = "a system of its own"
 
 def unreachable_from(fleet: Fleet, origin: str) -> dict[str, str]:
     """Return {server: reason} for the lab's servers that `origin` cannot reach, such as {"n2": "down"}."""
-    state_of = states(fleet)
-    reachable = reached(origin, state_of, wires(fleet))
+    state_of = server_states(fleet)
+    reachable = reachable_from(origin, state_of, link_states(fleet))
     reason = SEPARATE_SYSTEM if fleet.topology.hubs else f"cut off from {origin}"
     return {
-        name: state if state in ASLEEP else reason
+        name: state if state in INACTIVE_STATES else reason
         for name, state in state_of.items()
         if name not in reachable
     }
@@ -38,7 +44,7 @@ async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[
     from natslab.sources.raft.codec import peer_id  # imported here to keep CLI startup fast
 
     with contextlib.suppress(ServerError, KeyError):
-        group = (await fleet.ask(origin, "raftz"))["SYS"]["_meta_"]
+        group = (await fleet.query(origin, "raftz"))["SYS"]["_meta_"]
         peers = [name for name in names if name == origin or peer_id(name) in (group["peers"] or ())]
         if len(peers) == group["size"]:
             return peers
@@ -47,7 +53,7 @@ async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[
 
 def explain_no_leader(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
     """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`."""
-    origin = middle(fleet)
+    origin = best_connected(fleet)
     unreachable = unreachable_from(fleet, origin)
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
     explanation = describe_lost_quorum(
@@ -88,9 +94,9 @@ def describe_lost_quorum(
 
 def majority_hint(fleet: Fleet, members: Sequence[str], origin: str) -> str:
     """Return a hint suffix that suggests `--on` a server with a majority of `members` in reach, or ""."""
-    state_of, links = states(fleet), wires(fleet)
+    state_of, links = server_states(fleet), link_states(fleet)
     for name in state_of:
-        if name != origin and len(reached(name, state_of, links) & set(members)) > len(members) // 2:
+        if name != origin and len(reachable_from(name, state_of, links) & set(members)) > len(members) // 2:
             return f"; or ask the others, who decide: --on {name}"
     return ""
 

@@ -57,7 +57,7 @@ async def _wait_on_link(fleet: Fleet, link_type: str, sender: str, receiver: str
     endpoint, rows_key, name_key = _LINK_REPORTS[link_type]
     while True:
         try:
-            report = await fleet.ask(receiver, endpoint, subscriptions=True)
+            report = await fleet.query(receiver, endpoint, subscriptions=True)
         except NatslabError:
             return False
         subjects = {

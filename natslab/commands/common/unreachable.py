@@ -31,7 +31,7 @@ from natslab.commands.common.quorum import (
     unreachable_from,
 )
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, ServerError, Timeout
-from natslab.servers.cluster.reachability import ASLEEP, middle, states
+from natslab.servers.cluster.reachability import INACTIVE_STATES, best_connected, server_states
 from natslab.tape.event import Snap, Store
 from natslab.tape.subject import matches
 
@@ -49,15 +49,15 @@ _JETSTREAM_GROUPS = ("stream", "consumer", "kv", "object", "counter")
 
 def lab_server_states(context: Context) -> dict[str, str]:
     """Return {name: state} for the lab's servers; {} if the command has an external target."""
-    return {} if context.is_external else states(context.lab.fleet)
+    return {} if context.is_external else server_states(context.lab.fleet)
 
 
 def origin_server(context: Context) -> str:
     """Return the name of the lab server that the command uses, or if that is not running, of one that is."""
     used = str(context.common.get("on") or context.connected_server)
-    if lab_server_states(context).get(used, ASLEEP[0]) not in ASLEEP:
+    if lab_server_states(context).get(used, INACTIVE_STATES[0]) not in INACTIVE_STATES:
         return used
-    return middle(context.lab.fleet)
+    return best_connected(context.lab.fleet)
 
 
 def unreachable_servers(context: Context) -> dict[str, str]:
@@ -147,7 +147,7 @@ def _domain_error(context: Context, error: NatslabError) -> NatslabError | None:
         return type(error)(f"There is no JetStream domain {domain!r}.", hint)
     name = domains[domain]
     state = lab_server_states(context)[name]
-    if state in ASLEEP:
+    if state in INACTIVE_STATES:
         return type(error)(
             f"The JetStream domain {domain} is that of {name}, which is {state}.",
             recovery_commands([name], {name: state})[0],
@@ -155,7 +155,7 @@ def _domain_error(context: Context, error: NatslabError) -> NatslabError | None:
     for link in context.lab.fleet.links.values():
         if name in (link.a, link.b) and link.state in ("cut", "held"):
             return type(error)(
-                f"The JetStream domain {domain} is that of {name}, and {link.said} is {link.state}.",
+                f"The JetStream domain {domain} is that of {name}, and {link.description} is {link.state}.",
                 f"%natslab heal {link.a} {link.b}; or ask there: --on {name}",
             )
     return None
@@ -237,7 +237,7 @@ def _describe_election(
 
 async def _has_no_meta_leader(context: Context, origin: str) -> bool:
     """Return whether the server `origin` is in a meta group that it reports as having no leader."""
-    meta = (await context.lab.fleet.ask(origin, "jsz")).get("meta_cluster") or {}
+    meta = (await context.lab.fleet.query(origin, "jsz")).get("meta_cluster") or {}
     return bool(meta) and not meta.get("leader")
 
 
@@ -247,7 +247,7 @@ async def _fetch_meta_peers(context: Context) -> set[str]:
     for name in lab_server_states(context):
         if name in unreachable:
             continue
-        meta = (await context.lab.fleet.ask(name, "jsz")).get("meta_cluster") or {}
+        meta = (await context.lab.fleet.query(name, "jsz")).get("meta_cluster") or {}
         if meta.get("leader") == name:
             return {name, *(str(r.get("name", "")) for r in meta.get("replicas") or [])}
     return set()
@@ -299,7 +299,7 @@ async def _find_group(context: Context, stream: str, subject: str, origin: str) 
     fallback: StreamGroup | None = None
     # Ask cut-off servers last: they may hold a stream's only replica.
     for name in sorted(lab_server_states(context), key=lambda n: (n in unreachable, n != origin)):
-        if lab_server_states(context)[name] in ASLEEP or not (stream or subject):
+        if lab_server_states(context)[name] in INACTIVE_STATES or not (stream or subject):
             continue
         try:
             streams = await fleet.streams(name, config=True)
@@ -325,7 +325,7 @@ async def _find_group(context: Context, stream: str, subject: str, origin: str) 
 
 def _group_from_tape(context: Context, stream: str, subject: str) -> StreamGroup:
     """Return the group of a stream whose only server is down or frozen, from the tape; else an empty one."""
-    stopped = [name for name, state in lab_server_states(context).items() if state in ASLEEP]
+    stopped = [name for name, state in lab_server_states(context).items() if state in INACTIVE_STATES]
     if not stopped or not (stream or subject):
         return StreamGroup()
     tape, seen = context.lab.tape, set()

@@ -355,7 +355,7 @@ async def _record_ending(
     if len(result) >= result.wanted:
         result.status = 200
         return
-    description = ending.said
+    description = ending.description
     lowered = description.lower()
     if ending.status == 503:
         await fetch_consumer_info(api, stream, consumer)  # raises an error that names what is missing

@@ -33,7 +33,7 @@ async def info(context: Context) -> Facts:
         reply = await request_user_info(
             lambda: _request_json(context, client, USER_INFO), server_info.get("server_id", "")
         )
-        user = context.account_names.named(reply).get("data") or {}
+        user = context.account_names.translate_reply(reply).get("data") or {}
         prefix = (context.js_api_prefix or "").rstrip(".")
         domain = context.js_domain or context.domain
         api = prefix or (f"$JS.{domain}.API" if domain else "$JS.API")

@@ -54,7 +54,7 @@ async def trace_message(
         and client.hub.is_traceable(subject)
     ):
         # A lab client requests a trace itself; listening on its subject keeps the trace on the tape too.
-        listener: Client = await context.lab.fleet.watcher()
+        listener: Client = await context.lab.fleet.watcher_client()
         destination = f"{TRACE_PREFIX}{client.no}.*"
     else:
         listener, destination = client, client.new_inbox()
@@ -76,7 +76,7 @@ async def trace_message(
             await sub.unsubscribe()
     if context.attached is not None:
         context.attached.traces.tell(json.dumps(event).encode() for event in events)
-    traced = Traced(subject, parse_hops(context.account_names.named(events)), deliver)
+    traced = Traced(subject, parse_hops(context.account_names.translate_reply(events)), deliver)
     if not _is_complete(events):
         traced.notes.append("a server on the way did not report in time.")
     return traced

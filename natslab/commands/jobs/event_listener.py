@@ -73,9 +73,9 @@ class Events(Handle):
                 fleet = context.lab.fleet
                 # Reuse natslab's connections, because a new one would itself cause a connect event.
                 if system:
-                    await self._subscribe_events(await fleet.system(), system, str)
+                    await self._subscribe_events(await fleet.system_client(), system, str)
                 if account:
-                    watcher = await fleet.watcher()
+                    watcher = await fleet.watcher_client()
                     await self._subscribe_events(
                         watcher, [f"A.{s}" for s in account], lambda s: s.removeprefix("A.")
                     )

@@ -80,7 +80,7 @@ class PullOutcome:
 
     def __init__(self, status: int = 0, description: str = "") -> None:
         self.status = status
-        self.said = description
+        self.description = description
         self.pin = ""
         self.received = 0  # messages received
         self.pending = 0  # messages that the consumer had left after the last of them
@@ -210,7 +210,7 @@ class Pull:
             status, description = status_of(msg)
             wire(f"<<< {status} {description}")
             if status != 100:
-                outcome.status, outcome.said = status, description
+                outcome.status, outcome.description = status, description
                 return outcome
         outcome.status = 200
         return outcome

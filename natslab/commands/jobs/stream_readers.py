@@ -222,10 +222,10 @@ class PullReader(Reader):
         """
         if outcome.status in (200, 404, 408):
             return None
-        if outcome.status == 503 or "deleted" in outcome.said.lower():
+        if outcome.status == 503 or "deleted" in outcome.description.lower():
             return await self._handle_missing()
-        if outcome.status == 400 or "exceeded" in outcome.said.lower():
-            raise ClientError(f"{self.consumer} refuses the request: {outcome.said}.", "")
+        if outcome.status == 400 or "exceeded" in outcome.description.lower():
+            raise ClientError(f"{self.consumer} refuses the request: {outcome.description}.", "")
         await asyncio.sleep(_RETRY_DELAY)
         return None
 

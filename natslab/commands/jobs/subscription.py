@@ -19,7 +19,7 @@ from natslab.commands.jobs import external_program
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.pull import StreamMessage
 from natslab.errors import CommandError, NatslabError
-from natslab.servers.process.disk import folder
+from natslab.servers.process.disk import make_folder
 
 _MAX_EARLY_REPLIES = 1000
 
@@ -39,7 +39,7 @@ class Subscribed(Handle):
         self._dump: Path | None = flags["dump"]
         if self._dump is not None:
             if str(self._dump) != "-":
-                folder(self._dump)
+                make_folder(self._dump)
             elif self._streaming:
                 self.line_end, self._dump = b"\0", None
             else:

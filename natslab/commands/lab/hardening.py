@@ -66,7 +66,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
 
 def _internal_names(fleet: Fleet) -> set[str]:
     """Return the users and accounts that natslab itself needs, which a learner cannot change."""
-    names = {SYS, LAB, *ALIASABLE, *(ALIAS_PREFIX + role for role in ALIASABLE)} - aliases.needed(fleet)
+    names = {SYS, LAB, *ALIASABLE, *(ALIAS_PREFIX + role for role in ALIASABLE)} - aliases.find_needed(fleet)
     if fleet.topology.hubs:
         names.add("leaf")
     if fleet.callout:

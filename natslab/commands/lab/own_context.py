@@ -40,7 +40,7 @@ async def write_context(lab: Lab) -> None:
                 stored_context.remove(name)
             path, text = stored_context.path_of(name), stored_context.serialize(fields)
             if await supervisor().make_file(path, text, lab.fleet.folder):
-                lab.fleet.accounts.changed.add(functools.partial(_follow_user, lab, path, fields))
+                lab.fleet.accounts.listeners.add(functools.partial(_follow_user, lab, path, fields))
                 return
 
 

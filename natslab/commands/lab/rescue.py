@@ -19,7 +19,7 @@ def rescue(context: Context, force: bool) -> Text:
     servers for good. What only they had is lost.
     """
     lab = context.lab
-    dead, survivors = meta_group.casualties(lab.fleet)
+    dead, survivors = meta_group.find_casualties(lab.fleet)
     require_force(
         force,
         f"rescue would remove {join_names(dead)} for good, with all that is stored only there.",

@@ -17,7 +17,7 @@ from natslab.commands.common.server_names import resolve_server
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError
 from natslab.lab import Lab
-from natslab.servers.config.topology import AUTH
+from natslab.servers.config.topology import AUTH_MODES
 
 if TYPE_CHECKING:
     from natslab.attached import Attached
@@ -60,7 +60,7 @@ _LAB_FLAGS = combine_flags(
     switch("--http", help="open the unauthenticated monitoring port too"),
     flag(
         "--auth",
-        type=click.Choice(AUTH),
+        type=click.Choice(AUTH_MODES),
         help="users: bcrypt hashes; nkeys: public keys; jwt: operator mode, for %nats auth; "
         "callout: a Python function decides",
     ),

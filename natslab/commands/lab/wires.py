@@ -15,7 +15,7 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import LinkEnd, resolve_link_end
 from natslab.errors import CommandError
-from natslab.servers.cluster.reachability import reached, states, wires
+from natslab.servers.cluster.reachability import link_states, reachable_from, server_states
 from natslab.servers.proxy.link import Link
 from natslab.session import current_lab
 
@@ -155,13 +155,13 @@ class LinkChange:
         clusters = fleet.topology.clusters
         if len(clusters) < 2:
             return ""
-        state_of, links = states(fleet), wires(fleet)
+        state_of, links = server_states(fleet), link_states(fleet)
         clustered = {name for members in clusters.values() for name in members}
         quorum = len(clustered) // 2 + 1
         minority = [
             cluster
             for cluster, members in clusters.items()
-            if all(len(reached(name, state_of, links) & clustered) < quorum for name in members)
+            if all(len(reachable_from(name, state_of, links) & clustered) < quorum for name in members)
         ]
         if not minority:
             return ""

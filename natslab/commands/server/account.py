@@ -106,7 +106,7 @@ async def purge(context: Context, account: str, force: bool) -> Text:
         f"purge would remove {summary} of {one_line(account)} for good.",
         command("%nats server account purge", account, flags="-f"),
     )
-    subject = f"ACCOUNT.PURGE.{context.account_names.key(account)}"
+    subject = f"ACCOUNT.PURGE.{context.account_names.to_key(account)}"
     async with context.system() as system:
         await Api(system, timeout=context.timeout, on_exchange=context.trace_callback()).call(subject)
     deadline = time.monotonic() + context.timeout

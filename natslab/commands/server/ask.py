@@ -172,7 +172,7 @@ async def _collect_replies(
     sub = await system.subscribe(inbox)
     started = time.monotonic()
     replies: list[ServerReply] = []
-    payload = json.dumps(context.account_names.keyed(body)).encode() if body else b""
+    payload = json.dumps(context.account_names.translate_request(body)).encode() if body else b""
     try:
         await system.publish(
             subject, payload, reply=inbox, headers={"Accept-Encoding": "gzip"} if gzip else None
@@ -196,7 +196,9 @@ async def _collect_replies(
             if context.tracing:
                 text = json.dumps(reply) if gzip else msg.data.decode("utf-8", "replace")
                 context.trace.append(f"<<< {text[:2000]}")
-            replies.append(ServerReply(context.account_names.named(reply), time.monotonic() - started))
+            replies.append(
+                ServerReply(context.account_names.translate_reply(reply), time.monotonic() - started)
+            )
             if replies[-1].name in awaited:
                 awaited.remove(replies[-1].name)
     finally:

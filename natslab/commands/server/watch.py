@@ -223,7 +223,7 @@ class _ApiRequestWatch(Watching):
         client = (
             await context.connect(context.client_name("watch"))
             if context.is_external
-            else await context.lab.fleet.system()
+            else await context.lab.fleet.system_client()
         )
         self._client = client if context.is_external else None
         self._undo.append(await client.subscribe("$JS.API.>", cb=self._on_request))
@@ -237,7 +237,7 @@ class _ApiRequestWatch(Watching):
         type_length = 3 if tokens[1:2] and tokens[1] in _THREE_TOKEN_TYPES else 2
         asset = tokens[type_length : type_length + (2 if self._flags["record_consumer"] else 1)]
         match = _ACCOUNT_FIELD.search((msg.headers or {}).get("Nats-Request-Info", ""))
-        account = self._context.account_names.name(match[1]) if match else ""
+        account = self._context.account_names.to_name(match[1]) if match else ""
         if not self._account.search(account):
             return
         key = ".".join(tokens[:type_length]), account, " > ".join(asset)

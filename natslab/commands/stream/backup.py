@@ -42,7 +42,7 @@ from natslab.commands.common.results import Result
 from natslab.commands.stream.config_flags import apply_placement
 from natslab.commands.stream.manage import STREAM, fetch_stream_info, find_stream, stream_argument
 from natslab.errors import ClientError, CommandError, Timeout
-from natslab.servers.process.disk import folder, refused
+from natslab.servers.process.disk import make_folder, write_error
 
 _WRAPPED_ERROR = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 
@@ -122,7 +122,7 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
     """
     info = await fetch_stream_info(api, stream)
     _check_target(target, info.name)
-    folder(target.parent)
+    make_folder(target.parent)
     try:
         with _backup_folder(target) as destination, writing_together() as batch:
             with batch.open(destination / DATA) as file:
@@ -134,7 +134,7 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
             total += len(description)
             _check_target(target, info.name)  # it may have changed during the transfer
     except OSError as e:
-        raise refused(target, e.errno or errno.EIO) from None
+        raise write_error(target, e.errno or errno.EIO) from None
     return Backup(
         {
             "stream": info.name,
@@ -163,7 +163,7 @@ def _check_target(target: Path, stream: str) -> None:
             read_backup_meta(target)["config"].get("name") if occupied and (target / META).exists() else ""
         )
     except OSError as e:
-        raise refused(target, e.errno or errno.EIO) from None
+        raise write_error(target, e.errno or errno.EIO) from None
     if occupied and existing != stream:
         problem = f"holds a backup of stream {existing}" if existing else "is there already"
         raise CommandError(

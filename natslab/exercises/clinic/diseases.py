@@ -13,7 +13,7 @@ from typing import NamedTuple
 from natslab.exercises.clinic.programs import Program
 from natslab.exercises.clinic.teams import Pipeline, Service, Team
 from natslab.lab import Lab
-from natslab.servers.config.quoting import key, quote
+from natslab.servers.config.quoting import quote, quote_key
 from natslab.servers.config.server import Export
 
 _SERVICES = ("prices", "stock", "search", "login", "quotes", "rating", "routes", "credit")
@@ -115,7 +115,9 @@ def missing_import(plan: Plan) -> Case:
 def stale_mapping(plan: Plan) -> Case:
     """A subject mapping sends the requests to where nobody listens. Both programs are right."""
     service = plan.service
-    plan.conf = f"accounts {{A {{mappings {{{key(service.subject)}: {quote(service.other_subject)}}} }} }}"
+    plan.conf = (
+        f"accounts {{A {{mappings {{{quote_key(service.subject)}: {quote(service.other_subject)}}} }} }}"
+    )
     return Case(_error_complaint(service), ["%natslab conf --reset"])
 
 

@@ -168,7 +168,9 @@ class Pipeline(Team):
     async def _fetch_info(self, lab: Lab) -> tuple[Json, Json]:
         """Return the jsz entries of stream and consumer from the consumer's leader. Raises LabError."""
         for server in _running_servers(lab):
-            jsz = await lab.fleet.ask(server, "jsz", accounts=True, streams=True, consumer=True, config=True)
+            jsz = await lab.fleet.query(
+                server, "jsz", accounts=True, streams=True, consumer=True, config=True
+            )
             accounts = (
                 account for account in jsz.get("account_details") or [] if account["name"] == self.account
             )
@@ -192,7 +194,7 @@ def _running_servers(lab: Lab) -> list[str]:
 
 async def _fetch_connections(lab: Lab) -> dict[str, Json]:
     """Request connz from all running servers, and return the connections by client name."""
-    reports = [await lab.fleet.ask(server, "connz") for server in _running_servers(lab)]
+    reports = [await lab.fleet.query(server, "connz") for server in _running_servers(lab)]
     return {
         connection.get("name", ""): connection
         for report in reports

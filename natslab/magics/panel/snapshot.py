@@ -321,7 +321,7 @@ class _Leadership:
     def __init__(self, lab: Lab) -> None:
         self._mute = set(lab.monitor.mute())
         self._domain_of = lab.fleet.topology.domain_of
-        self._states, self._links = reachability.states(lab.fleet), reachability.wires(lab.fleet)
+        self._states, self._links = reachability.server_states(lab.fleet), reachability.link_states(lab.fleet)
         self._reached: dict[str, set[str]] = {}  # leader -> the servers that it reaches
 
     def fields(self, entry: Told) -> dict[str, Any]:
@@ -332,7 +332,7 @@ class _Leadership:
         """
         peers = (entry.said.get("cluster") or {}).get("replicas") or []
         if entry.place not in self._reached:
-            self._reached[entry.place] = reachability.reached(entry.place, self._states, self._links)
+            self._reached[entry.place] = reachability.reachable_from(entry.place, self._states, self._links)
         reached = self._reached[entry.place]
         return {
             "leader": entry.place,

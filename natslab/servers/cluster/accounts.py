@@ -35,36 +35,40 @@ class Accounts:
     def __init__(self, fleet: ServerGroup, initial: Iterable[Account]) -> None:
         self._fleet = fleet
         self.operator: LabOperator | None = None  # signs the accounts in operator mode; the fleet sets it
-        self._busy = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self.credentials = Credentials(fleet.topology.auth, fleet.folder)
-        self.changed: Listeners[[]] = Listeners()
+        self.listeners: Listeners[[]] = Listeners()
         #: Awaited after each change, so that the tape records it before the next message. Set by a source.
-        self.look: Callable[[], Awaitable[object]] | None = None
+        self.after_change: Callable[[], Awaitable[object]] | None = None
         #: The built-in users that the servers also accept under an alias.
         self.aliases: set[str] = set()
-        self._all = {
+        self._accounts = {
             account.name: replace(account, users=tuple(map(self.credentials.issue, account.users)))
             for account in initial
         }
 
     @property
-    def served(self) -> tuple[Account, ...]:
+    def effective(self) -> tuple[Account, ...]:
         """All accounts as configured on the servers, including aliases and natslab's trace exports."""
-        return tuple(tenancy.with_aliases(account, self.aliases) for account in tenancy.watched(self._all))
+        return tuple(
+            tenancy.with_aliases(account, self.aliases) for account in tenancy.with_tracing(self._accounts)
+        )
 
     @property
     def tenants(self) -> dict[str, Account]:
         """The learner's account and the added accounts by name, without their exports to LAB."""
         return {
             name: replace(account, exports=tuple(export for export in account.exports if export.to != (LAB,)))
-            for name, account in self._all.items()
+            for name, account in self._accounts.items()
             if name not in (SYS, LAB)
         }
 
     @property
     def users(self) -> dict[str, tuple[str, User]]:
         """All users, as user name -> (account name, user)."""
-        return {user.name: (account.name, user) for account in self._all.values() for user in account.users}
+        return {
+            user.name: (account.name, user) for account in self._accounts.values() for user in account.users
+        }
 
     def user(self, name: str) -> tuple[str, User]:
         """Return (account name, user) for a user name. Raises LabError if there is no such user."""
@@ -81,7 +85,7 @@ class Accounts:
             # 0 means "no limit" in a server's file, and "nothing" in a JWT.
             if not isinstance(value, int) or (value < 1 and value != -1):
                 raise LabError(f"{value!r} is no limit for {limit}.", "Give 1 or more, or -1 for no limit.")
-        async with self._changing() as accounts:
+        async with self._transaction() as accounts:
             accounts[name] = replace(
                 accounts.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits)
             )
@@ -90,9 +94,9 @@ class Accounts:
     async def remove(self, name: str) -> None:
         """Remove an added account, its users and the exports to it. Raises LabError if it has streams."""
         tenancy.check_name(name, "account")
-        async with self._changing() as accounts:
-            del accounts[self._tenant(name).name]
-            if streams := await self._streams(name):
+        async with self._transaction() as accounts:
+            del accounts[self._get_tenant(name).name]
+            if streams := await self._list_streams(name):
                 raise LabError(
                     f"The account {name} still has {join_names(streams)}.",
                     "Remove its streams first, as its user: "
@@ -117,10 +121,15 @@ class Accounts:
     ) -> None:
         """Add a user to `account` (default: the learner's). An existing user gets these permissions."""
         tenancy.check_name(name, "user")
-        rules = _rule(pub_allow), _rule(pub_deny), _rule(sub_allow, queues=True), _rule(sub_deny, queues=True)
-        async with self._changing() as accounts:
+        rules = (
+            _validate_subjects(pub_allow),
+            _validate_subjects(pub_deny),
+            _validate_subjects(sub_allow, queues=True),
+            _validate_subjects(sub_deny, queues=True),
+        )
+        async with self._transaction() as accounts:
             current = self.users[name][0] if name in self.users else None
-            owner = self._tenant(account or current or LEARNER)
+            owner = self._get_tenant(account or current or LEARNER)
             if current not in (None, owner.name):
                 raise LabError(
                     f"There is a user {name} in the account {current}, and a user has one account.",
@@ -135,19 +144,19 @@ class Accounts:
     async def remove_user(self, name: str) -> None:
         """Remove an added user; the servers close its connections."""
         tenancy.check_name(name, "user")
-        async with self._changing() as accounts:
+        async with self._transaction() as accounts:
             owner = accounts[self.user(name)[0]]
             accounts[owner.name] = replace(owner, users=tuple(u for u in owner.users if u.name != name))
 
     async def add_export(self, account: str, export: Export) -> None:
         """Add an export to an account, replacing any earlier export of the same subject."""
         check_subject(export.subject, wildcards=True)
-        async with self._changing() as accounts:
-            exporter = self._tenant(account)
+        async with self._transaction() as accounts:
+            exporter = self._get_tenant(account)
             for name in export.to:
-                self._tenant(name)
+                self._get_tenant(name)
             kept = [old for old in exporter.exports if old.subject != export.subject or old.to == (LAB,)]
-            effective = next(candidate for candidate in self.served if candidate.name == account)
+            effective = next(candidate for candidate in self.effective if candidate.name == account)
             for existing in (*kept, *(old for old in effective.exports if old.to == (LAB,))):
                 if existing.kind == export.kind and overlaps(existing.subject, export.subject):
                     recipient = " to natslab for the pictures" if existing.to == (LAB,) else ""
@@ -159,8 +168,8 @@ class Accounts:
 
     async def remove_export(self, account: str, subject: str) -> None:
         """Remove an account's export of `subject`. Raises LabError if it is missing or still imported."""
-        async with self._changing() as accounts:
-            exporter = self._tenant(account)
+        async with self._transaction() as accounts:
+            exporter = self._get_tenant(account)
             if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
                 raise LabError(f"{account} has no export {subject[:60]!r}.", available_hint(offered))
             kept = (export for export in exporter.exports if export.subject != subject or export.to == (LAB,))
@@ -182,9 +191,9 @@ class Accounts:
             raise LabError(f"{local} has other wildcards than {subject}.", "Give both the same * and >.")
         if account == source:
             raise LabError("An account cannot import from itself.", "Name the account that exports.")
-        async with self._changing() as accounts:
-            importer = self._tenant(account)
-            kind = tenancy.export_for(self._tenant(source), subject, account).kind
+        async with self._transaction() as accounts:
+            importer = self._get_tenant(account)
+            kind = tenancy.find_export(self._get_tenant(source), subject, account).kind
             added = Import(kind, source, subject, to=local, traced=True)
             kept = (old for old in importer.imports if (old.account, old.subject) != (source, subject))
             accounts[account] = replace(importer, imports=(*kept, added))
@@ -192,8 +201,8 @@ class Accounts:
 
     async def remove_import(self, account: str, subject: str, source: str) -> None:
         """Remove an account's import of `subject` from `source`. Raises LabError if there is none."""
-        async with self._changing() as accounts:
-            importer = self._tenant(account)
+        async with self._transaction() as accounts:
+            importer = self._get_tenant(account)
             kept = tuple(imp for imp in importer.imports if (imp.account, imp.subject) != (source, subject))
             if kept == importer.imports:
                 raise LabError(
@@ -202,11 +211,11 @@ class Accounts:
                 )
             accounts[account] = replace(importer, imports=kept)
 
-    async def serve_aliases(self, roles: set[str]) -> None:
+    async def set_aliases(self, roles: set[str]) -> None:
         """Make the servers accept exactly these built-in users under their aliases as well."""
         before, self.aliases = self.aliases, roles
         try:
-            async with self._changing():
+            async with self._transaction():
                 pass
         except Exception:
             self.aliases = before
@@ -216,36 +225,36 @@ class Accounts:
         """Return a user's credentials as `nats.connect` options. Raises LabError for an unknown user."""
         return self.credentials.logins[self.user(name)[1].name]
 
-    async def _streams(self, name: str) -> list[str]:
+    async def _list_streams(self, name: str) -> list[str]:
         """Return the sorted names of an account's streams, as reported by the running servers."""
         # Filter here: given an account without JetStream, a server lists the streams of all accounts
         # (measured).
         reports = [
-            await self._fleet.ask(server.name, "jsz", accounts=True, streams=True)
-            for server in rollout.running(self._fleet)
+            await self._fleet.query(server.name, "jsz", accounts=True, streams=True)
+            for server in rollout.running_servers(self._fleet)
         ]
         matches = [
             acc for report in reports for acc in report.get("account_details") or [] if acc["name"] == name
         ]
         return sorted({stream["name"] for acc in matches for stream in acc.get("stream_detail") or []})
 
-    def _tenant(self, name: str) -> Account:
+    def _get_tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
         if name in (SYS, LAB):
             raise LabError(f"The account {name} is reserved by the lab.", available_hint(self.tenants))
-        if name not in self._all:
+        if name not in self._accounts:
             raise LabError(
                 f"There is no account {name[:60]!r}.",
                 f"{available_hint(self.tenants)} Add one: %natslab account add NAME",
             )
-        return self._all[name]
+        return self._accounts[name]
 
     @contextlib.asynccontextmanager
-    async def _changing(self) -> AsyncIterator[dict[str, Account]]:
+    async def _transaction(self) -> AsyncIterator[dict[str, Account]]:
         """Yield a copy of the accounts to edit, then validate it and apply it to the servers."""
-        async with self._busy:
-            rollout.check(self._fleet, self.operator)
-            accounts = dict(self._all)
+        async with self._lock:
+            rollout.check_servers(self._fleet, self.operator)
+            accounts = dict(self._accounts)
             yield accounts
             tenancy.check_imports(accounts)
             # An interrupt must not leave the servers with different accounts.
@@ -256,28 +265,28 @@ class Accounts:
         if self.operator is None:
             await rollout.reload(self._fleet, len(self.tenants))
         else:
-            await rollout.push(self._fleet, self.operator, tenancy.watched(before), self.served)
+            await rollout.push(self._fleet, self.operator, tenancy.with_tracing(before), self.effective)
 
     async def _apply(self, new: dict[str, Account]) -> None:
         """Switch to the accounts `new`, roll them out and notify listeners. Roll back on failure."""
-        old, self._all = self._all, new
+        old, self._accounts = self._accounts, new
         try:
             await self._roll_out(old)
         except Exception:
-            self._all = old
+            self._accounts = old
             with contextlib.suppress(Exception):
                 await self._roll_out(new)
             raise
         finally:
             for name in self.credentials.logins.keys() - self.users.keys():
                 del self.credentials.logins[name]
-        for listener in self.changed:
+        for listener in self.listeners:
             listener()
-        if self.look:
-            await self.look()
+        if self.after_change:
+            await self.after_change()
 
 
-def _rule(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:
+def _validate_subjects(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:
     """Validate a permission's subjects and return them as a tuple. Raises CommandError.
 
     With `queues`, a queue group may follow each subject, as in "orders.* workers".

@@ -15,15 +15,15 @@ from natslab.servers.config import overlay
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-_RECONNECT = 5.0  # seconds
+_RECONNECT_TIMEOUT = 5.0  # seconds
 
 
-def needed(fleet: Fleet) -> set[str]:
+def find_needed(fleet: Fleet) -> set[str]:
     """Return the names of the built-in users that any server's overlay redefines."""
     return set().union(*(overlay.taken_names(server.overlay) for server in fleet.servers.values()))
 
 
-async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
+async def switch(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
     """Make exactly these built-in users log in under an alias, on every server. Raises ServerError.
 
     A server permanently closes the connections of a user that it no longer has. So the new name is added
@@ -34,9 +34,9 @@ async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
     before = accounts.aliases
     if roles == before:
         return
-    rollout.check(fleet, fleet.operator)
-    await accounts.serve_aliases(before | roles)
-    connections = [*fleet.own.clients, *clients]
+    rollout.check_servers(fleet, fleet.operator)
+    await accounts.set_aliases(before | roles)
+    connections = [*fleet.connections.clients, *clients]
     moved = []
     for role in roles ^ before:
         login = accounts.login(role)
@@ -49,7 +49,7 @@ async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
                     moved.append(client)
                     await client.force_reconnect()
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(_RECONNECT):
+        async with asyncio.timeout(_RECONNECT_TIMEOUT):
             while not all(client.is_connected or client.is_closed for client in moved):
                 await asyncio.sleep(0.01)
-    await accounts.serve_aliases(roles)
+    await accounts.set_aliases(roles)

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 Decide: TypeAlias = Callable[[AuthRequest], Grant | Awaitable[Grant | None] | None]
 
-_KEPT = 1000
+_MAX_DECISIONS = 1000
 
 
 class Callout:
@@ -61,12 +61,12 @@ class Callout:
 
     def __init__(self, fleet: ServerGroup, accounts: Accounts) -> None:
         self.running = True
-        self.decisions: deque[Decision] = deque(maxlen=_KEPT)
+        self.decisions: deque[Decision] = deque(maxlen=_MAX_DECISIONS)
         self._fleet = fleet
         self._accounts = accounts
         self._seed = keys.generate_seed("account")
         self.login = {"user": config.USER, "password": redaction.register_secret(secrets.token_hex(16))}
-        self._decide: Decide = self._by_token
+        self._decide: Decide = self._decide_by_token
         self._tokens: dict[str, dict[str, Any]] = {}
         self._connections: set[Client] = set()
 
@@ -109,7 +109,7 @@ class Callout:
                 f"An auth callout needs a function, not {type(decide).__name__}.",
                 "Give its name without calling it: lab.callout.use(decide)",
             )
-        self._decide = decide or self._by_token
+        self._decide = decide or self._decide_by_token
 
     def stop(self) -> None:
         """Stop answering, as in an outage: servers wait for their timeout and then refuse the login."""
@@ -157,10 +157,10 @@ class Callout:
         for name, server in list(self._fleet.servers.items()):
             if server.state != "up":
                 continue
-            connection = await self._fleet.own.connection(config.USER, self._fleet.servers, name)
+            connection = await self._fleet.connections.get(config.USER, self._fleet.servers, name)
             if connection not in self._connections:
                 self._connections.add(connection)
-                await connection.subscribe(config.SUBJECT, queue="callout", cb=self._asked)
+                await connection.subscribe(config.SUBJECT, queue="callout", cb=self._on_request)
             with contextlib.suppress(TimeoutError, nats.errors.Error):
                 async with asyncio.timeout(3):
                     while not connection.is_connected:
@@ -168,18 +168,18 @@ class Callout:
                     await connection.flush()
                     await connection.flush()  # the first PING can overtake a buffered SUB
 
-    def _by_token(self, request: AuthRequest) -> Grant:
+    def _decide_by_token(self, request: AuthRequest) -> Grant:
         """Grant the user of a valid issued token; else raise PermissionError. The default rule."""
         token_claims = self.introspect(request.token or request.password)  # MQTT has only passwords
         if token_claims is None:
             raise PermissionError("no valid token of lab.callout.issue")
         return Grant(token_claims["sub"])
 
-    async def _asked(self, message: Msg) -> None:
+    async def _on_request(self, message: Msg) -> None:
         """Handle an authorization request in a background task."""
-        loop().spawn(self._answer(message))  # a slow decision must not delay the next
+        loop().spawn(self._handle_request(message))  # a slow decision must not delay the next
 
-    async def _answer(self, message: Msg) -> None:
+    async def _handle_request(self, message: Msg) -> None:
         """Decide an authorization request, append the decision to `decisions` and send the signed reply.
 
         Sends no reply if the service is stopped or the function outlasts the server's timeout.
@@ -198,19 +198,21 @@ class Callout:
         if not self.running:
             return
         settings = self._fleet.server(server["name"]).settings
-        call = _in_thread(self._decide, request)
-        await asyncio.wait([call], timeout=config.timeout(settings))
+        call = _run_in_thread(self._decide, request)
+        await asyncio.wait([call], timeout=config.get_timeout(settings))
         if call.cancel():
             return
         try:
-            grant = _checked(call.result(), list(settings["accounts"]))
-            permissions = _permissions(grant)
-            result = {"jwt": claims.sign(_user(grant, permissions, fields["user_nkey"]), self._seed)}
+            grant = _validate_grant(call.result(), list(settings["accounts"]))
+            permissions = _make_permissions(grant)
+            result = {
+                "jwt": claims.sign(_make_user_claims(grant, permissions, fields["user_nkey"]), self._seed)
+            }
             decision.outcome, decision.permissions = "granted", permissions
             decision.user, decision.account = grant.user, grant.account
         except Exception as e:  # any failure refuses the login
             decision.outcome = "refused" if isinstance(e, PermissionError) else "failed"
-            decision.why = _reason(e, request)
+            decision.why = _format_reason(e, request)
             result = {"error": decision.why}
         response = {
             "sub": fields["user_nkey"],
@@ -221,7 +223,7 @@ class Callout:
             await message.respond(claims.sign(response, self._seed).encode())
 
 
-def _in_thread(decide: Decide, request: AuthRequest) -> asyncio.Future[object]:
+def _run_in_thread(decide: Decide, request: AuthRequest) -> asyncio.Future[object]:
     """Call `decide(request)` in a new daemon thread, and return a future of its result."""
     future: concurrent.futures.Future[object] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
@@ -242,7 +244,7 @@ def _in_thread(decide: Decide, request: AuthRequest) -> asyncio.Future[object]:
     return asyncio.wrap_future(future)
 
 
-def _checked(result: object, accounts: list[str]) -> Grant:
+def _validate_grant(result: object, accounts: list[str]) -> Grant:
     """Return `result` if it is a Grant with a user and one of `accounts`.
 
     Raises PermissionError for None or False, and LabError for anything else.
@@ -258,24 +260,26 @@ def _checked(result: object, accounts: list[str]) -> Grant:
     return result
 
 
-def _permissions(grant: Grant) -> dict[str, Any]:
+def _make_permissions(grant: Grant) -> dict[str, Any]:
     """Return a grant's publish, subscribe and allow_responses settings; traces are always denied."""
     return {
-        "publish": _rule(grant.pub_allow, _listed(grant.pub_deny)),
-        "subscribe": _rule(grant.sub_allow, [*_listed(grant.sub_deny), TRACES]),  # as for every user
+        "publish": _make_rule(grant.pub_allow, _validate_subjects(grant.pub_deny)),
+        "subscribe": _make_rule(
+            grant.sub_allow, [*_validate_subjects(grant.sub_deny), TRACES]
+        ),  # as for every user
         "allow_responses": grant.allow_responses,
     }
 
 
-def _rule(allow: str | Sequence[str] | None, deny: list[str]) -> dict[str, list[str]]:
+def _make_rule(allow: str | Sequence[str] | None, deny: list[str]) -> dict[str, list[str]]:
     """Return an allow/deny permission rule. `allow` None allows all subjects; empty denies all."""
     if allow is None:
         return {"deny": deny}
     # The server treats an empty allow list as allowing everything.
-    return {"allow": _listed(allow), "deny": deny} if allow else {"deny": [">"]}
+    return {"allow": _validate_subjects(allow), "deny": deny} if allow else {"deny": [">"]}
 
 
-def _listed(subjects: str | Sequence[str]) -> list[str]:
+def _validate_subjects(subjects: str | Sequence[str]) -> list[str]:
     """Return one or several subjects as a list. Raises CommandError for an invalid one."""
     entries = [subjects] if isinstance(subjects, str) else list(subjects)
     for subject in entries:
@@ -283,7 +287,7 @@ def _listed(subjects: str | Sequence[str]) -> list[str]:
     return entries
 
 
-def _user(grant: Grant, permissions: dict[str, Any], key: str) -> claims.Claims:
+def _make_user_claims(grant: Grant, permissions: dict[str, Any], key: str) -> claims.Claims:
     """Return the unsigned user JWT claims for a grant; `key` is the user's public nkey."""
     user = claims.new_user(grant.user, key)
     user["aud"] = grant.account
@@ -295,7 +299,7 @@ def _user(grant: Grant, permissions: dict[str, Any], key: str) -> claims.Claims:
     return user
 
 
-def _reason(error: Exception, request: AuthRequest) -> str:
+def _format_reason(error: Exception, request: AuthRequest) -> str:
     """Return an error's text, at most 200 characters, with the client's token and password masked.
 
     A KeyError may quote them, and the server logs the reason.

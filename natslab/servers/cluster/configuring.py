@@ -58,8 +58,8 @@ async def configure(
     parsed = await asyncio.to_thread(syntax.load, text)
     result = Configured(warnings=parsed.warnings)
     plans = {
-        fleet.server(name): confining.Confined(
-            parsed.settings, fleet.server(name).settings_under({}), first=name == names[0]
+        fleet.server(name): confining.ConfinedSettings(
+            parsed.settings, fleet.server(name).settings_with({}), first=name == names[0]
         )
         for name in names
     }
@@ -67,20 +67,20 @@ async def configure(
     before: dict[Server, Settings] = {}
     try:
         if taken:
-            await uninterrupted(aliases.use(fleet, aliases.needed(fleet) | taken, clients()))
+            await uninterrupted(aliases.switch(fleet, aliases.find_needed(fleet) | taken, clients()))
         for server, plan in plans.items():
             before[server] = server.overlay
-            new = plan.settings if reset else overlay.merged(server.overlay, plan.settings, revising=True)
+            new = plan.settings if reset else overlay.merge(server.overlay, plan.settings, revising=True)
             logged = await _apply(fleet, server, new, result, force=force)
             result.kept += plan.kept
-            result.warnings += [*plan.notes, *confining.caveats(plan.settings, server.settings)]
+            result.warnings += [*plan.notes, *confining.find_caveats(plan.settings, server.settings)]
             result.warnings += config_check.as_notes([*await server.config_warnings(), *logged])
     except BaseException:
-        await uninterrupted(_take_back_all(before))
+        await uninterrupted(_roll_back_all(before))
         raise
     finally:
         with contextlib.suppress(ServerError):  # a leftover alias does no harm
-            await uninterrupted(aliases.use(fleet, aliases.needed(fleet), clients()))
+            await uninterrupted(aliases.switch(fleet, aliases.find_needed(fleet), clients()))
     result.warnings += [
         f"{role} is now your user. The lab's own logs in as {overlay.ALIAS_PREFIX}{role}"
         + (": connect your own clients again, with lab.login." if role == "app" else ".")
@@ -100,11 +100,11 @@ async def _apply(
     log_size = server.log_size()
     # A reload may close the routes, and the meta leader learns of new tags only with the next statistics.
     affects_peers = any(new.get(key) != server.overlay.get(key) for key in ("cluster", "server_tags"))
-    if await _reloads(server, new):
+    if await _try_reload(server, new):
         result.reloaded.append(server.name)
     else:
         if not force:
-            await _spare_memory(fleet, server)
+            await _check_memory_streams(fleet, server)
         server.overlay = new
         await _restart(server)
         result.restarted.append(server.name)
@@ -112,15 +112,15 @@ async def _apply(
     # The reload succeeds despite this error, and leaves some accounts without JetStream.
     if failure := next((line for line in problems if "enabling jetstream" in line.lower()), None):
         raise ServerError(
-            f"Server {server.name} refused the new configuration: {failure}.", refusals.advice(failure)
+            f"Server {server.name} refused the new configuration: {failure}.", refusals.suggest_fix(failure)
         )
-    await _logs_in(fleet, server)
+    await _check_login(fleet, server)
     if (result.restarted or affects_peers) and all(peer.state == "up" for peer in fleet.servers.values()):
-        await fleet.ready()
+        await fleet.wait_ready()
     return config_check.logged_warnings(problems)
 
 
-async def _reloads(server: Server, new: Settings) -> bool:
+async def _try_reload(server: Server, new: Settings) -> bool:
     """Reload the server with the overlay `new` and return True; False if it needs a restart instead."""
     was_up = server.state == "up"
     if was_up and ("proxies" in new) != ("proxies" in server.overlay):  # that reload crashes 2.15.1
@@ -145,10 +145,10 @@ async def _restart(server: Server) -> None:
     try:
         await server.restart()
     except ServerError as e:
-        raise ServerError(e.what, refusals.advice(e.what, "it runs again as it was")) from None
+        raise ServerError(e.what, refusals.suggest_fix(e.what, "it runs again as it was")) from None
 
 
-async def _spare_memory(fleet: Fleet, server: Server) -> None:
+async def _check_memory_streams(fleet: Fleet, server: Server) -> None:
     """Raise LabError if a restart would lose a single-replica memory stream on this server."""
     for stream in await fleet.streams(server.name, config=True):
         if stream["config"]["storage"] == "memory" and stream["config"]["num_replicas"] == 1:
@@ -158,7 +158,7 @@ async def _spare_memory(fleet: Fleet, server: Server) -> None:
             )
 
 
-async def _logs_in(fleet: Fleet, server: Server) -> None:
+async def _check_login(fleet: Fleet, server: Server) -> None:
     """Try to connect as the system user, and raise LabError if natslab is locked out of the server."""
     errors: list[Exception] = []
 
@@ -179,12 +179,12 @@ async def _logs_in(fleet: Fleet, server: Server) -> None:
         await client.close()
 
 
-async def _take_back_all(before: dict[Server, Settings]) -> None:
+async def _roll_back_all(before: dict[Server, Settings]) -> None:
     """Restore each server's overlay from `before`, concurrently."""
-    await asyncio.gather(*(_take_back(server, old) for server, old in before.items()))
+    await asyncio.gather(*(_roll_back(server, old) for server, old in before.items()))
 
 
-async def _take_back(server: Server, old: Settings) -> None:
+async def _roll_back(server: Server, old: Settings) -> None:
     """Restore a server's overlay to `old` if it has changed, by reload or else by restart."""
     if server.overlay is not old:
         with contextlib.suppress(ServerError):

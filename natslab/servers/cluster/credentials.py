@@ -9,7 +9,7 @@ from typing import Any
 from natslab.servers.config.server import User
 
 # bcrypt's minimum. A higher cost protects guessable passwords; these are 128 random bits.
-_COST = 4
+_BCRYPT_COST = 4
 
 
 class Credentials:
@@ -30,10 +30,10 @@ class Credentials:
         A known user keeps its secret, and therefore its connections.
         """
         if user.name not in self.logins:
-            self.logins[user.name], self._verifiers[user.name] = self._new(user.name, user.password)
+            self.logins[user.name], self._verifiers[user.name] = self._create(user.name, user.password)
         return dataclasses.replace(user, **self._verifiers[user.name])
 
-    def _new(self, name: str, password: str) -> tuple[dict[str, str], dict[str, str]]:
+    def _create(self, name: str, password: str) -> tuple[dict[str, str], dict[str, str]]:
         """Create a user's credentials, and return (`nats.connect` options, User fields for the server).
 
         In nkeys mode this also writes the seed file.
@@ -51,5 +51,5 @@ class Credentials:
         if self._auth == "users":
             import bcrypt
 
-            stored = bcrypt.hashpw(password.encode(), bcrypt.gensalt(_COST, b"2a")).decode()
+            stored = bcrypt.hashpw(password.encode(), bcrypt.gensalt(_BCRYPT_COST, b"2a")).decode()
         return {"user": name, "password": password}, {"password": stored}

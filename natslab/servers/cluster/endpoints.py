@@ -24,33 +24,33 @@ class Endpoint:
 
     def __init__(self, fleet: Fleet) -> None:
         self._fleet = fleet
-        self._server()
+        self._find_server()
 
     def __repr__(self) -> str:
-        return f"{self._block} of {self._server().name}"
+        return f"{self._block} of {self._find_server().name}"
 
     @property
     def port(self) -> int:
         """The listener's port on 127.0.0.1; unchanged by restarts."""
-        return self._port(self._server())
+        return self._port_of(self._find_server())
 
     @property
     def tls(self) -> ssl.SSLContext | None:
         """An SSL context that trusts the listener's certificate; None if it does not use TLS."""
-        return self._fleet.login().get("tls") if "tls" in self._server().settings[self._block] else None
+        return self._fleet.login().get("tls") if "tls" in self._find_server().settings[self._block] else None
 
     @property
     def url(self) -> str:
         """The listener's URL, without credentials. Those of `lab.login` are valid here too."""
         return f"{self._scheme}{'s' if self.tls else ''}://127.0.0.1:{self.port}"
 
-    def _port(self, server: Server) -> int:
+    def _port_of(self, server: Server) -> int:
         """Return the port of this listener in a server's settings; 0 if it has none."""
         return int(str(server.settings.get(self._block, {}).get("listen", 0)).rpartition(":")[2])
 
-    def _server(self) -> Server:
+    def _find_server(self) -> Server:
         """Return the first server with this listener, preferring one that is up. Raises LabError."""
-        servers = [server for server in tuple(self._fleet.servers.values()) if self._port(server) > 0]
+        servers = [server for server in tuple(self._fleet.servers.values()) if self._port_of(server) > 0]
         if not servers:
             raise LabError(
                 f"This lab has no {self._block} listener.",
@@ -138,12 +138,12 @@ class Mqtt(Endpoint):
             await client.log_in(name if token else user, token or login.get("password", ""), clean=clean)
         except BaseException as e:
             streams[1].close()
-            if token and isinstance(e, ClientError) and (reason := self._refused(name)):
+            if token and isinstance(e, ClientError) and (reason := self._find_refusal(name)):
                 raise ClientError(f"The server refused {client}: {reason.why}.", reason.fix) from None
             raise
         return client
 
-    def _refused(self, name: str) -> Reason | None:
+    def _find_refusal(self, name: str) -> Reason | None:
         """Return why the auth callout refused the last login of client `name`; None if it did not.
 
         MQTT has no INFO with a connection ID, so a connection can be found only by its name.

@@ -15,14 +15,14 @@ from typing import TYPE_CHECKING, Any
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster import membership
 from natslab.servers.cluster.accounts import Accounts
-from natslab.servers.cluster.names import Names
-from natslab.servers.cluster.readiness import ready
+from natslab.servers.cluster.names import NameTranslator
+from natslab.servers.cluster.readiness import wait_for_servers
 from natslab.servers.cluster.server_group import ServerGroup
 from natslab.servers.cluster.token_server import TokenServer
 from natslab.servers.config import callout
 from natslab.servers.config.endpoints import Endpoints
-from natslab.servers.config.server import LEARNER, Config, Logins, lab_accounts
-from natslab.servers.config.topology import Topology, WireType
+from natslab.servers.config.server import LEARNER, Config, Passwords, lab_accounts
+from natslab.servers.config.topology import LinkType, Topology
 from natslab.servers.process import binary, releases
 from natslab.servers.process import supervisor as supervisors
 from natslab.servers.process.ports import free_port
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.operator import LabOperator
     from natslab.servers.tls.certificates import Certificates
 
-_NSC = ".natslab.nsc"  # holds the lab's operator
+_NSC_FOLDER = ".natslab.nsc"  # holds the lab's operator
 
 
 class Fleet(ServerGroup):
@@ -44,21 +44,21 @@ class Fleet(ServerGroup):
         self, topology: Topology, program: Path, supervisor: Supervisor, folder: Path, store: Path | None
     ) -> None:
         super().__init__(topology, program, supervisor, folder, store)
-        self._logins = Logins.fresh()
-        self.accounts = Accounts(self, lab_accounts(self._logins, topology.mappings))
-        self.operator = self.accounts.operator = self._operator() if topology.auth == "jwt" else None
-        self.names = Names(self.operator, self.accounts.credentials.nkeys)
-        self.certificates = self._certificates() if topology.tls else None
-        self.callout = self._callout() if topology.auth == "callout" else None
+        self._passwords = Passwords.generate()
+        self.accounts = Accounts(self, lab_accounts(self._passwords, topology.mappings))
+        self.operator = self.accounts.operator = self._create_operator() if topology.auth == "jwt" else None
+        self.names = NameTranslator(self.operator, self.accounts.credentials.nkeys)
+        self.certificates = self._create_certificates() if topology.tls else None
+        self.callout = self._create_callout() if topology.auth == "callout" else None
         self._endpoints: dict[str, Endpoints] = {}  # by server
         self._stopped = False
-        self.gate: TokenServer | None = None
-        self.wiring.lay(topology.links)
+        self._token_server: TokenServer | None = None
+        self.wiring.create_links(topology.links)
         # listener ports of servers without a proxy link
-        self._fixed: dict[tuple[WireType, str], int] = {}
-        self.changing = asyncio.Lock()  # one server at a time joins, leaves or is upgraded
+        self._direct_ports: dict[tuple[LinkType, str], int] = {}
+        self.membership_lock = asyncio.Lock()  # one server at a time joins, leaves or is upgraded
         for name in topology.names:
-            self.make(name)
+            self.create_server(name)
 
     @classmethod
     async def start(
@@ -76,7 +76,7 @@ class Fleet(ServerGroup):
         store = store or topology.store
         if store is not None:
             store = store.expanduser().absolute()
-            _check_auth(store, topology)
+            _check_store_auth(store, topology)
             await supervisor.lock(store)
         folder: Path | None = None
         try:
@@ -84,18 +84,18 @@ class Fleet(ServerGroup):
             fleet = cls(topology, program, supervisor, folder, store)
             await fleet._start()
         except BaseException:
-            await asyncio.shield(asyncio.ensure_future(_clear(supervisor, folder, store)))
+            await asyncio.shield(asyncio.ensure_future(_release_folders(supervisor, folder, store)))
             raise
         return fleet
 
-    async def ready(self, on_wait: Callable[[str], None] = lambda status: None) -> None:
+    async def wait_ready(self, on_wait: Callable[[str], None] = lambda status: None) -> None:
         """Wait until JetStream's meta group is complete and the leafnodes are connected.
 
         Also subscribes the auth callout, if there is one. `on_wait` receives a description of what is still
         missing. Raises ServerError after a minute.
         """
         if len(self.topology.names) > 1:
-            await ready(self, on_wait)
+            await wait_for_servers(self, on_wait)
         if self.callout:
             await self.callout.serve()
 
@@ -113,7 +113,7 @@ class Fleet(ServerGroup):
         server; by default all servers of one cluster are listed, for failover, and no leafnode.
         Raises LabError for an unknown user or server.
         """
-        names = self.topology.home if name is None else [name]
+        names = self.topology.default_servers if name is None else [name]
         servers = [self.server(member) for member in names]
         # Running servers first: clients try them in order.
         servers.sort(key=lambda server: server.state not in ("up", "lame duck"))
@@ -135,44 +135,46 @@ class Fleet(ServerGroup):
         self,
         name: str | None = None,
         cluster: str | None = None,
-        waits: Callable[[str], None] = lambda status: None,
+        on_progress: Callable[[str], None] = lambda status: None,
     ) -> Server:
         """Start another server (see `membership.add`), and return it once it is in the meta group."""
-        async with self.changing:
+        async with self.membership_lock:
             server = await membership.add(self, name, cluster)
-        await self.ready(waits)
+        await self.wait_ready(on_progress)
         return server
 
     async def remove(self, name: str, *, force: bool = False) -> list[str]:
         """Remove a server permanently (see `membership.remove`); return the under-replicated streams."""
-        async with self.changing:
+        async with self.membership_lock:
             return await membership.remove(self, name, force=force)
 
     def configs(self) -> dict[str, Config]:
         """Return the configuration that each server should have for the current topology, by name."""
         trust = self.operator.trust if self.operator else None
         configs = self.topology.configs(
-            self._logins, self.folder, self.store, self._dial, trust, self.accounts.served
+            self._passwords, self.folder, self.store, self._get_dial_port, trust, self.accounts.effective
         )
-        return {name: self._completed(config) for name, config in configs.items()}
+        return {name: self._complete_config(config) for name, config in configs.items()}
 
     async def token_server(self) -> TokenServer:
         """Return the token server, starting it if it is not running. Raises LabError if the lab is down."""
         if self._stopped:
             raise LabError("This lab is down.", "Start one: %natslab up")
-        self.gate = self.gate or TokenServer(self._program, self._supervisor, self.folder / ".gate")
-        if self.gate.server.state == "down":
-            await self.gate.server.start()
-        return self.gate
+        self._token_server = self._token_server or TokenServer(
+            self._program, self._supervisor, self.folder / ".gate"
+        )
+        if self._token_server.server.state == "down":
+            await self._token_server.server.start()
+        return self._token_server
 
     @property
     def processes(self) -> list[Server]:
         """The lab's servers, plus the token server if it has been created."""
-        return [*self.servers.values(), *([self.gate.server] if self.gate else [])]
+        return [*self.servers.values(), *([self._token_server.server] if self._token_server else [])]
 
     # internals
 
-    def _completed(self, config: Config) -> Config:
+    def _complete_config(self, config: Config) -> Config:
         """Return `config` with WebSocket and MQTT ports, auth callout and TLS, allocated on first use."""
         topology = self.topology
         if config.name not in self._endpoints:
@@ -184,7 +186,7 @@ class Fleet(ServerGroup):
         config = self.callout.configured(config) if self.callout else config
         return self.certificates.secured(config) if self.certificates else config
 
-    def _callout(self) -> Callout:
+    def _create_callout(self) -> Callout:
         from natslab.servers.cluster.callout import Callout  # other labs need no cryptography
 
         return Callout(self, self.accounts)
@@ -197,20 +199,20 @@ class Fleet(ServerGroup):
         tls = self.certificates.login(login.get("user", role)) if self.certificates else {}
         return {"servers": urls, **tls, **login}
 
-    def _operator(self) -> LabOperator:
+    def _create_operator(self) -> LabOperator:
         """Create the lab's operator, or load it from a persistent store."""
         from natslab.servers.cluster.operator import LabOperator  # other labs need no cryptography
 
         # Streams are stored under their account's public key, so a persistent store must keep the keys too.
-        home = (self.store or self.folder) / _NSC
-        return LabOperator(home, self.folder, self.accounts.served)
+        home = (self.store or self.folder) / _NSC_FOLDER
+        return LabOperator(home, self.folder, self.accounts.effective)
 
-    def _certificates(self) -> Certificates:
+    def _create_certificates(self) -> Certificates:
         from natslab.servers.tls.certificates import Certificates  # slow to load
 
         return Certificates(self.folder / ".tls", self.topology)
 
-    def _dial(self, type: WireType, a: str, b: str) -> int:
+    def _get_dial_port(self, type: LinkType, a: str, b: str) -> int:
         """Return the port that server `a` dials to reach `b`: their link's, or else `b`'s own listener's.
 
         The latter is allocated on first use.
@@ -218,9 +220,9 @@ class Fleet(ServerGroup):
         link = self.wiring.find(a, b)
         if link is not None:
             return link.port(a)
-        if (type, b) not in self._fixed:
-            self._fixed[type, b] = free_port()
-        return self._fixed[type, b]
+        if (type, b) not in self._direct_ports:
+            self._direct_ports[type, b] = free_port()
+        return self._direct_ports[type, b]
 
     async def _start(self) -> None:
         """Open the links and start all servers. On failure, stop them all and remove the links."""
@@ -233,19 +235,19 @@ class Fleet(ServerGroup):
             for start in starts:
                 start.cancel()
             await asyncio.gather(*starts, return_exceptions=True)
-            await asyncio.gather(*(self._end(server) for server in self.servers.values()))
+            await asyncio.gather(*(self._stop_server(server) for server in self.servers.values()))
             await self.wiring.remove()
             raise
 
     async def _stop(self) -> None:
         """Close natslab's connections and the links, stop all servers, and release folder and store."""
-        closing = self.own.close()
+        closing = self.connections.close()
         await self.wiring.remove()  # before the servers notice each other stopping
-        await asyncio.gather(*(self._end(server) for server in self.processes))
+        await asyncio.gather(*(self._stop_server(server) for server in self.processes))
         await asyncio.gather(*closing, return_exceptions=True)
-        await _clear(self._supervisor, self.folder, self.store)
+        await _release_folders(self._supervisor, self.folder, self.store)
 
-    async def _end(self, server: Server) -> None:
+    async def _stop_server(self, server: Server) -> None:
         """Stop a server, ignoring LabError. Kill it if its store is temporary: stopping can take seconds."""
         with contextlib.suppress(LabError):
             if self.store is None:
@@ -254,13 +256,13 @@ class Fleet(ServerGroup):
                 await server.stop()
 
 
-def _check_auth(store: Path, topology: Topology) -> None:
+def _check_store_auth(store: Path, topology: Topology) -> None:
     """Raise LabError if the store was written in the other auth mode (JWT or not).
 
     Its streams would belong to other accounts, so this lab would not see them.
     """
     jwt = topology.auth == "jwt"
-    if not jwt and os.path.isdir(store / _NSC):
+    if not jwt and os.path.isdir(store / _NSC_FOLDER):
         raise LabError(
             f"The store folder {store} is that of a lab in operator mode.",
             "Add --auth jwt, or give another folder.",
@@ -272,7 +274,7 @@ def _check_auth(store: Path, topology: Topology) -> None:
         )
 
 
-async def _clear(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:
+async def _release_folders(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:
     """Remove the lab's temporary folder and unlock its store; either may be None."""
     if folder is not None:
         try:

@@ -11,47 +11,47 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.errors import LabError, NobodyLeads, ServerError
-from natslab.servers.cluster.readiness import running
+from natslab.servers.cluster.readiness import filter_running
 from natslab.servers.config.server import LEARNER
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-_SOON = "An election takes 3 to 11 s; try again, or see: %natslab status"
+_ELECTION_HINT = "An election takes 3 to 11 s; try again, or see: %natslab status"
 
 
 @dataclass(frozen=True)
-class Group:
+class RaftGroup:
     """The members of a RAFT group, or the one server of an unreplicated stream or consumer.
 
     `name` is for display, such as "ORDERS > billing". `leader` is "" if there is no leader.
     """
 
-    what: str
+    name: str
     leader: str
     followers: tuple[str, ...]  # in the lab's server order
 
 
-async def meta(fleet: Fleet) -> Group:
+async def find_meta_group(fleet: Fleet) -> RaftGroup:
     """Return JetStream's meta group. Raises NobodyLeads, or LabError if the lab has no cluster."""
     names = [name for members in fleet.topology.clusters.values() for name in members]
     if not names:
         raise LabError(
             "A server alone has no meta group.", "Start a cluster: %natslab down, %natslab up --servers 3"
         )
-    reports = await _ask(fleet, running(fleet, names), "raftz")
+    reports = await _query_all(fleet, filter_running(fleet, names), "raftz")
     claims = [
         (unix_time(group.get("leader_since")), name)
         for name, report in reports.items()
         if (group := (report.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
     ]
     if not claims:
-        raise NobodyLeads("Nobody leads the meta group now.", _SOON, "JetStream", names)
+        raise NobodyLeads("Nobody leads the meta group now.", _ELECTION_HINT, "JetStream", names)
     leader = max(claims)[1]  # the newest claim: an isolated former leader still claims to lead
-    return Group("the meta group", leader, tuple(name for name in names if name != leader))
+    return RaftGroup("the meta group", leader, tuple(name for name in names if name != leader))
 
 
-async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group:
+async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> RaftGroup:
     """Return the RAFT group of a stream, or of one of its consumers.
 
     Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains.
@@ -60,8 +60,10 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
     claims: list[tuple[float, str, tuple[str, ...], str]] = []
     stream_names: set[str] = set()
     members: set[str] = set()
-    for name, report in (await _ask(fleet, running(fleet, list(fleet.servers)), "jsz", **_ALL)).items():
-        for info in _streams(report):
+    for name, report in (
+        await _query_all(fleet, filter_running(fleet, list(fleet.servers)), "jsz", **_JSZ_DETAILS)
+    ).items():
+        for info in _learner_streams(report):
             stream_names.add(str(info["name"]))
             if info["name"] != stream:
                 continue
@@ -81,7 +83,7 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
             else:
                 claims.append((-1.0, name, (), domain))
     if stream not in stream_names:
-        absent = [name for name in fleet.servers if name not in running(fleet, list(fleet.servers))]
+        absent = [name for name in fleet.servers if name not in filter_running(fleet, list(fleet.servers))]
         if absent:
             raise LabError(
                 f"No server that runs has a stream called {stream!r}.",
@@ -104,18 +106,20 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
     if since < 0:
         title = f"Consumer {label}" if consumer else f"Stream {label}"
         raise NobodyLeads(
-            f"Nobody leads {label} now.", _SOON, title, (n for n in fleet.servers if n in members)
+            f"Nobody leads {label} now.", _ELECTION_HINT, title, (n for n in fleet.servers if n in members)
         )
-    return Group(label, leader, followers)
+    return RaftGroup(label, leader, followers)
 
 
-_ALL = {"accounts": True, "streams": True, "consumer": True}
+_JSZ_DETAILS = {"accounts": True, "streams": True, "consumer": True}
 
 
-async def _ask(fleet: Fleet, names: list[str], what: str, **options: Any) -> dict[str, dict[str, Any]]:
+async def _query_all(
+    fleet: Fleet, names: list[str], endpoint: str, **options: Any
+) -> dict[str, dict[str, Any]]:
     """Query the monitoring endpoint `what` on the named servers; return the successful replies by name."""
     results = await asyncio.gather(
-        *(fleet.ask(name, what, **options) for name in names), return_exceptions=True
+        *(fleet.query(name, endpoint, **options) for name in names), return_exceptions=True
     )
     reports = {}
     for name, result in zip(names, results, strict=True):
@@ -126,7 +130,7 @@ async def _ask(fleet: Fleet, names: list[str], what: str, **options: Any) -> dic
     return reports
 
 
-def _streams(report: dict[str, Any]) -> list[dict[str, Any]]:
+def _learner_streams(report: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the stream details of the learner's account in a jsz report."""
     return [
         stream

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING, Any
 
 from natslab._util.text import available_hint, join_names
 from natslab.errors import LabError, ServerError
-from natslab.servers.cluster.reachability import middle, reached, states, wires
-from natslab.servers.cluster.readiness import meta, running
-from natslab.servers.config.topology import MOST
+from natslab.servers.cluster.reachability import best_connected, link_states, reachable_from, server_states
+from natslab.servers.cluster.readiness import filter_running, query_meta_cluster
+from natslab.servers.config.topology import MAX_SERVERS
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
-_ANSWER = 0.3  # seconds; a request during a leader change gets no reply
-_GONE = 10.0  # seconds for the peers to drop a server from their group; measured below 0.1
+_REQUEST_TIMEOUT = 0.3  # seconds; a request during a leader change gets no reply
+_REMOVAL_TIMEOUT = 10.0  # seconds for the peers to drop a server from their group; measured below 0.1
 
 
 async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None = None) -> Server:
@@ -35,33 +35,33 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
             f"{old.names[0]} was started alone, and is no cluster that another server could join.",
             "A lab that can grow: %natslab down, then %natslab up --cluster",
         )
-    if len(old.names) >= MOST:
+    if len(old.names) >= MAX_SERVERS:
         raise LabError(f"This lab has {len(old.names)} servers, and holds no more.", "Remove one first.")
     if cluster is not None and cluster not in old.clusters:
         raise LabError(f"There is no cluster {cluster!r}.", available_hint(old.clusters))
     # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
     target = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
-    name = name or fleet.fresh_name(target)
+    name = name or fleet.next_name(target)
     if name in old.names:
         raise LabError(f"There is a server {name!r} already.", "Choose another name, or give none.")
     if target:
-        await _decided(fleet, _no_leader(name, "join", "take it in"))
+        await _require_quorum(fleet, _no_leader_error(name, "join", "take it in"))
     new = old.with_server(name, target)
     fleet.topology = new
     try:
-        links = fleet.wiring.lay(new.links)
+        links = fleet.wiring.create_links(new.links)
         await fleet.wiring.open(links)
-        server = fleet.make(name)
+        server = fleet.create_server(name)
         await server.start()
     except BaseException:
-        await asyncio.shield(asyncio.ensure_future(_undo(fleet, name)))
+        await asyncio.shield(asyncio.ensure_future(_undo_add(fleet, name)))
         fleet.topology = old
         raise
-    await _tell_the_others(fleet, but=name)
+    await _update_routes(fleet, skip=name)
     return server
 
 
-async def _undo(fleet: ServerGroup, name: str) -> None:
+async def _undo_add(fleet: ServerGroup, name: str) -> None:
     """Kill a server that failed to join, and remove it and its links from the fleet."""
     server = fleet.servers.pop(name, None)
     if server is not None and server.pid:
@@ -80,71 +80,73 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     old = fleet.topology
     if len(fleet.servers) == 1:
         raise LabError(f"{name} is the last server of this lab.", "%natslab down ends the lab.")
-    if name in {hub for hubs in old.hubs.values() for hub in hubs} and len(old.home) == 1:
+    if name in {hub for hubs in old.hubs.values() for hub in hubs} and len(old.default_servers) == 1:
         raise LabError(f"{name} is the hub of the leafnodes.", "%natslab down ends the lab.")
     cluster = old.cluster_of(name)
     if cluster and len(old.clusters[cluster]) == 1:
         raise LabError(f"{name} is the last server of {cluster}.", "%natslab down ends the lab.")
-    lost, degraded = await _streams_of(fleet, name)
+    lost, degraded = await _find_affected_streams(fleet, name)
     if lost and not force:
         raise LabError(
             f"Only {name} has {join_names(lost)}, which would be lost.",
             "Give it more replicas first, or say --force.",
         )
     if cluster:
-        await _leave(fleet, server)
+        await _leave_meta_group(fleet, server)
     await discard(fleet, name)
     if cluster:
-        await _replaced(fleet, set(degraded))
+        await _wait_for_replicas(fleet, set(degraded))
     return degraded
 
 
 async def discard(fleet: ServerGroup, name: str) -> None:
     """Stop a server that has left the meta group, and remove it, its links and its folder from the lab."""
     server = fleet.server(name)
-    fleet.topology = fleet.topology.without(name)
+    fleet.topology = fleet.topology.without_server(name)
     if server.state != "down":
         await server.stop()  # gracefully, so that its groups elect new leaders at once
-    await asyncio.gather(*fleet.own.close(name), return_exceptions=True)
+    await asyncio.gather(*fleet.connections.close(name), return_exceptions=True)
     await fleet.wiring.remove(name)
     del fleet.servers[name]
-    server.removed()
+    server.mark_removed()
     await asyncio.to_thread(shutil.rmtree, server.folder, ignore_errors=True)
-    await _tell_the_others(fleet, but=name)
+    await _update_routes(fleet, skip=name)
 
 
-async def _leave(fleet: ServerGroup, server: Server) -> None:
+async def _leave_meta_group(fleet: ServerGroup, server: Server) -> None:
     """Peer-remove a server from the meta group, stopping it first if a majority remains without it.
 
     Raises LabError if the group has no leader.
     """
-    await _decided(fleet, _no_leader(server.name))
+    await _require_quorum(fleet, _no_leader_error(server.name))
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
-    remaining = running(fleet, [name for name in clustered if name != server.name])
-    size = max([0, *[int((await meta(fleet, name)).get("cluster_size", 0)) for name in remaining]])
-    if len(running(fleet, clustered)) <= size // 2:
-        raise _no_leader(server.name)
+    remaining = filter_running(fleet, [name for name in clustered if name != server.name])
+    size = max(
+        [0, *[int((await query_meta_cluster(fleet, name)).get("cluster_size", 0)) for name in remaining]]
+    )
+    if len(filter_running(fleet, clustered)) <= size // 2:
+        raise _no_leader_error(server.name)
     if server.state in ("up", "lame duck") and len(remaining) > size // 2:
         # Stop it gracefully first, so that its groups elect new leaders at once. Not with two servers: the
         # remaining one would have no quorum for the removal.
         await server.stop()
         try:
-            await forget(fleet, server.name, remaining)
+            await peer_remove(fleet, server.name, remaining)
         except BaseException:
             await asyncio.shield(asyncio.ensure_future(server.start()))
             raise
     else:
-        await forget(fleet, server.name, remaining)
+        await peer_remove(fleet, server.name, remaining)
 
 
-async def _streams_of(fleet: ServerGroup, name: str) -> tuple[list[str], list[str]]:
+async def _find_affected_streams(fleet: ServerGroup, name: str) -> tuple[list[str], list[str]]:
     """Return the names of the streams that removing this server would (lose, leave under-replicated)."""
     lost, degraded = set(), set()
     # All replicas of a stream are in one cluster.
     members = fleet.topology.clusters.get(fleet.topology.cluster_of(name), ())
-    remaining = len(running(fleet, [member for member in members if member != name]))
-    for member in running(fleet, list(fleet.servers)):
-        for stream in await _reported(fleet, member):
+    remaining = len(filter_running(fleet, [member for member in members if member != name]))
+    for member in filter_running(fleet, list(fleet.servers)):
+        for stream in await _query_streams(fleet, member):
             replicas = int((stream.get("config") or {}).get("num_replicas", 1))
             group = stream.get("cluster") or {}
             peers = {group.get("leader", "")} | {r.get("name") for r in group.get("replicas") or []}
@@ -157,39 +159,45 @@ async def _streams_of(fleet: ServerGroup, name: str) -> tuple[list[str], list[st
     return sorted(lost), sorted(degraded)
 
 
-async def forget(fleet: ServerGroup, name: str, remaining: list[str]) -> None:
+async def peer_remove(fleet: ServerGroup, name: str, remaining: list[str]) -> None:
     """Peer-remove a server from the meta group, retrying through the `remaining` servers for 10 s.
 
     Raises LabError if no leader confirms it.
     """
-    deadline = time.monotonic() + _GONE
+    deadline = time.monotonic() + _REMOVAL_TIMEOUT
     while time.monotonic() < deadline:
         for member in remaining:
-            leader = (await meta(fleet, member)).get("leader", "")
+            leader = (await query_meta_cluster(fleet, member)).get("leader", "")
             if not leader:
                 continue
             with contextlib.suppress(ServerError):  # that leader has just stopped
                 # A leader that removes itself sends no reply, so it steps down first.
                 endpoint = "META.LEADER.STEPDOWN" if leader == name else "SERVER.REMOVE"
                 body = b"" if leader == name else json.dumps({"peer": name}).encode()
-                connection = await fleet.system(member)
-                reply = await fleet.own.request(connection, f"$JS.API.{endpoint}", body, member, _ANSWER)
+                connection = await fleet.system_client(member)
+                reply = await fleet.connections.request(
+                    connection, f"$JS.API.{endpoint}", body, member, _REQUEST_TIMEOUT
+                )
                 if leader != name and ("error" not in reply or "not a member" in str(reply["error"])):
                     return
         await asyncio.sleep(0.02)
-    raise _no_leader(name)
+    raise _no_leader_error(name)
 
 
-async def _decided(fleet: ServerGroup, error: LabError) -> None:
+async def _require_quorum(fleet: ServerGroup, error: LabError) -> None:
     """Raise `error` unless a majority of the meta group's servers are up and can reach each other."""
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
-    reachable = reached(middle(fleet), states(fleet), wires(fleet)) & set(clustered)
-    size = max([0, *[int((await meta(fleet, name)).get("cluster_size", 0)) for name in reachable]])
+    reachable = reachable_from(best_connected(fleet), server_states(fleet), link_states(fleet)) & set(
+        clustered
+    )
+    size = max(
+        [0, *[int((await query_meta_cluster(fleet, name)).get("cluster_size", 0)) for name in reachable]]
+    )
     if len(clustered) > 1 and len(reachable) <= (size or len(clustered)) // 2:
         raise error
 
 
-def _no_leader(name: str, action: str = "be removed", task: str = "do it") -> LabError:
+def _no_leader_error(name: str, action: str = "be removed", task: str = "do it") -> LabError:
     """Return the error that server `name` cannot `action` because no meta leader could do `task`."""
     return LabError(
         f"{name} cannot {action} now: JetStream's servers have no leader who could {task}.",
@@ -197,23 +205,23 @@ def _no_leader(name: str, action: str = "be removed", task: str = "do it") -> La
     )
 
 
-async def _replaced(fleet: ServerGroup, degraded: set[str]) -> None:
+async def _wait_for_replicas(fleet: ServerGroup, degraded: set[str]) -> None:
     """Wait up to 10 s until all streams have current replicas. Those in `degraded` may have too few."""
-    deadline = time.monotonic() + _GONE
+    deadline = time.monotonic() + _REMOVAL_TIMEOUT
     while time.monotonic() < deadline:
-        if not await _lagging(fleet, degraded):
+        if not await _find_lagging_streams(fleet, degraded):
             return
         await asyncio.sleep(0.05)
 
 
-async def _lagging(fleet: ServerGroup, degraded: set[str]) -> set[str]:
+async def _find_lagging_streams(fleet: ServerGroup, degraded: set[str]) -> set[str]:
     """Return the names of streams without a leader, or with a lagging or missing replica.
 
     Streams in `degraded` may have missing replicas.
     """
     seen, healthy = set(), set()
-    for server in running(fleet, list(fleet.servers)):
-        for stream in await _reported(fleet, server):
+    for server in filter_running(fleet, list(fleet.servers)):
+        for stream in await _query_streams(fleet, server):
             name, group = str(stream["name"]), stream.get("cluster") or {}
             seen.add(name)
             replicas = group.get("replicas") or []
@@ -224,7 +232,7 @@ async def _lagging(fleet: ServerGroup, degraded: set[str]) -> set[str]:
     return seen - healthy
 
 
-async def _reported(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
+async def _query_streams(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
     """Return the streams that a server reports, with their configs; [] if it does not reply."""
     try:
         return await fleet.streams(server, config=True)
@@ -232,17 +240,17 @@ async def _reported(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
         return []
 
 
-async def _tell_the_others(fleet: ServerGroup, but: str) -> None:
+async def _update_routes(fleet: ServerGroup, skip: str) -> None:
     """Update the routes of every server except `skip`, by reload if possible, else for its next start.
 
     A server that runs a user-written configuration text is not reloaded.
     """
     configs = fleet.configs()
     for name, server in fleet.servers.items():
-        if name == but or configs[name].cluster == server.config.cluster:
+        if name == skip or configs[name].cluster == server.config.cluster:
             continue
         changed = dataclasses.replace(server.config, cluster=configs[name].cluster)
-        if server.state == "up" and not server.own_text:
+        if server.state == "up" and not server.has_custom_text:
             with contextlib.suppress(ServerError):
                 await server.reload(changed)
                 continue

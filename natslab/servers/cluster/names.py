@@ -14,11 +14,18 @@ if TYPE_CHECKING:
 
 _KEY = re.compile(r"[AU][A-Z2-7]{55}")
 #: The fields of monitoring requests (with their kind) and replies that hold an account or a user.
-_ASKED = {"acc": "account", "account": "account", "account_name": "account", "user": "user"}
-_ANSWERED = {*_ASKED, "accounts", "approved_accounts", "authorized_user", "name", "system_account"}
+_REQUEST_FIELDS = {"acc": "account", "account": "account", "account_name": "account", "user": "user"}
+_REPLY_FIELDS = {
+    *_REQUEST_FIELDS,
+    "accounts",
+    "approved_accounts",
+    "authorized_user",
+    "name",
+    "system_account",
+}
 
 
-class Names:
+class NameTranslator:
     """Maps names to public keys and back. Values unknown to the operator and `nkeys` are unchanged."""
 
     def __init__(self, operator: LabOperator | None = None, nkeys: Mapping[str, str] | None = None) -> None:
@@ -27,41 +34,43 @@ class Names:
         self._names: dict[str, str] = {}
         self._keys: dict[tuple[str, str], str] = {}
 
-    def key(self, name: str, kind: str = "account") -> str:
+    def to_key(self, name: str, kind: str = "account") -> str:
         """Return the public key of an account or user (`kind`); the name itself if it has no key."""
         if kind == "user" or (kind, name) not in self._keys:  # a user can be removed and recreated
-            self._read()
+            self._refresh()
         return self._keys.get((kind, name), name)
 
-    def name(self, key: str) -> str:
+    def to_name(self, key: str) -> str:
         """Return the name of the account or user with this public key; the key itself if it is unknown."""
         if self._operator is None or not _KEY.fullmatch(key):
             return self._nkeys.get(key, key)
         if key not in self._names:
-            self._read()
+            self._refresh()
         return self._names.setdefault(key, key)
 
-    def keyed(self, request: Mapping[str, Any]) -> dict[str, Any]:
+    def translate_request(self, request: Mapping[str, Any]) -> dict[str, Any]:
         """Return a copy of a monitoring request's options with account and user names replaced by keys."""
         return {
-            field: self.key(value, _ASKED[field]) if field in _ASKED and isinstance(value, str) else value
+            field: self.to_key(value, _REQUEST_FIELDS[field])
+            if field in _REQUEST_FIELDS and isinstance(value, str)
+            else value
             for field, value in request.items()
         }
 
-    def named(self, reply: Any, field: str = "") -> Any:
+    def translate_reply(self, reply: Any, field: str = "") -> Any:
         """Return a server's decoded JSON reply with account and user keys replaced by names."""
         if not (self._operator or self._nkeys) or field == "decoded_jwt":
             return reply
         if isinstance(reply, dict):
-            return {self.name(key): self.named(value, key) for key, value in reply.items()}
+            return {self.to_name(key): self.translate_reply(value, key) for key, value in reply.items()}
         if isinstance(reply, list):
-            return [self.named(element, field) for element in reply]
-        return self.name(reply) if field in _ANSWERED and isinstance(reply, str) else reply
+            return [self.translate_reply(element, field) for element in reply]
+        return self.to_name(reply) if field in _REPLY_FIELDS and isinstance(reply, str) else reply
 
-    def _read(self) -> None:
+    def _refresh(self) -> None:
         """Update the name and key tables from `nkeys` and the operator's files."""
         self._keys |= {("user", name): key for key, name in self._nkeys.items()}
         with contextlib.suppress(CommandError):  # a damaged file only leaves keys untranslated
-            for entity in self._operator.signed() if self._operator else ():
+            for entity in self._operator.iter_entities() if self._operator else ():
                 self._names[entity.subject] = entity.name
                 self._keys[entity.kind, entity.name] = entity.subject

@@ -16,7 +16,7 @@ from natslab.servers.config.trust import Trust
 
 NAME = "natslab"
 #: Field of `config.Limits` -> the corresponding field in an account's claims.
-_LIMITS = {
+_LIMIT_CLAIMS = {
     "connections": "conn", "subscriptions": "subs", "payload": "payload", "js_disk": "disk_storage",
     "js_memory": "mem_storage", "js_streams": "streams", "js_consumers": "consumer",
 }  # fmt: skip
@@ -47,7 +47,7 @@ class LabOperator:
                 account.save()
             for user in (account.user(member.name) for member in spec.users):
                 self.users.add(user.subject)
-                self._hand_out(user)
+                self._write_credentials(user)
         # A server rereads the preloaded JWTs at each start and reload, and they replace any that was pushed
         # in the same second. So backdate them by a second.
         preloaded = self._operator.accounts()
@@ -63,7 +63,7 @@ class LabOperator:
         """Return the signed account of that name. Raises CommandError if there is none."""
         return self._operator.account(name)
 
-    def signed(self) -> Iterator[Entity]:
+    def iter_entities(self) -> Iterator[Entity]:
         """Yield each signed account followed by its users, skipping unreadable ones."""
         for account in self._operator.accounts():
             yield account
@@ -85,7 +85,7 @@ class LabOperator:
         for new in sorted(now, key=lambda spec: spec.name == config.LAB):
             old, account = previous.pop(new.name, None), signed[new.name]
             if old != new:
-                _sign(signed, old, new)
+                _update_claims(signed, old, new)
                 self._sign_users(account, old.users if old else (), new.users)
                 account.save()
                 requests.append((f"$SYS.REQ.ACCOUNT.{account.subject}.CLAIMS.UPDATE", account.token))
@@ -118,15 +118,15 @@ class LabOperator:
             if spec.allow_responses:
                 user.nats["resp"] = {"max": 1, "ttl": 0}
             user.save()
-            self._hand_out(user)
+            self._write_credentials(user)
 
-    def _hand_out(self, user: store.User) -> None:
+    def _write_credentials(self, user: store.User) -> None:
         """Write a user's .creds file and record its path in `credentials`."""
         self.credentials[user.name] = self._folder / f"{user.name}.creds"
         store.write(self.credentials[user.name], user.credentials())
 
 
-def _sign(signed: dict[str, Account], old: config.Account | None, new: config.Account) -> None:
+def _update_claims(signed: dict[str, Account], old: config.Account | None, new: config.Account) -> None:
     """Put the limits, exports and imports of `new` into its account in `signed`, replacing those of `old`.
 
     Does not save the account.
@@ -134,23 +134,23 @@ def _sign(signed: dict[str, Account], old: config.Account | None, new: config.Ac
     account = signed[new.name]
     if old is None or (old.limits, old.jetstream) != (new.limits, new.jetstream):
         for name, limit in dataclasses.asdict(new.limits).items():
-            account.nats["limits"].pop(_LIMITS[name], None)
+            account.nats["limits"].pop(_LIMIT_CLAIMS[name], None)
             if new.jetstream or not name.startswith("js_"):
-                account.nats["limits"][_LIMITS[name]] = limit
+                account.nats["limits"][_LIMIT_CLAIMS[name]] = limit
     old = old or new
     exported = {e.subject for e in (*old.exports, *new.exports)}
     account.nats["exports"] = [
         *(e for e in account.nats.get("exports", []) if e["subject"] not in exported),
-        *map(_export, new.exports),
+        *map(_export_claims, new.exports),
     ]
     imported = {(signed[e.account].subject, e.subject) for e in (*old.imports, *new.imports)}
     account.nats["imports"] = [
         *(e for e in account.nats.get("imports", []) if (e["account"], e["subject"]) not in imported),
-        *(_import(e, signed[e.account], account) for e in new.imports),
+        *(_import_claims(e, signed[e.account], account) for e in new.imports),
     ]
 
 
-def _export(spec: config.Export) -> dict[str, Any]:
+def _export_claims(spec: config.Export) -> dict[str, Any]:
     """Return an export as an entry of an account JWT's `exports`."""
     return {
         "name": spec.subject,
@@ -162,7 +162,7 @@ def _export(spec: config.Export) -> dict[str, Any]:
     }
 
 
-def _import(spec: config.Import, exporter: Account, importer: Account) -> dict[str, Any]:
+def _import_claims(spec: config.Import, exporter: Account, importer: Account) -> dict[str, Any]:
     """Return an import as an entry of a JWT's `imports`, with an activation token from the exporter.
 
     A private export authorizes its importers with such tokens.

@@ -11,13 +11,13 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
 
 #: Servers in these states neither send nor receive.
-ASLEEP = ("down", "frozen", "starting", "removed")
+INACTIVE_STATES = ("down", "frozen", "starting", "removed")
 #: Links in these states carry no traffic.
-_DEAD = ("cut", "held", "removed")
+_BLOCKED_STATES = ("cut", "held", "removed")
 
 
 @dataclass(frozen=True)
-class Wire:
+class LinkState:
     """A snapshot of the link between the servers `a` and `b`."""
 
     a: str
@@ -26,7 +26,7 @@ class Wire:
     state: str  # open, cut, held, delayed or removed
 
 
-def reached(origin: str, states: Mapping[str, str], links: Iterable[Wire]) -> set[str]:
+def reachable_from(origin: str, states: Mapping[str, str], links: Iterable[LinkState]) -> set[str]:
     """Return the servers that `origin` can reach in the system account, including itself.
 
     The set is empty if `origin` is not running. Within a cluster only direct routes count, because servers do
@@ -34,7 +34,7 @@ def reached(origin: str, states: Mapping[str, str], links: Iterable[Wire]) -> se
     route. A leafnode connection carries only the learner's accounts, so leafnode and hub do not reach each
     other. Servers without an entry in `links` count as connected.
     """
-    active = {name for name, state in states.items() if state not in ASLEEP}
+    active = {name for name, state in states.items() if state not in INACTIVE_STATES}
     if origin not in active:
         return set()
     by_pair = {frozenset((link.a, link.b)): link for link in links}
@@ -42,7 +42,7 @@ def reached(origin: str, states: Mapping[str, str], links: Iterable[Wire]) -> se
     def is_open(a: str, b: str) -> bool:
         """Return whether two servers have no link, or an unblocked one that is not a leafnode connection."""
         link = by_pair.get(frozenset((a, b)))
-        return link is None or (link.state not in _DEAD and link.type != "leafnode")
+        return link is None or (link.state not in _BLOCKED_STATES and link.type != "leafnode")
 
     def is_gateway(a: str, b: str) -> bool:
         link = by_pair.get(frozenset((a, b)))
@@ -65,30 +65,30 @@ def reached(origin: str, states: Mapping[str, str], links: Iterable[Wire]) -> se
     }
 
 
-def wires(fleet: ServerGroup) -> list[Wire]:
+def link_states(fleet: ServerGroup) -> list[LinkState]:
     """Return a snapshot of the lab's links.
 
     With leafnodes, unlinked servers of different domains get a "leafnode" entry, which marks them as unable
     to reach each other.
     """
-    links = [Wire(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
+    links = [LinkState(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
     if fleet.topology.hubs:
         linked = {frozenset((link.a, link.b)) for link in links}
         domain = fleet.topology.domain_of
         pairs = [(a, b) for a, b in itertools.combinations(fleet.servers, 2) if domain(a) != domain(b)]
-        links += [Wire(a, b, "leafnode", "open") for a, b in pairs if frozenset((a, b)) not in linked]
+        links += [LinkState(a, b, "leafnode", "open") for a, b in pairs if frozenset((a, b)) not in linked]
     return links
 
 
-def states(fleet: ServerGroup) -> dict[str, str]:
+def server_states(fleet: ServerGroup) -> dict[str, str]:
     """Return the state of each server that has not been removed, by name, in the lab's order."""
     return {name: server.state for name, server in fleet.servers.items() if server.state != "removed"}
 
 
-def middle(fleet: ServerGroup) -> str:
+def best_connected(fleet: ServerGroup) -> str:
     """Return the name of the first server that reaches the most others; "" if there is no server.
 
     During a partition it is on the larger side.
     """
-    servers, links = states(fleet), wires(fleet)
-    return max(servers, key=lambda name: len(reached(name, servers, links)), default="")
+    servers, links = server_states(fleet), link_states(fleet)
+    return max(servers, key=lambda name: len(reachable_from(name, servers, links)), default="")

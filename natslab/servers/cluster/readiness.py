@@ -14,19 +14,21 @@ from nats.aio.msg import Msg
 
 from natslab._util.text import join_names
 from natslab.errors import LabError, ServerError
-from natslab.servers.cluster.reachability import middle, reached, states, wires
+from natslab.servers.cluster.reachability import best_connected, link_states, reachable_from, server_states
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
 
-STEP = 0.01  # seconds; short, because nothing else runs during startup
-_INTRODUCED = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
-_ROUTED = 3.0  # seconds; a server redials a lost route after 1 s
-_REPEAT = 0.2  # seconds
-PATIENCE = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
+POLL_INTERVAL = 0.01  # seconds; short, because nothing else runs during startup
+_STATS_TIMEOUT = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
+_ROUTE_TIMEOUT = 3.0  # seconds; a server redials a lost route after 1 s
+_RETRY_INTERVAL = 0.2  # seconds
+READY_TIMEOUT = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
 
 
-async def ready(fleet: ServerGroup, on_wait: Callable[[str], None], timeout: float = PATIENCE) -> None:
+async def wait_for_servers(
+    fleet: ServerGroup, on_wait: Callable[[str], None], timeout: float = READY_TIMEOUT
+) -> None:
     """Wait until all cluster members are in JetStream's meta group and all leafnodes are connected.
 
     Ignores servers that are down or cut off from the majority. Calls `on_wait` with a description of what is
@@ -35,10 +37,10 @@ async def ready(fleet: ServerGroup, on_wait: Callable[[str], None], timeout: flo
     deadline = time.monotonic() + timeout
     reported = ""
     while True:
-        missing = await _missing_of_meta(fleet) or await _missing_of_leafs(fleet)
+        missing = await _describe_meta_problem(fleet) or await _describe_leaf_problem(fleet)
         if not missing:
             await _wait_for_routes(fleet)
-            await _introduced(fleet)
+            await _exchange_stats(fleet)
             return
         if missing != reported:
             reported = missing
@@ -48,18 +50,18 @@ async def ready(fleet: ServerGroup, on_wait: Callable[[str], None], timeout: flo
                 f"The servers did not get together within {timeout:.0f} s: {missing}.",
                 "`%natslab status` shows them, `%natslab log` what they say.",
             )
-        await asyncio.sleep(STEP)
+        await asyncio.sleep(POLL_INTERVAL)
 
 
-def running(fleet: ServerGroup, names: list[str]) -> list[str]:
+def filter_running(fleet: ServerGroup, names: list[str]) -> list[str]:
     """Return those of the server `names` that are up or in lame duck mode."""
     return [name for name in names if fleet.servers[name].state in ("up", "lame duck")]
 
 
-async def meta(fleet: ServerGroup, name: str) -> dict[str, Any]:
+async def query_meta_cluster(fleet: ServerGroup, name: str) -> dict[str, Any]:
     """Return the `meta_cluster` part of a server's jsz; {} if it has none or does not reply."""
     with contextlib.suppress(ServerError):
-        report: dict[str, Any] = (await fleet.ask(name, "jsz")).get("meta_cluster") or {}
+        report: dict[str, Any] = (await fleet.query(name, "jsz")).get("meta_cluster") or {}
         return report
     return {}
 
@@ -67,19 +69,19 @@ async def meta(fleet: ServerGroup, name: str) -> dict[str, Any]:
 def _reachable_members(fleet: ServerGroup) -> list[str]:
     """Return the names of the running cluster members that are not cut off from the majority."""
     clustered = [name for names in fleet.topology.clusters.values() for name in names]
-    reachable = reached(middle(fleet), states(fleet), wires(fleet))
-    return [name for name in running(fleet, clustered) if name in reachable]
+    reachable = reachable_from(best_connected(fleet), server_states(fleet), link_states(fleet))
+    return [name for name in filter_running(fleet, clustered) if name in reachable]
 
 
-async def _missing_of_meta(fleet: ServerGroup) -> str:
+async def _describe_meta_problem(fleet: ServerGroup) -> str:
     """Return a phrase that says why JetStream's meta group is not ready; "" if it is."""
     names = _reachable_members(fleet)
     if sum(map(len, fleet.topology.clusters.values())) < 2 or not names:
         return ""  # a one-server cluster never elects a meta leader
-    leader = (await meta(fleet, names[0])).get("leader", "")
+    leader = (await query_meta_cluster(fleet, names[0])).get("leader", "")
     if leader not in fleet.servers:
         return _NO_LEADER
-    report = await meta(fleet, leader)
+    report = await query_meta_cluster(fleet, leader)
     if report.get("leader") != leader:
         return _NO_LEADER
     # Only the leader knows its followers, and only each server knows whether it has caught up. Requests sent
@@ -106,11 +108,11 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
     both connections as duplicates, and exchange no messages until they have dialled again.
     """
     up = [name for name in _reachable_members(fleet) if fleet.servers[name].state == "up"]
-    deadline = time.monotonic() + _ROUTED
+    deadline = time.monotonic() + _ROUTE_TIMEOUT
     for members in fleet.topology.clusters.values():
         for a, b in itertools.combinations([name for name in members if name in up], 2):
             while time.monotonic() < deadline and await _lacks_route(fleet, a, b):
-                await asyncio.sleep(STEP)
+                await asyncio.sleep(POLL_INTERVAL)
 
 
 async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
@@ -120,13 +122,13 @@ async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
         return False
     with contextlib.suppress(LabError):  # one of them has stopped in the meantime
         for name, other in ((a, b), (b, a)):
-            routes = (await fleet.ask(name, "routez")).get("routes") or []
+            routes = (await fleet.query(name, "routez")).get("routes") or []
             if all(route.get("remote_name") != other for route in routes):
                 return True
     return False
 
 
-async def _introduced(fleet: ServerGroup) -> None:
+async def _exchange_stats(fleet: ServerGroup) -> None:
     """Make all servers broadcast their statistics, and wait up to 5 s until the meta leader has them.
 
     Servers do this periodically anyway, but until then the leader places nothing on a server that has just
@@ -135,7 +137,7 @@ async def _introduced(fleet: ServerGroup) -> None:
     names = _reachable_members(fleet)
     if len(names) < 2:
         return
-    leader = (await meta(fleet, names[0])).get("leader", names[0])
+    leader = (await query_meta_cluster(fleet, names[0])).get("leader", names[0])
     missing = {fleet.servers[name].id for name in names}
     complete = asyncio.Event()
 
@@ -146,17 +148,17 @@ async def _introduced(fleet: ServerGroup) -> None:
             complete.set()
 
     with contextlib.suppress(ServerError, TimeoutError, nats.errors.Error):
-        system = await fleet.system(leader)
+        system = await fleet.system_client(leader)
         sub = await system.subscribe("$SYS.SERVER.*.STATSZ", cb=on_stats)
         try:
-            async with asyncio.timeout(_INTRODUCED):
+            async with asyncio.timeout(_STATS_TIMEOUT):
                 while missing:  # the request is lost while a route reconnects
                     # no reply subject: broadcast
                     await system.publish("$SYS.REQ.SERVER.PING.STATSZ", b"")
                     with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(_REPEAT):
+                        async with asyncio.timeout(_RETRY_INTERVAL):
                             await complete.wait()
-                await asyncio.sleep(STEP)  # the leader gets the statistics when we do
+                await asyncio.sleep(POLL_INTERVAL)  # the leader gets the statistics when we do
         finally:
             await sub.unsubscribe()
 
@@ -167,29 +169,31 @@ _NO_LEADER = "no server leads JetStream's meta group yet"
 async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
     """Return whether a server's healthz status is "ok"; False if it does not reply."""
     with contextlib.suppress(ServerError):
-        return bool((await fleet.ask(name, "healthz")).get("status") == "ok")
+        return bool((await fleet.query(name, "healthz")).get("status") == "ok")
     return False
 
 
-async def _missing_of_leafs(fleet: ServerGroup) -> str:
+async def _describe_leaf_problem(fleet: ServerGroup) -> str:
     """Return a phrase naming the running leafnodes that are not connected to their hub; "" if none."""
-    leafs = running(fleet, list(fleet.topology.hubs))
+    leafs = filter_running(fleet, list(fleet.topology.hubs))
     late = []
     for name in leafs:
-        hubs = running(fleet, list(fleet.topology.hubs[name]))
-        if hubs and not await _exchanged_interest(fleet, name, hubs):
+        hubs = filter_running(fleet, list(fleet.topology.hubs[name]))
+        if hubs and not await _has_exchanged_interest(fleet, name, hubs):
             late.append(name)
     return (
         f"{join_names(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
     )
 
 
-async def _exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:
+async def _has_exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:
     """Return whether a leafnode is connected, and both ends have the other's subscriptions.
 
     These arrive one round trip after the connection; until then a request across it gets no responders.
     """
-    links = (await fleet.ask(leaf, "leafz")).get("leafs") or []
+    links = (await fleet.query(leaf, "leafz")).get("leafs") or []
     for hub in {link["name"] for link in links}.intersection(hubs):
-        links += [link for link in (await fleet.ask(hub, "leafz")).get("leafs") or [] if link["name"] == leaf]
+        links += [
+            link for link in (await fleet.query(hub, "leafz")).get("leafs") or [] if link["name"] == leaf
+        ]
     return bool(links) and all(link.get("subscriptions") for link in links)

@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING
 from natslab._util.text import join_names
 from natslab.errors import LabError
 from natslab.servers.cluster import membership
-from natslab.servers.cluster.reachability import reached, states, wires
-from natslab.servers.cluster.readiness import meta
+from natslab.servers.cluster.reachability import link_states, reachable_from, server_states
+from natslab.servers.cluster.readiness import query_meta_cluster
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-_WITHIN = 60.0  # seconds; a surviving leader takes up to 20 to notice that it is alone
-_PAUSE = 0.2
+_ELECTION_TIMEOUT = 60.0  # seconds; a surviving leader takes up to 20 to notice that it is alone
+_POLL_INTERVAL = 0.2
 
 
-def casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
+def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     """Return the names of (dead servers, survivors). Raises LabError if a rescue is needless or unsafe."""
     if len(fleet.topology.clusters) != 1:
         raise LabError("rescue is for a lab that has one cluster.", "Start one: %natslab up --servers 3")
@@ -29,7 +29,7 @@ def casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     survivors = [name for name in members if name not in dead]
     if not survivors:
         raise LabError("No server of the cluster is left to rescue.", f"%natslab restart {dead[0]}")
-    reachable = reached(survivors[0], states(fleet), wires(fleet))
+    reachable = reachable_from(survivors[0], server_states(fleet), link_states(fleet))
     if unreachable := [
         name for name in survivors if name not in reachable or fleet.servers[name].state != "up"
     ]:
@@ -50,20 +50,20 @@ async def rescue(fleet: Fleet) -> None:
 
     Raises LabError if that is needless or unsafe, or no leader is elected.
     """
-    dead, survivors = casualties(fleet)
-    await _elect(fleet, survivors)
+    dead, survivors = find_casualties(fleet)
+    await _force_election(fleet, survivors)
     for name in dead:
-        await membership.forget(fleet, name, survivors)
+        await membership.peer_remove(fleet, name, survivors)
     for name in dead:
         await membership.discard(fleet, name)
 
 
-async def _elect(fleet: Fleet, survivors: list[str]) -> None:
+async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
     """Lower the meta quorum to the survivors, and wait until one of them leads. Raises LabError."""
     body = json.dumps({"quorum_needed": len(survivors)}).encode()
-    deadline = time.monotonic() + _WITHIN
+    deadline = time.monotonic() + _ELECTION_TIMEOUT
     while time.monotonic() < deadline:
-        reports = [await meta(fleet, name) for name in survivors]
+        reports = [await query_meta_cluster(fleet, name) for name in survivors]
         if any(meta_info and "quorum_needed" not in meta_info for meta_info in reports):
             raise LabError("A rescue needs nats-server 2.15.", "Start a dead server: %natslab restart SERVER")
         lowered = all(meta_info and meta_info["quorum_needed"] <= len(survivors) for meta_info in reports)
@@ -71,9 +71,9 @@ async def _elect(fleet: Fleet, survivors: list[str]) -> None:
             return
         # Every server receives the request, and refuses it while it still knows a leader.
         if not lowered and not any(meta_info.get("leader") for meta_info in reports):
-            connection = await fleet.system(survivors[0])
+            connection = await fleet.system_client(survivors[0])
             await connection.publish("$JS.API.META.RESCUE", body, reply=connection.new_inbox())
-        await asyncio.sleep(_PAUSE)
+        await asyncio.sleep(_POLL_INTERVAL)
     raise LabError(
         "The survivors elected no leader; no server was removed.", f"See: %natslab log {survivors[0]}"
     )

@@ -18,27 +18,27 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
-_JOINED = 3.0  # seconds for a leafnode to connect a new account
+_LEAF_TIMEOUT = 3.0  # seconds for a leafnode to connect a new account
 
 
-def running(fleet: ServerGroup) -> list[Server]:
+def running_servers(fleet: ServerGroup) -> list[Server]:
     """Return the servers that are up, and so can take a change now."""
     return [server for server in fleet.servers.values() if server.state == "up"]
 
 
-def check(fleet: ServerGroup, operator: LabOperator | None) -> None:
+def check_servers(fleet: ServerGroup, operator: LabOperator | None) -> None:
     """Raise ServerError if a server would miss an account change, or lose a user-written configuration.
 
     A server that is down is acceptable: it gets the change when it starts.
     """
     for server in fleet.servers.values():
-        if server.state not in ("up", "down") or (operator and not running(fleet)):
+        if server.state not in ("up", "down") or (operator and not running_servers(fleet)):
             verb = "thaw" if server.state == "frozen" else "restart"
             raise ServerError(
                 f"Server {server.name} is {server.state} and would miss the change.",
                 f"First: %natslab {verb} {server.name}",
             )
-        if server.own_text and not operator:
+        if server.has_custom_text and not operator:
             raise ServerError(
                 f"Server {server.name} runs a configuration that you wrote, which this would replace.",
                 "Make the change there, with %%natslab reload.",
@@ -51,7 +51,7 @@ async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
     It would accept the reload without an error, and leave accounts without JetStream (measured).
     """
     for server in (candidate for candidate in fleet.servers.values() if not candidate.config.cluster):
-        limits = (await fleet.ask(server.name, "jsz")).get("config", {}) if server.state == "up" else {}
+        limits = (await fleet.query(server.name, "jsz")).get("config", {}) if server.state == "up" else {}
         for kind, capacity in (
             ("disk", limits.get("max_storage", server.config.max_file)),
             ("memory", limits.get("max_memory", server.config.max_mem)),
@@ -71,14 +71,14 @@ async def push(
 ) -> None:
     """Sign the changed accounts, push them, and disconnect changed users. Raises ServerError."""
     for subject, token in operator.update(before, after):
-        for server in running(fleet):
+        for server in running_servers(fleet):
             await _request(fleet, server, subject, token)
     # Permissions are in the user's JWT, which a client presents only when it connects.
     old_users = {user.name: user for account in before for user in account.users}
     for user in (
         user for account in after for user in account.users if old_users.get(user.name, user) != user
     ):
-        for server in running(fleet):
+        for server in running_servers(fleet):
             await _kick(fleet, server, user.name)
 
 
@@ -90,22 +90,22 @@ async def reload(fleet: ServerGroup, account_count: int) -> None:
         if server.state != "up":
             server.config = config
         elif config != server.config:
-            reconnects = config.remote != server.config.remote and await _leafs(fleet, name)
+            reconnects = config.remote != server.config.remote and await _count_leaf_connections(fleet, name)
             await server.reload(config)
             with contextlib.suppress(TimeoutError):  # the leafnode keeps trying
-                async with asyncio.timeout(_JOINED):
-                    while reconnects and await _leafs(fleet, name) < account_count:
+                async with asyncio.timeout(_LEAF_TIMEOUT):
+                    while reconnects and await _count_leaf_connections(fleet, name) < account_count:
                         await asyncio.sleep(0.01)
 
 
-async def _leafs(fleet: ServerGroup, name: str) -> int:
+async def _count_leaf_connections(fleet: ServerGroup, name: str) -> int:
     """Return the number of leafnode connections that a server reports."""
-    return len((await fleet.ask(name, "leafz")).get("leafs") or [])
+    return len((await fleet.query(name, "leafz")).get("leafs") or [])
 
 
 async def _kick(fleet: ServerGroup, server: Server, user: str) -> None:
     """Close all of a user's connections to a server."""
-    for connection in (await fleet.ask(server.name, "connz", auth=True)).get("connections") or []:
+    for connection in (await fleet.query(server.name, "connz", auth=True)).get("connections") or []:
         if connection.get("authorized_user") == user:
             with contextlib.suppress(ServerError):  # it has already disconnected
                 body = json.dumps({"cid": connection["cid"]})
@@ -114,7 +114,9 @@ async def _kick(fleet: ServerGroup, server: Server, user: str) -> None:
 
 async def _request(fleet: ServerGroup, server: Server, subject: str, body: str) -> None:
     """Send a system-account request through a server. Raises ServerError if the reply is an error."""
-    reply = await fleet.own.request(await fleet.system(server.name), subject, body.encode(), server.name)
+    reply = await fleet.connections.request(
+        await fleet.system_client(server.name), subject, body.encode(), server.name
+    )
     if error := reply.get("error"):
         reason = error.get("description", error)
         raise ServerError(f"Server {server.name} refused the change: {reason}.", "Nothing has changed.")

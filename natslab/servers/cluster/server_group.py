@@ -17,15 +17,15 @@ from nats.aio.client import Client
 from natslab._util.listeners import Listeners
 from natslab._util.text import major_minor
 from natslab.errors import LabError, ServerError
-from natslab.servers.cluster.names import Names
+from natslab.servers.cluster.names import NameTranslator
 from natslab.servers.cluster.system_connections import SystemConnections
 from natslab.servers.config.server import Config
-from natslab.servers.config.topology import Topology, WireType
-from natslab.servers.process.server import Change, Server
+from natslab.servers.config.topology import LinkType, Topology
+from natslab.servers.process.server import Server, StateChange
 from natslab.servers.process.supervisor import Supervisor
 from natslab.servers.proxy.link import Link
-from natslab.servers.proxy.process import Carrier
-from natslab.servers.proxy.wires import End, Wiring
+from natslab.servers.proxy.process import ProxyProcess
+from natslab.servers.proxy.wires import LinkEnd, Wiring
 
 
 class ServerGroup(abc.ABC):
@@ -35,7 +35,7 @@ class ServerGroup(abc.ABC):
     modules that `Fleet` itself uses take a ServerGroup, so that they need not import it.
     """
 
-    names: Names
+    names: NameTranslator
 
     def __init__(
         self, topology: Topology, program: Path, supervisor: Supervisor, folder: Path, store: Path | None
@@ -44,12 +44,12 @@ class ServerGroup(abc.ABC):
         self.folder = folder
         self.store = store
         self.servers: dict[str, Server] = {}
-        self.own = SystemConnections(self._login)
-        self.wiring = Wiring(Carrier(self._where, supervisor, folder))
+        self.connections = SystemConnections(self._login)
+        self.wiring = Wiring(ProxyProcess(self._find_peer_port, supervisor, folder))
         self._program = program
         self._supervisor = supervisor
-        self._hearers: Listeners[[Change]] = Listeners()
-        self._used = set(topology.names)  # every server name ever used
+        self._listeners: Listeners[[StateChange]] = Listeners()
+        self._used_names = set(topology.names)  # every server name ever used
 
     @abc.abstractmethod
     def configs(self) -> dict[str, Config]:
@@ -70,11 +70,11 @@ class ServerGroup(abc.ABC):
 
         `options` are further jsz options, such as config=True. Raises ServerError as `query` does.
         """
-        report = await self.ask(server, "jsz", accounts=True, streams=True, **options)
+        report = await self.query(server, "jsz", accounts=True, streams=True, **options)
         accounts = report.get("account_details") or []
         return [stream for account in accounts for stream in account.get("stream_detail") or []]
 
-    async def ask(self, server: str, what: str, **options: Any) -> dict[str, Any]:
+    async def query(self, server: str, endpoint: str, **options: Any) -> dict[str, Any]:
         """Return a server's reply from the monitoring endpoint `what` (varz, connz, jsz, ...).
 
         The request goes through the system account. `options` use the server's JSON names (account=,
@@ -92,53 +92,55 @@ class ServerGroup(abc.ABC):
                 f"Server {server} is frozen: it does not answer.", f"`%natslab thaw {server}` ends that."
             )
         # The endpoints name this option differently, and the wrong name would silently select all accounts.
-        acc_key = "acc" if what.lower() == "connz" else "account"
+        acc_key = "acc" if endpoint.lower() == "connz" else "account"
         options = {acc_key if key in ("acc", "account") else key: value for key, value in options.items()}
-        subject = f"$SYS.REQ.SERVER.{target.id}.{what.upper()}"
+        subject = f"$SYS.REQ.SERVER.{target.id}.{endpoint.upper()}"
         reply = await self._request(
-            server, subject, json.dumps(self.names.keyed(options)).encode() if options else b""
+            server, subject, json.dumps(self.names.translate_request(options)).encode() if options else b""
         )
         if error := reply.get("error"):
             raise ServerError(
-                f"Server {server} refused {what}: {error.get('description', error)}.",
+                f"Server {server} refused {endpoint}: {error.get('description', error)}.",
                 "Look at the names of the options.",
             )
-        data: dict[str, Any] = self.names.named(reply.get("data") or reply.get("statsz") or reply)
+        data: dict[str, Any] = self.names.translate_reply(reply.get("data") or reply.get("statsz") or reply)
         return data
 
-    async def system(self, name: str | None = None) -> Client:
+    async def system_client(self, name: str | None = None) -> Client:
         """Return natslab's cached connection to the system account, connecting on first use.
 
         With `name` it stays on that server, and so on its side of a partition; without, it fails over. It
         reconnects forever. Raises ServerError if no server responds, and LabError for an unknown `name`.
         """
-        return await self._connection("sys", name)
+        return await self._get_connection("sys", name)
 
-    async def watcher(self, name: str | None = None) -> Client:
+    async def watcher_client(self, name: str | None = None) -> Client:
         """Return natslab's cached connection to the account LAB, connecting on first use.
 
         It can receive A.$JS.EVENT.>, A.$JS.ACK.> and _NATSLAB.>, and reconnects forever. With `name` it stays
         on that server. Raises ServerError if no server responds.
         """
-        return await self._connection("watcher", name)
+        return await self._get_connection("watcher", name)
 
-    def make(self, name: str) -> Server:
+    def create_server(self, name: str) -> Server:
         """Create the topology's server `name`, add it to `servers` and return it, not yet started.
 
         It uses the oldest nats-server version among the other servers.
         """
-        self._used.add(name)
+        self._used_names.add(name)
         request = functools.partial(self._request, name)
         oldest = min(self.servers.values(), key=lambda peer: major_minor(peer.version), default=None)
         program = oldest.program if oldest else self._program
-        server = Server(self.configs()[name], program, self._supervisor, self.store, request, self._changed)
+        server = Server(self.configs()[name], program, self._supervisor, self.store, request, self._notify)
         self.servers[name] = server
         return server
 
-    def fresh_name(self, cluster: str) -> str:
+    def next_name(self, cluster: str) -> str:
         """Return a server name that this lab has never used: n4, WEST-n4, or edge2 if `cluster` is ""."""
         stem = "edge" if not cluster else f"{cluster}-n" if len(self.topology.clusters) > 1 else "n"
-        return next(name for name in (f"{stem}{i}" for i in itertools.count(1)) if name not in self._used)
+        return next(
+            name for name in (f"{stem}{i}" for i in itertools.count(1)) if name not in self._used_names
+        )
 
     @property
     def links(self) -> dict[tuple[str, str], Link]:
@@ -151,12 +153,12 @@ class ServerGroup(abc.ABC):
             self.server(name)
         return self.wiring.link(a, b)
 
-    def end(self, name: str) -> End:
+    def link_end(self, name: str) -> LinkEnd:
         """Return the LinkEnd for a server name, or else for a cluster name. Raises LabError if unknown."""
         cluster = self.topology.clusters.get(name, ())
         if name not in self.servers and cluster:
-            return End(name, frozenset(cluster), cluster=True)
-        return End.server(self.server(name).name)
+            return LinkEnd(name, frozenset(cluster), cluster=True)
+        return LinkEnd.for_server(self.server(name).name)
 
     def listen_links(self, listener: Callable[[Link], None]) -> Callable[[], None]:
         """Call `listener` on the loop when a link's state, delay or connectedness changes.
@@ -165,37 +167,39 @@ class ServerGroup(abc.ABC):
         """
         return self.wiring.listen(listener)
 
-    async def caught_up(self) -> None:
+    async def sync_links(self) -> None:
         """Wait until link listeners have received every message that has crossed a link so far."""
         await self.wiring.carrier.sync()
 
-    def listen(self, listener: Callable[[Change], None]) -> Callable[[], None]:
+    def listen(self, listener: Callable[[StateChange], None]) -> Callable[[], None]:
         """Call `listener` on the loop when a server's state changes; return a function that removes it."""
-        return self._hearers.add(listener)
+        return self._listeners.add(listener)
 
-    async def _where(self, name: str, type: WireType) -> int | None:
+    async def _find_peer_port(self, name: str, type: LinkType) -> int | None:
         """Return a server's port for links of `type`, waiting while it starts; None if it has none."""
         server = self.servers.get(name)
         if server is None:
             return None
-        await server.started()
+        await server.wait_started()
         return server.inner.get(type) if server.pid else None
 
-    async def _connection(self, role: str, name: str | None) -> Client:
+    async def _get_connection(self, role: str, name: str | None) -> Client:
         """Return the cached connection of user `role` to the server `name`, or to any server if None."""
         if name is not None:
             self.server(name)
-        return await self.own.connection(role, self.servers, name)
+        return await self.connections.get(role, self.servers, name)
 
     async def _request(self, server: str, subject: str, body: bytes) -> dict[str, Any]:
         """Send a system-account request through a server, and return the decoded JSON reply."""
-        connection = await self._connection("sys", server)
-        async with self.own.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext():
-            return await self.own.request(connection, subject, body, server)
+        connection = await self._get_connection("sys", server)
+        async with (
+            self.connections.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext()
+        ):
+            return await self.connections.request(connection, subject, body, server)
 
-    def _changed(self, change: Change) -> None:
+    def _notify(self, change: StateChange) -> None:
         """Pass a server's state change to each listener; exceptions go to the loop's exception handler."""
-        for listener in self._hearers:
+        for listener in self._listeners:
             try:
                 listener(change)
             except Exception as e:

@@ -17,17 +17,17 @@ from natslab.clients.tls import limit_shutdown
 from natslab.errors import ServerError
 from natslab.servers.process.server import Server
 
-ANSWER = 2.0  # seconds; a monitoring reply takes 1 ms, or 26 ms with 1000 consumers
+REQUEST_TIMEOUT = 2.0  # seconds; a monitoring reply takes 1 ms, or 26 ms with 1000 consumers
 
 
-class _Own(Client):
+class _SystemClient(Client):
     """A nats-py client whose `flush` and `request` can be cancelled safely."""
 
-    gate: asyncio.Lock | None = None  # `subscribe` waits while this is held
+    subscribe_lock: asyncio.Lock | None = None  # `subscribe` waits while this is held
 
     async def subscribe(self, *args: Any, **options: Any) -> Subscription:
         """Subscribe as nats-py does, after waiting for `subscribe_lock` if that is set."""
-        async with self.gate or contextlib.nullcontext():
+        async with self.subscribe_lock or contextlib.nullcontext():
             return await super().subscribe(*args, **options)
 
     async def request(self, *args: Any, **options: Any) -> Msg:
@@ -58,7 +58,7 @@ class _Own(Client):
         await super()._process_pong()
 
 
-class _Pinned(_Own):
+class _PinnedClient(_SystemClient):
     """A client that connects only to the servers it was given, and ignores advertised ones."""
 
     async def _process_info(self, info: dict[str, Any], initial_connection: bool = False) -> None:
@@ -75,17 +75,17 @@ class SystemConnections:
 
     def __init__(self, login: Callable[[str, Iterable[Server]], dict[str, Any]]) -> None:
         self._login = login
-        self._made: dict[tuple[str, str], Client] = {}
+        self._clients: dict[tuple[str, str], Client] = {}
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
-        self._gate = asyncio.Lock()
+        self._reload_lock = asyncio.Lock()
         self._closed = False
 
     @property
     def clients(self) -> list[Client]:
         """The cached connections."""
-        return list(self._made.values())
+        return list(self._clients.values())
 
-    async def connection(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
+    async def get(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
         """Return the connection of user `role` to server `name` (None: any), opening it if necessary.
 
         Raises ServerError if the servers are down or do not respond.
@@ -94,34 +94,36 @@ class SystemConnections:
             name = None  # unpinned, so that it can fail over to servers that join later
         key = (role, name or "")
         async with self._locks.setdefault(key, asyncio.Lock()):  # concurrent calls must share one
-            cached = self._made.get(key)
+            cached = self._clients.get(key)
             if cached is not None and not cached.is_closed:
                 return cached
             targets = [servers[name]] if name else list(servers.values())
             if self._closed or all(server.state in ("down", "removed") for server in targets):
-                raise _down(targets, len(servers))
-            client = self._made[key] = await self._connect(role, targets, pinned=len(targets) < len(servers))
+                raise _down_error(targets, len(servers))
+            client = self._clients[key] = await self._connect(
+                role, targets, pinned=len(targets) < len(servers)
+            )
             return client
 
     async def _connect(self, role: str, servers: list[Server], *, pinned: bool) -> Client:
         """Open and return a new connection as `role`; if `pinned`, to `servers` only. Raises ServerError."""
         # Running servers first: nats-py tries them in order.
         ordered = sorted(servers, key=lambda server: server.state not in ("up", "lame duck"))
-        client = _Pinned() if pinned else _Own()
-        client.gate = self._gate if role == "watcher" else None
+        client = _PinnedClient() if pinned else _SystemClient()
+        client.subscribe_lock = self._reload_lock if role == "watcher" else None
         try:
-            async with asyncio.timeout(ANSWER):
+            async with asyncio.timeout(REQUEST_TIMEOUT):
                 await client.connect(
                     **self._login(role, ordered),
                     name=f"natslab {role}",
-                    error_cb=_quiet,  # without one nats-py prints tracebacks
+                    error_cb=_ignore_error,  # without one nats-py prints tracebacks
                     dont_randomize=True,
                     max_reconnect_attempts=-1,
                     reconnect_time_wait=0.1,  # type: ignore[arg-type]
                     connect_timeout=1,
                 )
         except (TimeoutError, OSError, nats.errors.Error) as e:
-            raise _silent(servers[0].name if pinned else "", str(e) or "timeout") from None
+            raise _no_response_error(servers[0].name if pinned else "", str(e) or "timeout") from None
         return client
 
     @contextlib.asynccontextmanager
@@ -130,11 +132,11 @@ class SystemConnections:
 
         nats-server 2.15.1 can crash if a client subscribes to an imported stream during a reload.
         """
-        async with self._gate:
-            for (role, _), client in list(self._made.items()):
+        async with self._reload_lock:
+            for (role, _), client in list(self._clients.items()):
                 if role == "watcher" and client._server_info.get("server_name") == server:
                     with contextlib.suppress(TimeoutError, nats.errors.Error):
-                        async with asyncio.timeout(ANSWER):
+                        async with asyncio.timeout(REQUEST_TIMEOUT):
                             while client.is_reconnecting or client.is_connecting:  # it resubscribes
                                 await asyncio.sleep(0.01)
                             for _round in range(2):  # the first PING overtakes buffered data
@@ -142,7 +144,7 @@ class SystemConnections:
             yield
 
     async def request(
-        self, connection: Client, subject: str, body: bytes, who: str, timeout: float = ANSWER
+        self, connection: Client, subject: str, body: bytes, server: str, timeout: float = REQUEST_TIMEOUT
     ) -> dict[str, Any]:
         """Send a request on `connection` and return the decoded JSON reply.
 
@@ -156,7 +158,7 @@ class SystemConnections:
             ) from None
         except nats.errors.Error as e:
             raise ServerError(
-                f"Server {who} does not answer ({str(e) or type(e).__name__}).",
+                f"Server {server} does not answer ({str(e) or type(e).__name__}).",
                 "Is it frozen? `%natslab thaw` ends that.",
             ) from None
         decoded: dict[str, Any] = json.loads(reply.data)
@@ -166,11 +168,11 @@ class SystemConnections:
         """Start closing the connections to server `name`, or all permanently; return the closing tasks."""
         if name is None:
             self._closed = True
-        keys = [key for key in self._made if name is None or key[1] == name]
-        return [asyncio.ensure_future(self._made.pop(key).close()) for key in keys]
+        keys = [key for key in self._clients if name is None or key[1] == name]
+        return [asyncio.ensure_future(self._clients.pop(key).close()) for key in keys]
 
 
-def _down(targets: list[Server], total: int) -> ServerError:
+def _down_error(targets: list[Server], total: int) -> ServerError:
     """Return the error for when all `targets` are down; `total` is the lab's server count."""
     if len(targets) == 1 and total > 1:
         name = targets[0].name
@@ -178,11 +180,11 @@ def _down(targets: list[Server], total: int) -> ServerError:
     return ServerError("No server of this lab is up.", "`%natslab restart` starts them.")
 
 
-def _silent(name: str, reason: str) -> ServerError:
+def _no_response_error(name: str, reason: str) -> ServerError:
     """Return the error that server `name` ("": any server) does not respond."""
     problem = f"Server {name} does not answer" if name else "No server of this lab answers"
     return ServerError(f"{problem}: {reason}.", "Is one frozen? `%natslab thaw` ends that.")
 
 
-async def _quiet(_: Exception) -> None:
+async def _ignore_error(_: Exception) -> None:
     pass

@@ -23,7 +23,7 @@ class _TokenConfig(Config):
 
     token: str = field(default="", repr=False)
 
-    def _accounts(self) -> list[str]:
+    def _format_accounts(self) -> list[str]:
         """Return the `authorization` block with the token, as configuration lines."""
         return [f"authorization {{ token: {quote(self.token)} }}"]
 
@@ -47,7 +47,7 @@ class TokenServer:
     def __init__(self, program: Path, supervisor: Supervisor, folder: Path) -> None:
         self.token = redaction.register_secret(secrets.token_hex(16))
         config = _TokenConfig(NAME, (), folder / "store", folder / "log", token=self.token)
-        self.server = Server(config, program, supervisor, None, _no_system_account, lambda change: None)
+        self.server = Server(config, program, supervisor, None, _reject_request, lambda change: None)
 
     @property
     def url(self) -> str:
@@ -58,6 +58,6 @@ class TokenServer:
         return f"{NAME} is {self.server.state}: log in at .url with .token"
 
 
-async def _no_system_account(subject: str, body: bytes) -> dict[str, Any]:
+async def _reject_request(subject: str, body: bytes) -> dict[str, Any]:
     """Always raise ServerError: the token server has no system account to send requests to."""
     raise ServerError(f"{NAME} has no system account.", "Ask a server of the lab.")

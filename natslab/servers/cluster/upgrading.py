@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from natslab._util.text import join_names, major_minor
 from natslab.errors import LabError, ServerError
-from natslab.servers.cluster.reachability import reached, states, wires
-from natslab.servers.cluster.readiness import ready
+from natslab.servers.cluster.reachability import link_states, reachable_from, server_states
+from natslab.servers.cluster.readiness import wait_for_servers
 from natslab.servers.process import releases
 from natslab.servers.process.server import Server
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 #: The JetStream API level of each series, as its servers report it.
 API_LEVELS: dict[tuple[int, ...], int] = {(2, 11): 1, (2, 12): 3, (2, 14): 4, (2, 15): 5}
-_HEALTHY = 30.0  # seconds; two elections
+_HEALTH_TIMEOUT = 30.0  # seconds; two elections
 
 
 @dataclass
@@ -58,20 +58,20 @@ async def upgrade(
     if resolved != server.version or server.state != "up":
         on_wait(f"nats-server {resolved} is fetched")
         program = await asyncio.to_thread(releases.program, resolved)
-        async with fleet.changing:
+        async with fleet.membership_lock:
             if server.state not in ("down", "lame duck"):
-                absent = _absent(fleet, server)
+                absent = _unavailable_peers(fleet, server)
                 if not (force or absent):
-                    await _caught_up(fleet, on_wait)
-                await _assess(fleet, result)
+                    await _wait_until_healthy(fleet, on_wait)
+                await _assess_impact(fleet, result)
                 if not force:
-                    _refuse_harm(result, absent)
+                    _check_safe(result, absent)
             on_wait(f"{name} sends its clients away")
-            await server.replace(program)
-            if not _absent(fleet, server):
-                await fleet.ready(on_wait)
+            await server.replace_binary(program)
+            if not _unavailable_peers(fleet, server):
+                await fleet.wait_ready(on_wait)
     with contextlib.suppress(ServerError):
-        result.api_level = (await fleet.ask(name, "jsz")).get("api", {}).get("level", 0)
+        result.api_level = (await fleet.query(name, "jsz")).get("api", {}).get("level", 0)
     return result
 
 
@@ -84,7 +84,7 @@ def required_level(asset: dict[str, Any]) -> int:
         return 0
 
 
-async def _assess(fleet: Fleet, result: Upgraded) -> None:
+async def _assess_impact(fleet: Fleet, result: Upgraded) -> None:
     """Add to `result` the streams and consumers that would be lost, interrupted or unsupported."""
     level = API_LEVELS.get(major_minor(result.version))
     streams = await fleet.streams(result.server, config=True, consumer=True)
@@ -99,10 +99,10 @@ async def _assess(fleet: Fleet, result: Upgraded) -> None:
             )
 
 
-async def _caught_up(fleet: Fleet, on_wait: Callable[[str], None]) -> None:
+async def _wait_until_healthy(fleet: Fleet, on_wait: Callable[[str], None]) -> None:
     """Wait up to 30 s for all servers to catch up, since a new replica is empty. Raises LabError."""
     try:
-        await ready(fleet, on_wait, _HEALTHY)
+        await wait_for_servers(fleet, on_wait, _HEALTH_TIMEOUT)
     except ServerError:
         raise LabError(
             "Not every server is healthy, so none is taken out.",
@@ -110,15 +110,15 @@ async def _caught_up(fleet: Fleet, on_wait: Callable[[str], None]) -> None:
         ) from None
 
 
-def _absent(fleet: Fleet, server: Server) -> list[str]:
+def _unavailable_peers(fleet: Fleet, server: Server) -> list[str]:
     """Return the names of the other servers in a server's cluster that are not up or not reachable."""
     members = fleet.topology.clusters.get(fleet.topology.cluster_of(server.name), ())
-    reachable = reached(server.name, states(fleet), wires(fleet))
+    reachable = reachable_from(server.name, server_states(fleet), link_states(fleet))
     peers = (name for name in members if name != server.name)
     return [name for name in peers if name not in reachable or fleet.servers[name].state != "up"]
 
 
-def _refuse_harm(plan: Upgraded, absent: list[str]) -> None:
+def _check_safe(plan: Upgraded, absent: list[str]) -> None:
     """Raise LabError if the upgrade would lose or disable assets, or any peers are `absent`."""
     if plan.unsupported:
         level = API_LEVELS[major_minor(plan.version)]

@@ -14,13 +14,13 @@ SUBJECT = "$SYS.REQ.USER.AUTH"
 _DEFAULT_TIMEOUT = 2.0  # seconds; nats-server's own
 
 
-def timeout(settings: Settings) -> float:
+def get_timeout(settings: Settings) -> float:
     """Return the authorization timeout in seconds (set as 1.5, "500ms" or "1m30s"); 2 by default."""
     value = str(settings["authorization"].get("timeout"))
     return parse_duration(value.removeprefix("+")) or _DEFAULT_TIMEOUT
 
 
-def callout_text(issuer: str) -> list[str]:
+def format_callout(issuer: str) -> list[str]:
     """Return the lines of the `authorization` block; [] without `issuer`, the replies' signing key."""
     if not issuer:
         return []

@@ -9,19 +9,19 @@ from urllib.parse import urlsplit
 
 from natslab.errors import LabError
 from natslab.servers.config import callout, keys, overlay
-from natslab.servers.config.links import RANDOM
+from natslab.servers.config.links import RANDOM_PORT
 from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES
 from natslab.servers.config.syntax import Settings
 
 #: natslab needs its own values for these to find a server, read its log and remove its files.
-_THE_LABS = (
+_RESERVED_KEYS = (
     "listen port host client_advertise server_name system_account no_system_account store_dir "
     "log_file log_size_limit log_max_num logtime logtime_utc syslog remote_syslog pid_file ports_file_dir "
     "prof_port resolver"
 ).split()
-_ADDRESS = ("listen", "port", "host", "advertise")
+_ADDRESS_KEYS = ("listen", "port", "host", "advertise")
 #: The keys by which a lab's servers find and authenticate each other, over one link per pair.
-_LINKS = {
+_LINK_KEYS = {
     "cluster": ("name", "routes", "authorization", "pool_size", "accounts"),
     "gateway": ("name", "gateways", "authorization"),
     "leafnodes": ("authorization",),
@@ -31,7 +31,7 @@ _LINKS = {
 _STARTED_BY = {"cluster": "%natslab up --servers 3", "gateway": "%natslab super EAST=3 WEST=3"}
 _LOOPBACK = ("127.0.0.1", "localhost", "::1", "[::1]")
 #: Setting -> the settings of which it needs at least one to have an effect.
-_NEEDS = {
+_PREREQUISITES = {
     "http_base_path": ("http", "https"),
     "allow_non_tls": ("tls",),
     "resolver_tls": ("operator",),
@@ -40,7 +40,7 @@ _NEEDS = {
 }
 
 
-class Confined:
+class ConfinedSettings:
     """The part of the canonical settings `wanted` that a lab server configured with `base` can take.
 
     `settings` is the result, `kept` lists the keys that keep the lab's values, and `notes` has a sentence for
@@ -56,17 +56,17 @@ class Confined:
         self._fit_operator()
         self._fit_accounts()
         self._fit_users()
-        self._keep("", _THE_LABS)
+        self._drop_reserved("", _RESERVED_KEYS)
         self._fit_jetstream()
         for name in ("http", "https"):
             if name in self.settings:
-                self.settings[name] = self._on_loopback(name, self.settings[name])
-        for name in _LINKS:
+                self.settings[name] = self._to_loopback(name, self.settings[name])
+        for name in _LINK_KEYS:
             if isinstance(self.settings.get(name), dict):
                 self._fit_listener(name)
-        _refuse_other_machines(self.settings)
+        _check_loopback_only(self.settings)
 
-    def _keep(self, block: str, names: Iterable[str]) -> None:
+    def _drop_reserved(self, block: str, names: Iterable[str]) -> None:
         """Remove these keys from a block ("": top level); add those that differ from `base` to `kept`."""
         wanted, base = (part.get(block, {}) if block else part for part in (self.settings, self._base))
         for name in names:
@@ -84,7 +84,9 @@ class Confined:
                 )
             return
         if trust_keys:
-            self._keep("", [*trust_keys, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"])
+            self._drop_reserved(
+                "", [*trust_keys, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"]
+            )
         for name in ("accounts", "mappings"):
             if self.settings.get(name):
                 raise LabError(
@@ -116,7 +118,7 @@ class Confined:
             self.notes.append(f"The system account {system} is called {SYS} in a lab, with all its users.")
         if settings.get("mappings"):
             learner = {LEARNER: {"mappings": settings["mappings"]}}
-            settings["accounts"] = overlay.merged(learner, settings.get("accounts", {}))
+            settings["accounts"] = overlay.merge(learner, settings.get("accounts", {}))
             self.notes.append(f"mappings at the top level apply to the lab's account {LEARNER} too.")
 
     def _fit_users(self) -> None:
@@ -136,14 +138,14 @@ class Confined:
         listeners = [self.settings, self.settings.get("websocket"), self.settings.get("mqtt")]
         if any(isinstance(listener, dict) and listener.get("no_auth_user") for listener in listeners):
             self.notes.append("With no_auth_user every program on this machine gets in.")
-        builtin = {overlay.login_name(user): account for account, user in overlay.users(self._base)}
-        for account, user in overlay.users(self.settings):
+        builtin = {overlay.login_name(user): account for account, user in overlay.iter_users(self._base)}
+        for account, user in overlay.iter_users(self.settings):
             name = overlay.login_name(user)
             if name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
                 raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
             leaf = name.partition("-")[0] == "leaf"
             if leaf:
-                _let_traces_pass(user)
+                _allow_traces(user)
             if name in builtin and (leaf or (name, builtin[name]) == (callout.USER, callout.ACCOUNT)):
                 message = f"The lab's {'leafnodes log' if leaf else 'auth callout logs'} in as {name}"
                 if account != builtin[name]:
@@ -159,14 +161,14 @@ class Confined:
         if isinstance(block, dict):
             if block.get("enabled") is True:
                 del block["enabled"]
-            self._keep("jetstream", ["store_dir", "enabled"])
+            self._drop_reserved("jetstream", ["store_dir", "enabled"])
             domain = self._base.get("jetstream", {}).get("domain")
             if domain and block.get("domain", domain) != domain:
                 self.notes.append(f"The domain {domain} is now {block['domain']}; views keep the old name.")
         elif str(block).lower() in ("true", "enabled", "enable"):
             del self.settings["jetstream"]
         else:
-            self._keep("", ["jetstream"])
+            self._drop_reserved("", ["jetstream"])
 
     def _fit_listener(self, name: str) -> None:
         """Fit a listener block: keep the lab's address and links, or move a new listener to loopback.
@@ -176,42 +178,42 @@ class Confined:
         block = self.settings[name]
         if "listen" in self._base.get(name, {}):
             login = block.get("authorization")
-            timeout = login.pop("timeout", None) if isinstance(login, dict) and _LINKS[name] else None
+            timeout = login.pop("timeout", None) if isinstance(login, dict) and _LINK_KEYS[name] else None
             if login == {}:
                 del block["authorization"]
-            self._keep(name, [*_ADDRESS, *_LINKS[name]])
+            self._drop_reserved(name, [*_ADDRESS_KEYS, *_LINK_KEYS[name]])
             if timeout is not None:  # a timeout cannot lock a server out
                 block["authorization"] = {"timeout": timeout}
         elif name in _STARTED_BY:  # JetStream would wait for servers that never come
             del self.settings[name]
             self.notes.append(f"{name} is set aside, as this server has none: {_STARTED_BY[name]}")
         else:
-            self._keep(name, ["advertise"])
+            self._drop_reserved(name, ["advertise"])
             host, port = block.pop("host", None), block.pop("port", None)
             address = block.get("listen", port if host is None or port is None else f"{host}:{port}")
             if address is not None:
-                block["listen"] = self._on_loopback(name, address)
+                block["listen"] = self._to_loopback(name, address)
             elif host is not None:
                 self.kept.append(f"{name}.host")
 
-    def _on_loopback(self, name: str, address: object) -> str:
+    def _to_loopback(self, name: str, address: object) -> str:
         """Return `address` as 127.0.0.1:PORT, with port -1 unless this is the first server; note changes."""
         host, _, port = str(address).rpartition(":")
         if host and host not in _LOOPBACK:
             self.notes.append(f"{name} listens on 127.0.0.1, not on {host}: a lab stays on this machine.")
-        if not self._first and port not in ("0", str(RANDOM)):
+        if not self._first and port not in ("0", str(RANDOM_PORT)):
             self.notes.append(f"Only the first server has port {port} for {name}; the others pick their own.")
-            port = str(RANDOM)
+            port = str(RANDOM_PORT)
         return f"127.0.0.1:{port}"
 
 
-def caveats(wanted: Settings, result: Settings) -> Iterator[str]:
+def find_caveats(wanted: Settings, result: Settings) -> Iterator[str]:
     """Yield a sentence for each `wanted` setting that does nothing, or does harm, in `result`."""
-    for name, needed in _NEEDS.items():
+    for name, needed in _PREREQUISITES.items():
         if wanted.get(name) and not result.keys() & needed:
             yield f"{name} has no effect without {needed[0]}."
     for name in ("ocsp", "ocsp_cache"):
-        blocks = [result, *(result.get(listener, {}) for listener in _LINKS)]
+        blocks = [result, *(result.get(listener, {}) for listener in _LINK_KEYS)]
         if wanted.get(name) and not any("tls" in block for block in blocks):
             yield f"{name} has no effect without tls."
     for name in ("websocket", "mqtt", "leafnodes"):
@@ -243,7 +245,7 @@ def _rename_account(settings: Settings, old: str, new: str) -> None:
         settings[name] = renamed(settings[name], name)
 
 
-def _let_traces_pass(user: Settings) -> None:
+def _allow_traces(user: Settings) -> None:
     """Add the trace subjects to a leaf user's allow lists, in place.
 
     A server drops an allowed message from a leafnode that may not publish to the trace destination.
@@ -258,9 +260,9 @@ def _let_traces_pass(user: Settings) -> None:
             block[key] = [*(allowed if isinstance(allowed, list) else [allowed]), TRACES]
 
 
-def _refuse_other_machines(settings: Settings) -> None:
+def _check_loopback_only(settings: Settings) -> None:
     """Raise LabError if the settings make the server connect to a host other than loopback."""
-    for path, url in _dialled(settings, keys.TOP):
+    for path, url in _find_outbound_urls(settings, keys.TOP):
         if _host(url) not in _LOOPBACK:
             raise LabError(
                 f"{path} leads to {_host(url) or 'another machine'}, and a lab stays on this one.",
@@ -268,15 +270,15 @@ def _refuse_other_machines(settings: Settings) -> None:
             )
 
 
-def _dialled(value: Any, block: keys.Block, *path: str) -> Iterator[tuple[str, str]]:
+def _find_outbound_urls(value: Any, block: keys.Block, *path: str) -> Iterator[tuple[str, str]]:
     """Yield (dotted key path, URL) for each address that a server would connect to."""
     if isinstance(value, dict):
         if block.spellings or path == ("ocsp",):  # in other maps the keys are names
             for name, item in value.items():
-                yield from _dialled(item, block.child(name), *path, name)
+                yield from _find_outbound_urls(item, block.child(name), *path, name)
     elif isinstance(value, list):
         for item in value:
-            yield from _dialled(item, block, *path)
+            yield from _find_outbound_urls(item, block, *path)
     elif path[-1] in ("routes", "url", "urls"):
         yield ".".join(path), str(value)
 

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from natslab.errors import LabError
-from natslab.servers.config.quoting import listed
-from natslab.servers.config.tls import Tls, tls_text
+from natslab.servers.config.quoting import quote_list
+from natslab.servers.config.tls import Tls, format_tls
 
 _ORIGIN = re.compile(r"https?://([\w.-]+|\[[0-9a-f:]+\])(:\d{1,5})?/?", re.ASCII)
 
@@ -22,10 +22,10 @@ class Endpoints:
     mqtt: int | None = None
     origins: tuple[str, ...] = ()
 
-    def lines(self, tls: Tls | None) -> list[str]:
+    def to_lines(self, tls: Tls | None) -> list[str]:
         """Return the `websocket` and `mqtt` blocks of the enabled listeners, as configuration lines."""
         # these listeners always do TLS first
-        tls_lines = tls_text(tls and dataclasses.replace(tls, first=False), "  ")
+        tls_lines = format_tls(tls and dataclasses.replace(tls, first=False), "  ")
         lines = []
         if self.websocket:
             lines += [
@@ -33,13 +33,13 @@ class Endpoints:
                 f'  listen: "127.0.0.1:{self.websocket}"',
                 *(tls_lines or ["  no_tls: true"]),
             ]
-            lines += [f"  allowed_origins: {listed(self.origins)}", "}"] if self.origins else ["}"]
+            lines += [f"  allowed_origins: {quote_list(self.origins)}", "}"] if self.origins else ["}"]
         if self.mqtt:
             lines += ["mqtt {", f'  listen: "127.0.0.1:{self.mqtt}"', *tls_lines, "}"]
         return lines
 
 
-def origins(value: str | Iterable[str]) -> tuple[str, ...]:
+def validate_origins(value: str | Iterable[str]) -> tuple[str, ...]:
     """Return one or several origins as a tuple. Raises LabError for an invalid one."""
     entries = (value,) if isinstance(value, str) else tuple(value)
     for origin in entries:

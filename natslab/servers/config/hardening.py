@@ -24,22 +24,25 @@ class Finding:
     fix: str
 
 
-class _Audited:
+class _AuditTarget:
     """The listeners, accounts and users of one configuration, except those named in `exempt`."""
 
     def __init__(self, settings: Settings, exempt: Collection[str]) -> None:
         self.settings = settings
-        self.authorization = _block(settings, "authorization")
-        self.callout = _block(self.authorization, "auth_callout")
+        self.authorization = _get_block(settings, "authorization")
+        self.callout = _get_block(self.authorization, "auth_callout")
         declared = settings.get("accounts", {})
-        accounts = {name: _block(declared, name) for name in declared}  # a list of names has no blocks
+        accounts = {name: _get_block(declared, name) for name in declared}  # a list of names has no blocks
         self.accounts = {name: account for name, account in accounts.items() if name not in exempt}
         self.system = settings.get("system_account") or "$SYS"
         blocks = {
-            name: _block(settings, name) for name in ("websocket", "mqtt", "cluster", "gateway", "leafnodes")
+            name: _get_block(settings, name)
+            for name in ("websocket", "mqtt", "cluster", "gateway", "leafnodes")
         }
         self.listeners = {"clients": settings} | {
-            name: block for name, block in blocks.items() if _opens(block.get("listen") or block.get("port"))
+            name: block
+            for name, block in blocks.items()
+            if _opens_listener(block.get("listen") or block.get("port"))
         }
 
         entries = [
@@ -53,10 +56,10 @@ class _Audited:
         # locks no client out.
         only_system = list(accounts) == [self.system] and "authorization" not in settings and not operator
         #: Whether a connection without credentials is admitted, unless its listener has its own login.
-        self.admits_anybody = only_system or not (entries or operator) or bool(settings.get("no_auth_user"))
+        self.allows_anonymous = only_system or not (entries or operator) or bool(settings.get("no_auth_user"))
 
         for name in ("websocket", "mqtt", "leafnodes"):
-            authorization = _block(self.listeners.get(name), "authorization")
+            authorization = _get_block(self.listeners.get(name), "authorization")
             logins = [*_single_login(authorization), *authorization.get("users", [])]
             entries += [{"account": GLOBAL, **login, "listener": name} for login in logins]
         #: User entries by name, each with its account and effective permissions.
@@ -68,8 +71,8 @@ class _Audited:
 
 
 #: A check yields (item, whether it passes) for each listener, user or account that it applies to.
-_Judged = Iterator[tuple[str, object]]
-_Check = Callable[[_Audited], _Judged]
+_Results = Iterator[tuple[str, object]]
+_Check = Callable[[_AuditTarget], _Results]
 _CHECKS: list[tuple[str, str, str, _Check]] = []
 
 
@@ -78,7 +81,7 @@ def audit(settings: Settings, exempt: Collection[str] = ()) -> list[Finding]:
 
     Users and accounts named in `exempt` are skipped.
     """
-    target = _Audited(settings, exempt)
+    target = _AuditTarget(settings, exempt)
     return [
         Finding(name, requirement, [entity for entity, passes in results if not passes], fix)
         for name, requirement, fix, check in _CHECKS
@@ -91,7 +94,7 @@ def _check(name: str, requirement: str, fix: str) -> Callable[[_Check], None]:
     return lambda check: _CHECKS.append((name, requirement, fix, check))
 
 
-def _block(settings: Any, name: str) -> Settings:
+def _get_block(settings: Any, name: str) -> Settings:
     """Return `settings[name]` if both are maps, else {}."""
     block = settings.get(name) if isinstance(settings, dict) else None
     return block if isinstance(block, dict) else {}
@@ -105,27 +108,27 @@ def _single_login(authorization: Settings) -> list[Settings]:
     return [login | {"account": GLOBAL}] if login.keys() - {"password"} else []
 
 
-def _opens(address: object) -> bool:
+def _opens_listener(address: object) -> bool:
     """Return whether a port or `host:port` is set and not 0, and so opens a listener."""
     return bool(address) and str(address).rpartition(":")[2] != "0"
 
 
-def _limited(limit: object) -> bool:
+def _is_limited(limit: object) -> bool:
     """Return whether a limit is set and not negative. A limit of 0 counts: it allows nothing."""
     return limit is not None and not str(limit).startswith("-")
 
 
 def _maps_certificates(listener: Settings) -> bool:
     """Return whether a listener's TLS block sets `verify_and_map`."""
-    return bool(_block(listener, "tls").get("verify_and_map"))
+    return bool(_get_block(listener, "tls").get("verify_and_map"))
 
 
 @_check("login", "every listener asks for a login", "Add users or authorization; remove no_auth_user.")
-def _login(target: _Audited) -> _Judged:
+def _check_login(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each listener requires authentication."""
     for name, block in target.listeners.items():
-        tls = _block(block, "tls")
-        authorization = _block(block, "authorization") if name != "clients" else {}
+        tls = _get_block(block, "tls")
+        authorization = _get_block(block, "authorization") if name != "clients" else {}
         if name in ("cluster", "gateway"):
             yield name, authorization.get("user") or tls.get("ca_file")  # servers always verify each other
         elif (tls.get("verify") or tls.get("verify_and_map")) and not block.get("allow_non_tls"):
@@ -135,30 +138,30 @@ def _login(target: _Audited) -> _Judged:
         else:
             yield (
                 name,
-                _single_login(authorization) or authorization.get("users") or not target.admits_anybody,
+                _single_login(authorization) or authorization.get("users") or not target.allows_anonymous,
             )
 
 
 @_check("tls", "every listener demands TLS", "Give each a tls block, and no allow_non_tls; a lab: --tls")
-def _tls(target: _Audited) -> _Judged:
+def _check_tls(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each listener requires TLS."""
     for name, block in target.listeners.items():
-        tls = _block(block, "tls")
+        tls = _get_block(block, "tls")
         yield name, tls and not tls.get("insecure") and not block.get("allow_non_tls")
 
 
 @_check("monitoring", "ports without a login stay on loopback", 'Write http: "127.0.0.1:8222"; no prof_port.')
-def _monitoring(target: _Audited) -> _Judged:
+def _check_monitoring(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each monitoring or profiling port is on loopback."""
     settings = target.settings
     default_host = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host", "")
     for name in ("http", "https", "prof_port"):
         host = str(settings.get(name, "")).rpartition(":")[0] or default_host
-        yield name, not _opens(settings.get(name)) or _LOOPBACK.fullmatch(host)
+        yield name, not _opens_listener(settings.get(name)) or _LOOPBACK.fullmatch(host)
 
 
 @_check("passwords", "users have a bcrypt hash or an nkey", "Store what `nats server passwd` prints.")
-def _passwords(target: _Audited) -> _Judged:
+def _check_passwords(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each user has a bcrypt hash or an nkey."""
     for name, user in target.users.items():
         secret = str(user.get("password") or user.get("token") or "")
@@ -167,20 +170,20 @@ def _passwords(target: _Audited) -> _Judged:
 
 
 @_check("permissions", "users have allow lists", "List subjects under publish and subscribe, and not >.")
-def _permissions(target: _Audited) -> _Judged:
+def _check_permissions(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each user has restrictive allow lists."""
     for name, user in target.users.items():
         if (
             user["account"] not in (target.system, target.callout.get("account"))
             and user.get("listener") != "leafnodes"
         ):
-            permissions = _block(user, "permissions")
+            permissions = _get_block(user, "permissions")
             replies = permissions.get("allow_responses", False) is not False
             publish, subscribe = permissions.get("publish"), permissions.get("subscribe")
-            yield name, _narrow(publish, closed_by_default=replies) and _narrow(subscribe)
+            yield name, _is_restrictive(publish, closed_by_default=replies) and _is_restrictive(subscribe)
 
 
-def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
+def _is_restrictive(rule: Any, *, closed_by_default: bool = False) -> bool:
     """Return whether a permission rule denies `>`, or has an allow list that is not a catch-all.
 
     Without an allow list, return `closed_by_default`.
@@ -192,7 +195,7 @@ def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
 
 
 @_check("callout", "the auth callout has an account to itself", "Move them: they can read every login.")
-def _callout(target: _Audited) -> _Judged:
+def _check_callout(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether the auth callout has its account to itself, where that applies."""
     if target.callout:
         yield GLOBAL, target.callout.get("account", GLOBAL) != GLOBAL  # the default account of users
@@ -205,14 +208,14 @@ def _callout(target: _Audited) -> _Judged:
 
 
 @_check("origins", "the WebSocket names its pages", "Set allowed_origins in websocket; a lab: --origin")
-def _origins(target: _Audited) -> _Judged:
+def _check_origins(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether the WebSocket listener restricts origins, where that applies."""
     if block := target.listeners.get("websocket"):
         yield "websocket", block.get("same_origin") or block.get("allowed_origins")
 
 
 @_check("exports", "exports name who may import", "Add accounts: [NAME] to each export.")
-def _exports(target: _Audited) -> _Judged:
+def _check_exports(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each export names the accounts that may import it."""
     for name, account in target.accounts.items():
         if exports := account.get("exports"):
@@ -220,25 +223,25 @@ def _exports(target: _Audited) -> _Judged:
 
 
 @_check("connections", "accounts have a connection limit", "In the account: limits {max_connections: 100}")
-def _connections(target: _Audited) -> _Judged:
+def _check_connections(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each account has a connection limit."""
     for name, account in target.accounts.items():
         if name != target.system:
-            yield name, _limited(_block(account, "limits").get("max_connections"))
+            yield name, _is_limited(_get_block(account, "limits").get("max_connections"))
 
 
 @_check("storage", "JetStream has a disk quota", "In server and account: jetstream {max_file: 100MB}")
-def _storage(target: _Audited) -> _Judged:
+def _check_storage(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each JetStream server or account has a disk quota."""
     for name, block in {"the server": target.settings, **target.accounts}.items():
-        jetstream = _block(block, "jetstream")
+        jetstream = _get_block(block, "jetstream")
         switch = jetstream.get("enabled", block.get("jetstream", False))
         if str(switch).lower() not in ("false", "disabled", "disable"):
-            yield name, _limited(jetstream.get("max_file"))
+            yield name, _is_limited(jetstream.get("max_file"))
 
 
 @_check("trace", "payloads stay out of the log", "Set trace and trace_verbose to false.")
-def _trace(target: _Audited) -> _Judged:
+def _check_trace(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether message tracing to the log is off, where that applies."""
     traces = target.settings.get("trace") or target.settings.get("trace_verbose")
     # trace_headers omits the payloads

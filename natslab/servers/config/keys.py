@@ -187,28 +187,28 @@ TOP = _block(
 )
 
 
-def canonical(value: Any, block: Block = TOP) -> Any:
+def canonicalize(value: Any, block: Block = TOP) -> Any:
     """Return a copy of the settings with every known key in its standard spelling.
 
     Two spellings of one block are merged, as in the server. Of two spellings of one value, the last wins.
     """
     if isinstance(value, list):
-        return [canonical(item, block) for item in value]
+        return [canonicalize(item, block) for item in value]
     if not isinstance(value, dict):
         return value
     result: dict[str, Any] = {}
     for key, item in value.items():
-        name, item = block.spelling(key), canonical(item, block.child(key))
+        name, item = block.spelling(key), canonicalize(item, block.child(key))
         both_maps = isinstance(item, dict) and isinstance(result.get(name), dict)
         result[name] = result[name] | item if both_maps else item
     return result
 
 
-def ambiguities(value: Any, block: Block = TOP) -> Iterator[str]:
+def find_ambiguities(value: Any, block: Block = TOP) -> Iterator[str]:
     """Yield a warning for each key whose spelling makes the server ignore it, or choose a value at random."""
     if isinstance(value, list):
         for item in value:
-            yield from ambiguities(item, block)
+            yield from find_ambiguities(item, block)
     elif isinstance(value, dict):
         seen: dict[str, str] = {}
         for key, item in value.items():
@@ -217,7 +217,7 @@ def ambiguities(value: Any, block: Block = TOP) -> Iterator[str]:
                 yield f"{first} and {key} are one setting with two values: nats-server picks one at random."
             if block is TOP and key.lower() in _CASE_SENSITIVE and not key.islower():
                 yield f"nats-server ignores {key}: it must be written in lower case."
-            yield from ambiguities(item, block.child(key))
+            yield from find_ambiguities(item, block.child(key))
 
 
 def all_spellings(block: Block = TOP) -> set[str]:

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from natslab.servers.config.quoting import quote
-from natslab.servers.config.tls import Tls, tls_text
+from natslab.servers.config.tls import Tls, format_tls
 
-RANDOM = -1  # lets the system pick a port
+RANDOM_PORT = -1  # lets the system pick a port
 
 
 @dataclass(frozen=True)
@@ -22,7 +22,7 @@ class Cluster:
     name: str
     password: str = field(repr=False)
     routes: tuple[int, ...] = ()  # ports on 127.0.0.1
-    port: int = RANDOM
+    port: int = RANDOM_PORT
     hidden: bool = True
 
 
@@ -32,33 +32,33 @@ class Gateway:
 
     password: str = field(repr=False)
     remotes: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
-    port: int = RANDOM
+    port: int = RANDOM_PORT
     hidden: bool = True
 
 
 @dataclass(frozen=True)
-class Leafs:
+class LeafListener:
     """A hub's leafnode listener. Leafnodes log in as the user `leaf` of the learner's account."""
 
-    port: int = RANDOM
+    port: int = RANDOM_PORT
     # before 2.15, a leafnode treats a hub that advertises nothing as a wrong port
     advertised: bool = False
 
 
 @dataclass(frozen=True)
-class Remote:
+class LeafRemote:
     """A leafnode's connection to one of its hub's `ports` on 127.0.0.1, for the learner's account."""
 
     ports: tuple[int, ...]
     password: str = field(repr=False)
-    added: tuple[str, ...] = ()  # further accounts, each with its own connection
+    extra_accounts: tuple[str, ...] = ()  # further accounts, each with its own connection
 
 
 # Nothing listens on this address, so servers cannot discover each other and bypass the proxy.
-_NOWHERE = 'advertise: "127.0.0.1:1"'
+_DEAD_ADVERTISE = 'advertise: "127.0.0.1:1"'
 
 
-def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
+def format_cluster(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
     """Return the lines of the `cluster` block; [] if `cluster` is None."""
     if cluster is None:
         return []
@@ -70,17 +70,17 @@ def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
         f"  name: {quote(cluster.name)}",
         f'  listen: "127.0.0.1:{cluster.port}"',
         # Not no_advertise: with it, clients never learn of the other servers (measured).
-        *([f"  {_NOWHERE}"] if cluster.hidden else []),
+        *([f"  {_DEAD_ADVERTISE}"] if cluster.hidden else []),
         "  pool_size: -1",  # one connection for each pair of servers
         "  compression: off",
         f"  authorization {{ user: peer, password: {quote(cluster.password)} }}",
-        *tls_text(tls, "  "),
+        *format_tls(tls, "  "),
         f"  routes: [{routes}]",
         "}",
     ]
 
 
-def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
+def format_gateway(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
     """Return the lines of the `gateway` block, named after the cluster; [] if either is None."""
     if gateway is None or cluster is None:
         return []
@@ -88,9 +88,9 @@ def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | No
         "gateway {",
         f"  name: {quote(cluster.name)}",
         f'  listen: "127.0.0.1:{gateway.port}"',
-        *([f"  {_NOWHERE}"] if gateway.hidden else []),
+        *([f"  {_DEAD_ADVERTISE}"] if gateway.hidden else []),
         f"  authorization {{ user: peer, password: {quote(gateway.password)} }}",
-        *tls_text(tls, "  "),
+        *format_tls(tls, "  "),
         "  gateways: [",
     ]
     for name, ports in gateway.remotes.items():
@@ -104,8 +104,8 @@ def leaf_user(account: str, default_account: str) -> str:
     return "leaf" if account == default_account else f"leaf-{account}"
 
 
-def leafnodes_text(
-    listener: Leafs | None, remote: Remote | None, account: str, tls: Tls | None = None
+def format_leafnodes(
+    listener: LeafListener | None, remote: LeafRemote | None, account: str, tls: Tls | None = None
 ) -> list[str]:
     """Return the lines of the `leafnodes` block; [] if there is neither a listener nor a remote.
 
@@ -115,13 +115,13 @@ def leafnodes_text(
         return []
     lines = ["leafnodes {"]
     if listener is not None:
-        address = _NOWHERE if listener.advertised else "no_advertise: true"
+        address = _DEAD_ADVERTISE if listener.advertised else "no_advertise: true"
         lines += [f'  listen: "127.0.0.1:{listener.port}"', f"  {address}", "  compression: off"]
-        lines += tls_text(tls, "  ")
+        lines += format_tls(tls, "  ")
     if remote is not None:
-        tls_block = "".join(f"\n{line}" for line in tls_text(tls, "    "))
+        tls_block = "".join(f"\n{line}" for line in format_tls(tls, "    "))
         remotes = []
-        for name in (account, *remote.added):
+        for name in (account, *remote.extra_accounts):
             login = f"{leaf_user(name, account)}:{remote.password}"
             urls = ", ".join(quote(f"nats-leaf://{login}@127.0.0.1:{port}") for port in remote.ports)
             remotes.append(f"{{urls: [{urls}], account: {quote(name)}, compression: off{tls_block}}}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from natslab.servers.config.keys import canonical as canonical
+from natslab.servers.config.keys import canonicalize as canonicalize
 from natslab.servers.config.server import LEARNER
 from natslab.servers.config.syntax import Settings
 
@@ -15,7 +15,7 @@ ALIAS_PREFIX = "natslab-"
 ALIASABLE = ("app", "sys", "watcher")
 
 
-def applied(base: Settings, overlay: Settings) -> Settings:
+def apply_overlay(base: Settings, overlay: Settings) -> Settings:
     """Return `base` with the overlay merged in, and without the built-in users that it redefines."""
     taken = taken_names(overlay)
     accounts = {
@@ -25,10 +25,10 @@ def applied(base: Settings, overlay: Settings) -> Settings:
     }
     if accounts:
         base = base | {"accounts": base["accounts"] | accounts}
-    return dict(merged(base, overlay))
+    return dict(merge(base, overlay))
 
 
-def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) -> Any:
+def merge(under: Any, over: Any, block: str = "", *, revising: bool = False) -> Any:
     """Return `over` merged over `under`, without changing either. `block` is the key that holds them.
 
     Maps are merged, and users by name. Imports, exports and remotes are appended; other values are replaced.
@@ -37,12 +37,12 @@ def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) ->
     """
     if isinstance(under, dict) and isinstance(over, dict):
         return under | {
-            name: merged(under.get(name), value, name, revising=revising) for name, value in over.items()
+            name: merge(under.get(name), value, name, revising=revising) for name, value in over.items()
         }
     if isinstance(under, list) and isinstance(over, list):
         if block == "users":
             old, new = ({login_name(user): user for user in entries} for entries in (under, over))
-            return list((old | new if revising else merged(old, new)).values())
+            return list((old | new if revising else merge(old, new)).values())
         if block in ("imports", "exports") and not revising:
             return [*under, *(entry for entry in over if entry not in under)]
         if block == "remotes" and over and not revising:
@@ -67,7 +67,7 @@ def login_name(user: Any) -> str:
     return str(user.get("user") or user.get("nkey") if isinstance(user, dict) else user)
 
 
-def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
+def iter_users(settings: Settings) -> Iterator[tuple[str, Settings]]:
     """Yield (account name, entry) for each user. Malformed entries are left for the server to refuse."""
     for name, account in {GLOBAL: settings.get("authorization"), **settings.get("accounts", {})}.items():
         entries = account.get("users") if isinstance(account, dict) else None
@@ -82,7 +82,7 @@ def taken_names(overlay: Settings) -> set[str]:
     """
     return {
         name
-        for account, user in users(overlay)
+        for account, user in iter_users(overlay)
         if (name := login_name(user)) in ALIASABLE
         and (name != "app" or account != LEARNER or "password" in user)
     }

@@ -54,9 +54,9 @@ UNITS = {"": 1} | {
 }
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 _BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
-_CURLY = "“”‘’„"
-_NO_MORE = "natslab reads no more than that."
-_QUOTE_IT = "If it is text, put it in quotation marks."
+_CURLY_QUOTES = "“”‘’„"
+_LIMIT_HINT = "natslab reads no more than that."
+_QUOTE_HINT = "If it is text, put it in quotation marks."
 
 
 class LimitError(LabError):
@@ -81,14 +81,14 @@ class Reader:
     def __init__(self, parser: type[Parser] | None = None) -> None:
         self.parser = parser or Parser
         self.warnings: list[str] = []
-        self.slip: LabError | None = None
+        self.typo: LabError | None = None
         self.text_size = self.sources = self.values = self.expanded_values = self.expanded_text = 0
         self.open_sources: list[str] = []
         self.environment: dict[str, Any] = {}
 
     def read_text(self, text: str, folder: Path | None = None) -> Map:
         """Parse `text`. Includes are in `folder`; without one, any path may be included. Raises LabError."""
-        return self.parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).document()
+        return self.parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).parse_document()
 
     def read_file(self, path: Path) -> Map:
         """Parse the file at `path`. Raises LabError."""
@@ -96,7 +96,7 @@ class Reader:
         if text is None:
             raise LabError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
         self.open_sources.append(os.path.realpath(path))
-        return self.parser(self, text, path.parent, "the configuration", 0).document()
+        return self.parser(self, text, path.parent, "the configuration", 0).parse_document()
 
     def load(self, path: Path) -> str | None:
         """Return the text of a regular file, or None if it cannot be read. Stops just past the size limit."""
@@ -106,7 +106,7 @@ class Reader:
             with path.open("rb") as file:
                 content = file.read(MAX_TEXT + 1)
             if len(content) > MAX_TEXT:
-                raise LimitError(f"{path.name!r} is larger than 4 MiB.", _NO_MORE)
+                raise LimitError(f"{path.name!r} is larger than 4 MiB.", _LIMIT_HINT)
             if not content.startswith(_BYTE_ORDER_MARKS):
                 return content.decode(errors="surrogateescape")  # the server reads bytes: Latin-1 is fine
             self.warnings.append(
@@ -127,26 +127,26 @@ class Parser:
     def __init__(self, reader: Reader, text: str, folder: Path | None, source: str, depth: int) -> None:
         self._reader, self._text, self._folder, self._source = reader, text, folder, source
         self._depth = depth
-        self._at = 0
+        self._pos = 0
         self._scopes = [Map()]
 
-    def document(self) -> Map:
+    def parse_document(self) -> Map:
         """Parse the whole text and return its top-level map. Top-level braces, as in JSON, are ignored."""
         self._check_text()
         braces = 0
-        while self._take(_GAP) and self._at < len(self._text):
+        while self._consume(_GAP) and self._pos < len(self._text):
             if self._skip("{"):
                 self._count_value()
                 braces += 1
             elif braces and self._skip("}"):
                 braces -= 1
-                if braces and not self._take(_END_OF_INNER_BRACES):
+                if braces and not self._consume(_END_OF_INNER_BRACES):
                     self._fail("goes on after a closing brace", "Check that the braces match.")
-            elif self._text[self._at] == "/":
+            elif self._text[self._pos] == "/":
                 self._fail("begins with a single slash", "A comment begins with # or //.")
-            elif self._entry(top=True):
-                end = self._end_of_value(_END_OF_TOP_VALUE)
-                if braces and not end["separator"] and self._at == len(self._text):
+            elif self._parse_entry(top=True):
+                end = self._expect_value_end(_END_OF_TOP_VALUE)
+                if braces and not end["separator"] and self._pos == len(self._text):
                     self._fail("ends inside a bracket that is never closed", "Add its }.")
                 if not braces and not end["separator"]:
                     self._skip("}")
@@ -156,36 +156,36 @@ class Parser:
         """Add the text's size to the reader's total. Raises LabError if that is too large or it has a NUL."""
         self._reader.text_size += len(self._text)
         if self._reader.text_size > MAX_TEXT:
-            raise self._error("brings the text to more than 4 MiB", _NO_MORE, LimitError)
+            raise self._make_error("brings the text to more than 4 MiB", _LIMIT_HINT, LimitError)
         if "\0" in self._text:
-            self._at = self._text.index("\0")
+            self._pos = self._text.index("\0")
             self._fail("has a NUL character, so it is no text file", "Save it as UTF-8.")
 
-    def _entry(self, *, top: bool) -> bool:
+    def _parse_entry(self, *, top: bool) -> bool:
         """Parse a key and its value, or an include, into the current map, and return True.
 
         Returns False for a stray `}` that ends the text.
         """
-        quoted = self._text[self._at] in "\"'"
-        start = self._at
-        key = self._key(top)
-        if not quoted and key.lower() == "include" and _AFTER_INCLUDE.match(self._text, self._at):
-            self._include()
+        quoted = self._text[self._pos] in "\"'"
+        start = self._pos
+        key = self._parse_key(top)
+        if not quoted and key.lower() == "include" and _AFTER_INCLUDE.match(self._text, self._pos):
+            self._parse_include()
             return True
         if not quoted and _PUNCTUATION_IN_KEY.search(key):
-            self._note_slip(
+            self._note_typo(
                 "has a key that touches a bracket or another sign", "Put a space after the key: key { … }"
             )
-        self._take(_SPACES)
-        if top and key == "}" and self._at == len(self._text):
+        self._consume(_SPACES)
+        if top and key == "}" and self._pos == len(self._text):
             return False
         separated = self._skip(":") or self._skip("=")
-        self._take(_BLANKS if top else _SPACES)
-        following = self._text[self._at : self._at + 1]
+        self._consume(_BLANKS if top else _SPACES)
+        following = self._text[self._pos : self._pos + 1]
         if (not following and not separated) or following in (("\r", "\n") if top else (",", "}")):
-            self._at = start
+            self._pos = start
             self._fail("has a key without a value", "Write key: value, and check that the braces match.")
-        self._assign(key, self._value())
+        self._assign(key, self._parse_value())
         return True
 
     def _assign(self, key: str, value: Any) -> None:
@@ -193,145 +193,145 @@ class Parser:
         self._scopes[-1][key] = value
         self._scopes[-1].variables.discard(key)
 
-    def _key(self, top: bool) -> str:
+    def _parse_key(self, top: bool) -> str:
         """Consume a quoted or bare key, and return it without quotes."""
-        first = self._text[self._at]
+        first = self._text[self._pos]
         if first in ":=" or (first == "]" and not top):
             self._fail(f"has {first} where a key belongs", "Write key: value.")
         if first in "\"'":
-            start, end = self._at + 1, self._text.find(first, self._at + 1)
+            start, end = self._pos + 1, self._text.find(first, self._pos + 1)
             if end < 0:
                 self._fail("opens a quotation mark that is never closed", f"Add its {first}.")
-            self._at = end + 1
+            self._pos = end + 1
             return self._text[start:end]
         self._skip("/")
-        start = self._at
-        self._at = min(self._at + 1, len(self._text))
-        self._take(_REST_OF_KEY)
-        return self._text[start : self._at]
+        start = self._pos
+        self._pos = min(self._pos + 1, len(self._text))
+        self._consume(_REST_OF_KEY)
+        return self._text[start : self._pos]
 
-    def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+    def _expect_value_end(self, pattern: re.Pattern[str]) -> re.Match[str]:
         """Consume the separator `pattern` after a value and return the match, or raise LabError."""
-        end = self._take(pattern)
+        end = self._consume(pattern)
         if end is None:
             self._fail_after_value()
         return end
 
     def _fail_after_value(self) -> NoReturn:
         """Raise LabError for unexpected text after a value."""
-        line = self._text[self._text.rfind("\n", 0, self._at) + 1 : self._at]
-        if re.search(f"[{_CURLY}]", line):
+        line = self._text[self._text.rfind("\n", 0, self._pos) + 1 : self._pos]
+        if re.search(f"[{_CURLY_QUOTES}]", line):
             self._fail("has curly quotation marks", 'Write key: "value".')
         self._fail(
             "goes on after a value",
             'Put a comma between two settings, and quote text with spaces and durations such as "1.5s".',
         )
 
-    def _value(self) -> Any:
+    def _parse_value(self) -> Any:
         """Consume and return a map, list or scalar."""
         self._count_value()
-        first = self._text[self._at : self._at + 1]
+        first = self._text[self._pos : self._pos + 1]
         if first in ("{", "["):
             self._descend()
-            self._at += 1
-            value = self._map() if first == "{" else self._list()
+            self._pos += 1
+            value = self._parse_map() if first == "{" else self._parse_list()
             self._depth -= 1
             return value
-        return self._scalar()
+        return self._parse_scalar()
 
-    def _scalar(self) -> Any:
+    def _parse_scalar(self) -> Any:
         """Consume and return a quoted string, text block, number or bare word."""
-        first = self._text[self._at : self._at + 1]
+        first = self._text[self._pos : self._pos + 1]
         if first in ('"', "'", "("):
             pattern = {'"': _DOUBLE_QUOTED, "'": _SINGLE_QUOTED, "(": _TEXT_BLOCK}[first]
-            if not (match := self._take(pattern)):
+            if not (match := self._consume(pattern)):
                 self._fail(f"opens a {first} that is never closed", "Close it; a ) needs a line to itself.")
             return self._unescape(match[1]) if first == '"' else match[match.lastindex or 1]
         if first in ("-", ".") or first.isdecimal():
-            return self._number()
-        return self._word()
+            return self._parse_number()
+        return self._parse_word()
 
-    def _map(self) -> Map:
+    def _parse_map(self) -> Map:
         """Consume the rest of a map after its `{`, and return it."""
-        opened = self._at
+        opened = self._pos
         self._scopes.append(Map())
-        while not self._closes("}", opened):
-            self._entry(top=False)
-            self._end_of_value(_END_OF_MAP_VALUE)
+        while not self._skip_closing("}", opened):
+            self._parse_entry(top=False)
+            self._expect_value_end(_END_OF_MAP_VALUE)
         return self._scopes.pop()
 
-    def _list(self) -> list[Any]:
+    def _parse_list(self) -> list[Any]:
         """Consume the rest of a list after its `[`, and return it."""
-        opened, items = self._at, []
-        while not self._closes("]", opened):
-            if self._text[self._at] in self.item_separators:
-                self._fail(f"has {self._text[self._at]} where a value belongs", _QUOTE_IT)
-            items.append(self._value())
-            self._end_of_value(_END_OF_LIST_VALUE)
+        opened, items = self._pos, []
+        while not self._skip_closing("]", opened):
+            if self._text[self._pos] in self.item_separators:
+                self._fail(f"has {self._text[self._pos]} where a value belongs", _QUOTE_HINT)
+            items.append(self._parse_value())
+            self._expect_value_end(_END_OF_LIST_VALUE)
         return items
 
-    def _closes(self, bracket: str, opened: int) -> bool:
+    def _skip_closing(self, bracket: str, opened: int) -> bool:
         """Skip whitespace and comments, then consume `bracket` if it is next and return whether it was.
 
         At the end of the text, raise LabError at the position `opened`.
         """
-        self._take(self.gap)
-        if self._at == len(self._text):
-            self._at = opened
+        self._consume(self.gap)
+        if self._pos == len(self._text):
+            self._pos = opened
             if re.search(r"[\s,\[]\d++\]", self._text[opened - 1 : opened + 1000]):
                 self._fail("has a list whose ] touches a number", "nats-server needs a space before it.")
             self._fail("opens a bracket that is never closed", f"Add its {bracket}.")
         return self._skip(bracket)
 
-    def _number(self) -> Any:
+    def _parse_number(self) -> Any:
         """Consume and return a value that begins like a number: integer, float, date, address or word."""
-        if date := self._take(_DATE):
-            self._note_slip("has a date, which no setting takes", _QUOTE_IT)
+        if date := self._consume(_DATE):
+            self._note_typo("has a date, which no setting takes", _QUOTE_HINT)
             try:
                 return datetime.fromisoformat(date[0])
             except ValueError:
-                self._fail("has a date that does not exist", _QUOTE_IT)
-        match = _NUMBER.match(self._text, self._at)
+                self._fail("has a date that does not exist", _QUOTE_HINT)
+        match = _NUMBER.match(self._text, self._pos)
         if match is None:
-            self._fail("has a value that begins like a number and is none", _QUOTE_IT)
+            self._fail("has a value that begins like a number and is none", _QUOTE_HINT)
         digits, fraction, address, unit = match.groups("")
         following = self._text[match.end() : match.end() + 1]
         if not (fraction or unit) and (following == "." or (following == "-" and digits[0] != "-")):
-            self._fail("has a value that begins like a number and is none", _QUOTE_IT)
+            self._fail("has a value that begins like a number and is none", _QUOTE_HINT)
         if not fraction and (unit or digits[0] != "-") and not _END_OF_INTEGER.match(following):
             # After bare digits the server takes the next character as text, even the ] of a list.
-            start, self._at = self._at, match.end() + (not unit)
-            return self._word(self._text[start : self._at])
-        self._at = match.end()
+            start, self._pos = self._pos, match.end() + (not unit)
+            return self._parse_word(self._text[start : self._pos])
+        self._pos = match.end()
         if address:
             return match[0]
         if unit.lower() not in UNITS:
             self._fail("has a number with an unknown unit", "Write K, M or G, or KB, MB or GB.")
         if not match[0].isascii() or not math.isfinite(float(digits + fraction)):
-            self._fail("has a number that nats-server cannot read", _QUOTE_IT)
+            self._fail("has a number that nats-server cannot read", _QUOTE_HINT)
         if fraction:
             return float(match[0])
         number = int(digits.lstrip("-0") or 0) * (-1 if digits[0] == "-" else 1)
         if not -(2**63) <= number < 2**63:
-            self._fail("has a number that is too large", _QUOTE_IT)
+            self._fail("has a number that is too large", _QUOTE_HINT)
         return (number * UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
 
-    def _word(self, prefix: str = "") -> Any:
+    def _parse_word(self, prefix: str = "") -> Any:
         """Consume an unquoted word and return its value. `prefix` is the part already consumed."""
-        match = self._take(_WORD)
+        match = self._consume(_WORD)
         assert match is not None  # the pattern matches the empty string too
         word, apostrophe = match.groups()
         if any(map(str.isspace, prefix + word)):
-            self._note_slip("has an unusual space, such as a no-break one", "Type it again as a plain space.")
+            self._note_typo("has an unusual space, such as a no-break one", "Type it again as a plain space.")
         if prefix or apostrophe or "\\" in word:
             return prefix + self._unescape(word)
-        return self._meaning(word)
+        return self._resolve_word(word)
 
-    def _meaning(self, word: str) -> Any:
+    def _resolve_word(self, word: str) -> Any:
         """Return the value of an unquoted, non-numeric word: a variable's value, a boolean or the text."""
         if word.startswith("$") and not word.startswith("$2a$"):  # that is a bcrypt hash
-            return self._variable(word[1:])
-        if word.startswith(tuple(_CURLY)):
+            return self._resolve_variable(word[1:])
+        if word.startswith(tuple(_CURLY_QUOTES)):
             self._reader.warnings.append(
                 f"A value in {self._source} has curly quotation marks, which nats-server takes as part of it."
             )
@@ -349,7 +349,7 @@ class Parser:
             self._fail("has half a Unicode character", "Use whole characters.")
         return content.decode(errors="surrogateescape")
 
-    def _variable(self, name: str) -> Any:
+    def _resolve_variable(self, name: str) -> Any:
         """Return the value of `$name` from the enclosing maps (marking it as used) or the environment."""
         for scope in reversed(self._scopes):
             if name in scope:
@@ -359,7 +359,7 @@ class Parser:
             if name not in os.environ:
                 self._fail_undefined(name)
             # The server parses the variable's text as the value of a key in a file of its own.
-            parsed = self._nested(f"pk={os.environ[name]}", Path(), f"${name}", f"${name}")
+            parsed = self._parse_nested(f"pk={os.environ[name]}", Path(), f"${name}", f"${name}")
             self._reader.environment[name] = parsed["pk"]
         return self._count_expansion(self._reader.environment[name])
 
@@ -374,10 +374,10 @@ class Parser:
             "Set it; or, if it is a subject or a hash, put it in quotation marks.",
         )
 
-    def _include(self) -> None:
+    def _parse_include(self) -> None:
         """Consume the file name after `include`, and merge that file into the current map."""
-        self._take(_BLANKS)
-        if not (match := self._take(_INCLUDED_NAME)):
+        self._consume(_BLANKS)
+        if not (match := self._consume(_INCLUDED_NAME)):
             self._fail("has an include without a file name", 'Write include "FILE".')
         name = match[match.lastindex or 1]
         # In a file, the server looks even for an absolute path below the file's folder.
@@ -392,13 +392,13 @@ class Parser:
                 f"includes {name[:200]!r}, which is no text file that can be read",
                 "Give its path relative to the including file.",
             )
-        included = self._nested(text, path.parent, name, os.path.realpath(path))
+        included = self._parse_nested(text, path.parent, name, os.path.realpath(path))
         scope = self._scopes[-1]
         scope.update(included)
         scope.variables.difference_update(included)
         scope.variables.update(included.variables)
 
-    def _nested(self, text: str, folder: Path, source: str, identity: str) -> Map:
+    def _parse_nested(self, text: str, folder: Path, source: str, identity: str) -> Map:
         """Parse an included file or environment variable and return its map; it sees no outer variables.
 
         `identity` is used to detect cycles, and `source` names it in errors.
@@ -411,7 +411,7 @@ class Parser:
             self._fail_limit(MAX_SOURCES, "includes and environment variables")
         self._descend()
         reader.open_sources.append(identity)
-        parsed = reader.parser(reader, text, folder, source, self._depth).document()
+        parsed = reader.parser(reader, text, folder, source, self._depth).parse_document()
         reader.open_sources.pop()
         self._depth -= 1
         return parsed
@@ -451,36 +451,36 @@ class Parser:
             level, depth = below, depth + 1
         return value
 
-    def _take(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
+    def _consume(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
         """Match `pattern` at the current position and advance past it; return the match, or None."""
-        if match := pattern.match(self._text, self._at):
-            self._at = match.end()
+        if match := pattern.match(self._text, self._pos):
+            self._pos = match.end()
         return match
 
     def _skip(self, character: str) -> bool:
         """Advance past `character` if it is next, and return whether it was."""
-        present = self._text.startswith(character, self._at)
-        self._at += present
+        present = self._text.startswith(character, self._pos)
+        self._pos += present
         return present
 
     def _fail_depth(self) -> NoReturn:
         """Raise LimitError for nesting deeper than MAX_DEPTH."""
-        raise self._error(f"is nested more than {MAX_DEPTH} deep", _NO_MORE, LimitError)
+        raise self._make_error(f"is nested more than {MAX_DEPTH} deep", _LIMIT_HINT, LimitError)
 
     def _fail_limit(self, limit: int, items: str) -> NoReturn:
         """Raise LimitError for more than `limit` of these `items`."""
-        raise self._error(f"passes the limit of {limit:,} {items}", _NO_MORE, LimitError)
+        raise self._make_error(f"passes the limit of {limit:,} {items}", _LIMIT_HINT, LimitError)
 
     def _fail(self, problem: str, hint: str) -> NoReturn:
         """Raise LabError for `problem` at the current line."""
-        raise self._error(problem, hint) from None
+        raise self._make_error(problem, hint) from None
 
-    def _note_slip(self, problem: str, hint: str) -> None:
+    def _note_typo(self, problem: str, hint: str) -> None:
         """Store an error for the current line as the reader's `typo`, unless it has one already."""
-        self._reader.slip = self._reader.slip or self._error(problem, hint)
+        self._reader.typo = self._reader.typo or self._make_error(problem, hint)
 
-    def _error(self, problem: str, hint: str, kind: type[LabError] = LabError) -> LabError:
+    def _make_error(self, problem: str, hint: str, kind: type[LabError] = LabError) -> LabError:
         """Return an error of class `kind` that reads "Line N of SOURCE `problem`." """
-        before = self._text[: self._at]
+        before = self._text[: self._pos]
         line = before.count("\n") + before.count("\r") - before.count("\r\n") + 1
         return kind(f"Line {line} of {self._source} {problem}.", hint)

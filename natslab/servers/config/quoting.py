@@ -11,13 +11,13 @@ from natslab.errors import LabError
 def quote(text: str) -> str:
     """Return `text` as a quoted, escaped value. Raises LabError if it has a lone surrogate."""
     quoted = config_string(text)
-    _encodable(quoted)
+    _check_encodable(quoted)
     return quoted
 
 
-def key(text: str) -> str:
+def quote_key(text: str) -> str:
     """Return `text` as a quoted key. Raises LabError if that is impossible, since keys have no escapes."""
-    _encodable(text)
+    _check_encodable(text)
     if not text or any(ord(c) < 0x20 for c in text) or ('"' in text and "'" in text):
         raise LabError(
             f"{text!r} cannot stand in a server's configuration.",
@@ -26,7 +26,7 @@ def key(text: str) -> str:
     return f"'{text}'" if '"' in text else f'"{text}"'
 
 
-def _encodable(text: str) -> None:
+def _check_encodable(text: str) -> None:
     """Raise LabError if `text` cannot be encoded as UTF-8."""
     try:
         text.encode("utf-8")
@@ -34,6 +34,6 @@ def _encodable(text: str) -> None:
         raise LabError(f"{text!r} is not valid text.", "Use whole Unicode characters.") from None
 
 
-def listed(texts: Sequence[str]) -> str:
+def quote_list(texts: Sequence[str]) -> str:
     """Return `texts` as a configuration list of quoted values: ["a", "b"]."""
     return "[" + ", ".join(quote(text) for text in texts) + "]"

@@ -27,7 +27,7 @@ _ADVICE = {
 }
 
 
-def advice(message: str, outcome: str = "nothing has changed") -> str:
+def suggest_fix(message: str, outcome: str = "nothing has changed") -> str:
     """Return one sentence with a fix for the server's error `message`, if known, ending with `outcome`."""
     if unknown := re.search(r'(?i)unknown field (?:name )?"([^"]+)"', message):
         suggestion = closest(unknown[1].lower(), sorted(keys.all_spellings()), 0.75)

@@ -16,18 +16,18 @@ from typing import Literal
 from natslab._util import redaction
 from natslab.errors import LabError
 from natslab.servers.config import links as config_links
-from natslab.servers.config.callout import callout_text
+from natslab.servers.config.callout import format_callout
 from natslab.servers.config.endpoints import Endpoints
-from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
-from natslab.servers.config.quoting import key, listed, quote
-from natslab.servers.config.tls import Tls, tls_text
+from natslab.servers.config.links import RANDOM_PORT, Cluster, Gateway, LeafListener, LeafRemote
+from natslab.servers.config.quoting import quote, quote_key, quote_list
+from natslab.servers.config.tls import Tls, format_tls
 from natslab.servers.config.trust import Trust
 
 MB = 1024 * 1024
 
 # The accounts of every lab: the system account, the learner's, and natslab's own.
 SYS, LEARNER, LAB = "SYS", "A", "LAB"
-OWN = (SYS, LEARNER, LAB)
+BUILTIN_ACCOUNTS = (SYS, LEARNER, LAB)
 # The subjects to which natslab's clients have message traces sent.
 TRACES = "_NATSLAB.>"
 # The subjects that the learner's account exports to LAB.
@@ -35,7 +35,7 @@ WATCHED = ("$JS.EVENT.>", "$JS.ACK.>", TRACES)
 
 
 @dataclass(frozen=True)
-class Logins:
+class Passwords:
     """The passwords of a lab's built-in users. Servers use `peer` to authenticate to each other."""
 
     app: str = field(repr=False)
@@ -44,7 +44,7 @@ class Logins:
     peer: str = field(repr=False)
 
     @classmethod
-    def fresh(cls) -> Logins:
+    def generate(cls) -> Passwords:
         """Return new random passwords, registered for redaction."""
         return cls(*(redaction.register_secret(secrets.token_hex(16)) for _ in range(4)))
 
@@ -145,15 +145,15 @@ class Config:
     accounts: tuple[Account, ...]
     store: Path
     log: Path
-    port: int = RANDOM
+    port: int = RANDOM_PORT
     http: int | None = None
     max_payload: int = MB
     max_mem: int = 256 * MB
     max_file: int = 1024 * MB
     cluster: Cluster | None = None
     gateway: Gateway | None = None
-    leafs: Leafs | None = None
-    remote: Remote | None = None
+    leafs: LeafListener | None = None
+    remote: LeafRemote | None = None
     tls: Tls | None = None  # for clients
     peer_tls: Tls | None = None  # for routes, gateways and leafnodes
     domain: str = ""  # the JetStream domain, in a lab with leafnodes
@@ -208,30 +208,30 @@ class Config:
             f"  max_file: {self.max_file}",
             *([f"  domain: {quote(self.domain)}"] if self.domain else []),
             "}",
-            *tls_text(self.tls),
-            *config_links.cluster_text(self.cluster, self.peer_tls),
-            *config_links.gateway_text(self.gateway, self.cluster, self.peer_tls),
-            *config_links.leafnodes_text(self.leafs, self.remote, LEARNER, self.peer_tls),
-            *self.endpoints.lines(self.tls),
-            *callout_text(self.callout),
-            *self._accounts(),
+            *format_tls(self.tls),
+            *config_links.format_cluster(self.cluster, self.peer_tls),
+            *config_links.format_gateway(self.gateway, self.cluster, self.peer_tls),
+            *config_links.format_leafnodes(self.leafs, self.remote, LEARNER, self.peer_tls),
+            *self.endpoints.to_lines(self.tls),
+            *format_callout(self.callout),
+            *self._format_accounts(),
         ]
         return "\n".join(lines) + "\n"
 
-    def _accounts(self) -> list[str]:
+    def _format_accounts(self) -> list[str]:
         """Return the configuration lines for the accounts, or in operator mode for the resolver."""
         if self.trust:
             # Sync often, so that a server that was down soon gets the accounts pushed in the meantime.
-            return self.trust.lines(self.log.parent / "accounts", "2s")
+            return self.trust.to_lines(self.log.parent / "accounts", "2s")
         return [
             f"system_account: {quote(SYS)}",
             "accounts {",
-            *(f"  {line}" for account in self.accounts for line in _account(account)),
+            *(f"  {line}" for account in self.accounts for line in _format_account(account)),
             "}",
         ]
 
 
-def lab_accounts(passwords: Logins, mappings: Mappings | None = None) -> tuple[Account, ...]:
+def lab_accounts(passwords: Passwords, mappings: Mappings | None = None) -> tuple[Account, ...]:
     """Return the accounts of every lab: SYS, A (the learner's) and LAB, which observes A from outside.
 
     An observer inside A would change what a learner sees: with a subscription to `>`, no request would ever
@@ -260,7 +260,7 @@ def lab_accounts(passwords: Logins, mappings: Mappings | None = None) -> tuple[A
     )
 
 
-def mask(text: str, cache: dict[str, str] | None = None) -> tuple[str, dict[str, str]]:
+def mask_passwords(text: str, cache: dict[str, str] | None = None) -> tuple[str, dict[str, str]]:
     """Return (a configuration `text` with placeholders for passwords, placeholder -> password).
 
     `cache` maps passwords to placeholders. It is updated, so that they stay the same across texts.
@@ -281,7 +281,7 @@ def mask(text: str, cache: dict[str, str] | None = None) -> tuple[str, dict[str,
     return masked, {placeholder: value for value, placeholder in placeholders.items()}
 
 
-def unmask(text: str, passwords: Mapping[str, str]) -> str:
+def unmask_passwords(text: str, passwords: Mapping[str, str]) -> str:
     """Return `text` with each placeholder of `mask_passwords` replaced by its entry in `passwords`."""
     for placeholder, value in passwords.items():
         text = text.replace(placeholder, value)
@@ -296,42 +296,45 @@ _PASSWORD = re.compile(
 )
 
 
-def _account(account: Account) -> list[str]:
+def _format_account(account: Account) -> list[str]:
     """Return an account's block as configuration lines."""
-    lines = [f"{key(account.name)}: {{"]
+    lines = [f"{quote_key(account.name)}: {{"]
     limits = account.limits
     if account.jetstream:
-        quota = _limits(
+        quota = _format_limits(
             max_file=limits.js_disk,
             max_mem=limits.js_memory,
             max_streams=limits.js_streams,
             max_consumers=limits.js_consumers,
         )
         lines.append(f"  jetstream: {quota or 'enabled'}")
-    if block := _limits(
+    if block := _format_limits(
         max_connections=limits.connections, max_subscriptions=limits.subscriptions, max_payload=limits.payload
     ):
         lines.append(f"  limits: {block}")
     if account.users:
-        lines += ["  users: [", *(f"    {_user(user)}" for user in account.users), "  ]"]
+        lines += ["  users: [", *(f"    {_format_user(user)}" for user in account.users), "  ]"]
     if account.exports:
-        lines += ["  exports: [", *(f"    {_export(entry)}" for entry in account.exports), "  ]"]
+        lines += ["  exports: [", *(f"    {_format_export(entry)}" for entry in account.exports), "  ]"]
     if account.imports:
-        lines += ["  imports: [", *(f"    {_import(entry)}" for entry in account.imports), "  ]"]
+        lines += ["  imports: [", *(f"    {_format_import(entry)}" for entry in account.imports), "  ]"]
     if account.mappings:
         lines += ["  mappings: {"]
-        lines += [f"    {key(source)}: {_targets(targets)}" for source, targets in account.mappings.items()]
+        lines += [
+            f"    {quote_key(source)}: {_format_targets(targets)}"
+            for source, targets in account.mappings.items()
+        ]
         lines += ["  }"]
     return [*lines, "}"]
 
 
-def _limits(**limits: int) -> str:
+def _format_limits(**limits: int) -> str:
     """Return the non-negative limits as an inline configuration map; "" if there are none."""
     entries = ", ".join(f"{name}: {limit}" for name, limit in limits.items() if limit >= 0)
     return f"{{{entries}}}" if entries else ""
 
 
-def _user(user: User) -> str:
+def _format_user(user: User) -> str:
     """Return a user's credentials and permissions as an inline configuration map."""
     login = f"user: {quote(user.name)}, password: {quote(user.password)}"
     parts = [f"nkey: {quote(user.nkey)}" if user.nkey else login]
@@ -339,7 +342,9 @@ def _user(user: User) -> str:
     for direction in ("publish", "subscribe"):
         allow, deny = getattr(user, f"{direction}_allow"), getattr(user, f"{direction}_deny")
         rule = [
-            f"{kind}: {listed(subjects)}" for kind, subjects in (("allow", allow), ("deny", deny)) if subjects
+            f"{kind}: {quote_list(subjects)}"
+            for kind, subjects in (("allow", allow), ("deny", deny))
+            if subjects
         ]
         if rule:
             rules.append(f"{direction}: {{{', '.join(rule)}}}")
@@ -350,11 +355,11 @@ def _user(user: User) -> str:
     return "{" + ", ".join(parts) + "}"
 
 
-def _export(export: Export) -> str:
+def _format_export(export: Export) -> str:
     """Return an export as an inline configuration map."""
     parts = [f"{export.kind}: {quote(export.subject)}"]
     if export.to:
-        parts.append(f"accounts: {listed(export.to)}")
+        parts.append(f"accounts: {quote_list(export.to)}")
     if export.many_responses:
         parts.append("response_type: stream")
     if export.traced and export.kind == "service":
@@ -362,7 +367,7 @@ def _export(export: Export) -> str:
     return "{" + ", ".join(parts) + "}"
 
 
-def _import(spec: Import) -> str:
+def _format_import(spec: Import) -> str:
     """Return an import as an inline configuration map."""
     parts = [f"{spec.kind}: {{account: {quote(spec.account)}, subject: {quote(spec.subject)}}}"]
     parts += [
@@ -373,7 +378,7 @@ def _import(spec: Import) -> str:
     return "{" + ", ".join(parts) + "}"
 
 
-def _targets(targets: Sequence[Target]) -> str:
+def _format_targets(targets: Sequence[Target]) -> str:
     """Return a mapping's destinations as configuration text: one quoted subject, or a weighted list."""
     if len(targets) == 1 and targets[0].weight == 100 and not targets[0].cluster:
         return quote(targets[0].subject)

@@ -12,7 +12,7 @@ from typing import Any, TypeAlias
 from natslab.errors import LabError
 from natslab.servers.config import keys
 from natslab.servers.config.parser import LimitError, Map, Reader
-from natslab.servers.config.quoting import key, quote
+from natslab.servers.config.quoting import quote, quote_key
 
 Settings: TypeAlias = dict[str, Any]
 
@@ -40,31 +40,31 @@ def load(source: str | Path) -> Configuration:
     """
     parsed, warnings = _read(source)
     settings = _without_variables(parsed, keys.TOP)
-    warnings += keys.ambiguities(settings)
-    return Configuration(keys.canonical(settings), list(dict.fromkeys(warnings)))
+    warnings += keys.find_ambiguities(settings)
+    return Configuration(keys.canonicalize(settings), list(dict.fromkeys(warnings)))
 
 
 def _read(source: str | Path) -> tuple[Map, list[str]]:
     """Parse as the server does, and tolerantly if that fails or finds a typo; return (map, warnings)."""
     exact = Reader()
-    parsed = _attempt(exact, source)
-    objection = exact.slip or parsed
+    parsed = _try_read(exact, source)
+    objection = exact.typo or parsed
     if isinstance(objection, Map):
         return objection, exact.warnings
     from natslab.servers.config.tolerant import TolerantParser  # starting a lab does not need it
 
     tolerant = Reader(TolerantParser)
-    intended = _attempt(tolerant, source)
+    intended = _try_read(tolerant, source)
     if isinstance(intended, Map) and intended != parsed:
         warning = f"{objection.what} natslab accepts that; nats-server itself would refuse or misread it."
         return intended, [f"{warning} {objection.hint}", *tolerant.warnings]
     if isinstance(parsed, Map):
         return parsed, exact.warnings
     # After a typo, the exact parser's error may be a mere consequence of it.
-    raise intended if exact.slip and isinstance(intended, LabError) else parsed
+    raise intended if exact.typo and isinstance(intended, LabError) else parsed
 
 
-def _attempt(reader: Reader, source: str | Path) -> Map | LabError:
+def _try_read(reader: Reader, source: str | Path) -> Map | LabError:
     """Parse a text or file and return its map, or return the LabError. A LimitError is raised."""
     try:
         return reader.read_file(source) if isinstance(source, Path) else reader.read_text(source)
@@ -76,7 +76,7 @@ def _attempt(reader: Reader, source: str | Path) -> Map | LabError:
 
 def dumps(settings: Settings) -> str:
     """Return text that `parse` and nats-server read as `settings`. Raises LabError for an impossible key."""
-    return "".join(f"{_key(name)}: {_value(value, '')}\n" for name, value in settings.items())
+    return "".join(f"{_format_key(name)}: {_format_value(value, '')}\n" for name, value in settings.items())
 
 
 def _without_variables(value: Any, block: keys.Block) -> Any:
@@ -92,29 +92,32 @@ def _without_variables(value: Any, block: keys.Block) -> Any:
     }
 
 
-def _key(name: str) -> str:
+def _format_key(name: str) -> str:
     """Return a configuration key, quoted unless it has only lower-case letters and underscores."""
-    return name if re.fullmatch(r"[a-z_]+", name) else key(name)
+    return name if re.fullmatch(r"[a-z_]+", name) else quote_key(name)
 
 
-def _value(value: Any, indent: str | None) -> str:
+def _format_value(value: Any, indent: str | None) -> str:
     """Return a value as configuration text, on one line if `indent` is None (as for list items)."""
     inner = None if indent is None else f"{indent}  "
     if isinstance(value, dict):
-        brackets, parts = "{}", [f"{_key(name)}: {_value(child, inner)}" for name, child in value.items()]
+        brackets, parts = (
+            "{}",
+            [f"{_format_key(name)}: {_format_value(child, inner)}" for name, child in value.items()],
+        )
     elif isinstance(value, list):
-        brackets, parts = "[]", [_value(child, None) for child in value]
+        brackets, parts = "[]", [_format_value(child, None) for child in value]
         inner = inner if any(isinstance(child, dict) for child in value) else None
         if value and type(value[-1]) is int:
             parts[-1] += " "  # an integer that touches the ] would swallow it
     else:
-        return _scalar(value)
+        return _format_scalar(value)
     if inner is None or not parts:
         return brackets[0] + ", ".join(parts) + brackets[1]
     return "\n".join([brackets[0], *(inner + part for part in parts), f"{indent}{brackets[1]}"])
 
 
-def _scalar(value: Any) -> str:
+def _format_scalar(value: Any) -> str:
     """Return a string, date, number or boolean as configuration text."""
     if isinstance(value, str):
         return quote(value)

@@ -11,10 +11,20 @@ from natslab._util.text import join_names
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
 from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
-from natslab.servers.config.server import LAB, LEARNER, OWN, SYS, TRACES, Account, Export, Import, User
+from natslab.servers.config.server import (
+    BUILTIN_ACCOUNTS,
+    LAB,
+    LEARNER,
+    SYS,
+    TRACES,
+    Account,
+    Export,
+    Import,
+    User,
+)
 
 _NAME = re.compile(r"[A-Za-z][\w-]{0,31}", re.ASCII)
-_OWN_USER = re.compile(rf"({ALIAS_PREFIX})?(app|sys|watcher)|peer|leaf(-.*)?")
+_RESERVED_USER = re.compile(rf"({ALIAS_PREFIX})?(app|sys|watcher)|peer|leaf(-.*)?")
 
 
 def check_name(name: str, kind: str) -> None:
@@ -31,11 +41,11 @@ def check_name(name: str, kind: str) -> None:
             f"Take another name, or give your {name} a password in %%natslab conf: "
             f"accounts {{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
         )
-    if name.upper() in OWN if kind == "account" else _OWN_USER.fullmatch(name.lower()):
+    if name.upper() in BUILTIN_ACCOUNTS if kind == "account" else _RESERVED_USER.fullmatch(name.lower()):
         raise LabError(f"The {kind} name {name} is reserved by the lab.", f"Take another name: {example}")
 
 
-def export_for(exporter: Account, subject: str, importer: str, kind: str = "") -> Export:
+def find_export(exporter: Account, subject: str, importer: str, kind: str = "") -> Export:
     """Return the export that lets `importer` import `subject`. Raises LabError if there is none."""
     offered = [export for export in exporter.exports if export.to != (LAB,) and kind in ("", export.kind)]
     matching = [export for export in offered if covers(export.subject, subject)]
@@ -66,7 +76,7 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
     for account in accounts.values():
         for imp in account.imports if account.name != LAB else ():
             try:
-                export_for(accounts[imp.account], imp.subject, account.name, imp.kind)
+                find_export(accounts[imp.account], imp.subject, account.name, imp.kind)
             except (KeyError, LabError):
                 raise LabError(
                     f"{account.name} still imports {imp.subject} from {imp.account}.",
@@ -74,21 +84,23 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
                 ) from None
     for account in accounts.values():
         for imp in account.imports:
-            for cycle in _cycles(accounts, (account.name,), imp):
+            for cycle in _find_cycles(accounts, (account.name,), imp):
                 raise LabError(
                     f"The imports of {imp.subject} would form a cycle: {' from '.join(cycle)}.",
                     "Give each direction subjects of its own.",
                 )
 
 
-def _cycles(accounts: Mapping[str, Account], path: tuple[str, ...], last: Import) -> Iterator[Sequence[str]]:
+def _find_cycles(
+    accounts: Mapping[str, Account], path: tuple[str, ...], last: Import
+) -> Iterator[Sequence[str]]:
     """Yield the account names of each import cycle that continues `path` with the import `last`."""
     if last.account in path:
         yield (*path, last.account)
         return
     for spec in accounts[last.account].imports:
         if spec.kind == last.kind and overlaps(spec.local_subject, last.subject):
-            yield from _cycles(accounts, (*path, last.account), spec)
+            yield from _find_cycles(accounts, (*path, last.account), spec)
 
 
 def may_trace(user: User) -> bool:
@@ -99,11 +111,11 @@ def may_trace(user: User) -> bool:
     return not limited or any(covers(allowed, TRACES) for allowed in user.publish_allow)
 
 
-def watched(accounts: Mapping[str, Account]) -> tuple[Account, ...]:
+def with_tracing(accounts: Mapping[str, Account]) -> tuple[Account, ...]:
     """Return the accounts with the traces of added ones exported to LAB, and hidden from tenant users."""
     result = dict(accounts)
     for name in (name for name in accounts if name not in (SYS, LAB)):
-        result[name] = replace(result[name], users=tuple(map(_without_traces, result[name].users)))
+        result[name] = replace(result[name], users=tuple(map(_deny_traces, result[name].users)))
         if name != LEARNER:
             result[name] = replace(
                 result[name], exports=(*result[name].exports, Export("stream", TRACES, (LAB,)))
@@ -112,7 +124,7 @@ def watched(accounts: Mapping[str, Account]) -> tuple[Account, ...]:
     return tuple(result.values())
 
 
-def _without_traces(user: User) -> User:
+def _deny_traces(user: User) -> User:
     """Return the user with a subscribe-deny for the trace subjects, if it could otherwise receive them."""
     can_subscribe = any(overlaps(allowed, TRACES) for allowed in user.subscribe_allow or (">",))
     if can_subscribe and TRACES not in user.subscribe_deny:
@@ -126,7 +138,7 @@ def with_aliases(account: Account, roles: set[str]) -> Account:
     return replace(account, users=(*account.users, *copies))
 
 
-def at_hub(accounts: Sequence[Account], password: str) -> tuple[Account, ...]:
+def for_hub(accounts: Sequence[Account], password: str) -> tuple[Account, ...]:
     """Return the accounts with a leafnode user added to each but SYS and LAB.
 
     Each needs one, because a leafnode connection carries a single account.
@@ -139,7 +151,7 @@ def at_hub(accounts: Sequence[Account], password: str) -> tuple[Account, ...]:
     )
 
 
-def at_edge(accounts: Sequence[Account]) -> tuple[Account, ...]:
+def for_leafnode(accounts: Sequence[Account]) -> tuple[Account, ...]:
     """Return the accounts without their imports, except LAB's.
 
     The hub already moves messages between accounts, so they would arrive twice.

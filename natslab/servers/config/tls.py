@@ -19,7 +19,7 @@ class Tls:
     first: bool = False
 
 
-def tls_text(tls: Tls | None, indent: str = "") -> list[str]:
+def format_tls(tls: Tls | None, indent: str = "") -> list[str]:
     """Return the lines of the `tls` block, each prefixed with `indent`; [] if `tls` is None."""
     if tls is None:
         return []

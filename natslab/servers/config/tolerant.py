@@ -27,46 +27,46 @@ class TolerantParser(Parser):
     gap = _GAP
     item_separators = ""
 
-    def document(self) -> Map:
+    def parse_document(self) -> Map:
         """Parse the whole text, which may be inside braces as in JSON, and return its top-level map."""
         self._check_text()
-        self._take(_GAP)
+        self._consume(_GAP)
         if self._skip("{"):
-            opened = self._at
-            while not self._closes("}", opened):
-                self._entry(top=True)
-        while self._take(_GAP) and self._at < len(self._text):
-            self._entry(top=True)
+            opened = self._pos
+            while not self._skip_closing("}", opened):
+                self._parse_entry(top=True)
+        while self._consume(_GAP) and self._pos < len(self._text):
+            self._parse_entry(top=True)
         return self._scopes[0]
 
-    def _entry(self, *, top: bool) -> bool:
+    def _parse_entry(self, *, top: bool) -> bool:
         """Parse a key and its value, or an include, into the current map. Always returns True."""
-        if not (match := self._take(_KEY)):
-            self._fail(f"has {self._text[self._at]} where a key belongs", "Write key: value.")
-        value = self._value()
-        self._end_of_value(_END_OF_VALUE)
+        if not (match := self._consume(_KEY)):
+            self._fail(f"has {self._text[self._pos]} where a key belongs", "Write key: value.")
+        value = self._parse_value()
+        self._expect_value_end(_END_OF_VALUE)
         if match[0].strip().lower() == "include":
             self._merge_file(str(value), (self._folder or Path()) / str(value))
         else:
             self._assign(match[match.lastindex or 1], value)
         return True
 
-    def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+    def _expect_value_end(self, pattern: re.Pattern[str]) -> re.Match[str]:
         """Check for the end of a value with the tolerant pattern, ignoring `pattern`; return the match."""
-        return super()._end_of_value(_END_OF_VALUE)
+        return super()._expect_value_end(_END_OF_VALUE)
 
-    def _scalar(self) -> Any:
+    def _parse_scalar(self) -> Any:
         """Consume and return a quoted string, text block, number or bare word."""
-        if self._text.startswith(("'", '"'), self._at):
-            return super()._scalar()
-        if self._at < self._end_of_last_block and (block := self._take(_TEXT_BLOCK)):
+        if self._text.startswith(("'", '"'), self._pos):
+            return super()._parse_scalar()
+        if self._pos < self._end_of_last_block and (block := self._consume(_TEXT_BLOCK)):
             return block[0][1:-1]
-        if not (match := self._take(_WORD)):
+        if not (match := self._consume(_WORD)):
             self._fail("lacks a value, or has curly quotation marks", 'Write key: "value".')
         word = match[0]
         if (number := _INTEGER.fullmatch(word.lower())) and number[2] in UNITS:
             return int(number[1]) * UNITS[number[2]]
-        return float(word) if _FLOAT.fullmatch(word) else self._meaning(word)
+        return float(word) if _FLOAT.fullmatch(word) else self._resolve_word(word)
 
     @cached_property
     def _end_of_last_block(self) -> int:

@@ -13,17 +13,17 @@ from natslab._util.text import available_hint
 from natslab.errors import LabError
 from natslab.servers.config import endpoints, tenancy
 from natslab.servers.config import server as server_config
-from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
-from natslab.servers.config.server import OWN, Account, Config, Logins, Target
+from natslab.servers.config.links import RANDOM_PORT, Cluster, Gateway, LeafListener, LeafRemote
+from natslab.servers.config.server import BUILTIN_ACCOUNTS, Account, Config, Passwords, Target
 from natslab.servers.config.trust import Trust
 
-WireType: TypeAlias = Literal["route", "gateway", "leafnode"]
-Ports: TypeAlias = Callable[[WireType, str, str], int]
+LinkType: TypeAlias = Literal["route", "gateway", "leafnode"]
+PortLookup: TypeAlias = Callable[[LinkType, str, str], int]
 
-CLUSTER = "C1"  # the name of a lab's only cluster
-MOST = 9  # per lab
+DEFAULT_CLUSTER = "C1"  # the name of a lab's only cluster
+MAX_SERVERS = 9  # per lab
 AuthMode: TypeAlias = Literal["users", "nkeys", "jwt", "callout"]  # besides plain passwords
-AUTH: tuple[str, ...] = get_args(AuthMode)
+AUTH_MODES: tuple[str, ...] = get_args(AuthMode)
 Mappings: TypeAlias = Mapping[str, str | Sequence[Target]]
 
 
@@ -46,12 +46,12 @@ class LabOptions(TypedDict, total=False):
 
 
 @dataclass(frozen=True)
-class Wire:
+class LinkSpec:
     """A pair of servers to connect: in the lab's order, or a leafnode (`a`) and its hub (`b`)."""
 
     a: str
     b: str
-    type: WireType = "route"
+    type: LinkType = "route"
 
 
 @dataclass(frozen=True)
@@ -85,15 +85,15 @@ class Topology:
     def __post_init__(self) -> None:
         """Turn on implied options (`tls`, `websocket`). Raises LabError for invalid or conflicting ones."""
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
-        object.__setattr__(self, "origins", endpoints.origins(self.origins))
+        object.__setattr__(self, "origins", endpoints.validate_origins(self.origins))
         object.__setattr__(self, "websocket", self.websocket or bool(self.origins))
         if self.mqtt and self.auth in ("nkeys", "jwt"):
             raise LabError(
                 f"An MQTT client cannot sign a nonce, as the users of --auth {self.auth} do.",
                 "Leave out --auth, or take users or callout.",
             )
-        if self.auth is not None and self.auth not in AUTH:
-            raise LabError(f"A lab has no authentication called {self.auth!r}.", available_hint(AUTH))
+        if self.auth is not None and self.auth not in AUTH_MODES:
+            raise LabError(f"A lab has no authentication called {self.auth!r}.", available_hint(AUTH_MODES))
         if self.auth in ("jwt", "callout") and self.hubs:
             mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(
@@ -102,24 +102,26 @@ class Topology:
             )
 
     @property
-    def pairs(self) -> tuple[Wire, ...]:
+    def pairs(self) -> tuple[LinkSpec, ...]:
         """All directly connected pairs of servers: routes, then gateways, then leafnode connections."""
-        routes = [Wire(a, b) for names in self.clusters.values() for a, b in itertools.combinations(names, 2)]
+        routes = [
+            LinkSpec(a, b) for names in self.clusters.values() for a, b in itertools.combinations(names, 2)
+        ]
         gateways = [
-            Wire(a, b, "gateway")
+            LinkSpec(a, b, "gateway")
             for first, second in itertools.combinations(self.clusters.values(), 2)
             for a, b in itertools.product(first, second)
         ]
-        leafs = [Wire(leaf, hub, "leafnode") for leaf, hubs in self.hubs.items() for hub in hubs]
+        leafs = [LinkSpec(leaf, hub, "leafnode") for leaf, hubs in self.hubs.items() for hub in hubs]
         return (*routes, *gateways, *leafs)
 
     @property
-    def links(self) -> tuple[Wire, ...]:
+    def links(self) -> tuple[LinkSpec, ...]:
         """The pairs that are connected through the proxy: all of them, or none if `wires` is off."""
         return self.pairs if self.wires else ()
 
     @property
-    def home(self) -> tuple[str, ...]:
+    def default_servers(self) -> tuple[str, ...]:
         """The names of the servers that clients use by default: the first cluster, and no leafnodes."""
         first = next(iter(self.clusters.values()), self.names)
         return tuple(name for name in first if name not in self.hubs)
@@ -132,10 +134,10 @@ class Topology:
         """Return a server's JetStream domain: its cluster's name or its own; "" without leafnodes."""
         return (self.cluster_of(name) or name) if self.hubs and name in self.names else ""
 
-    def types_of(self, name: str) -> tuple[WireType, ...]:
+    def listener_types(self, name: str) -> tuple[LinkType, ...]:
         """Return the link types (route, gateway, leafnode) for which a server listens."""
         cluster = self.cluster_of(name)
-        types: list[WireType] = []
+        types: list[LinkType] = []
         if cluster:
             types.append("route")
         if cluster and len(self.clusters) > 1:
@@ -148,7 +150,7 @@ class Topology:
         """Return a copy with another server: in `cluster`, or if that is "" as a leafnode of the hub."""
         names = (*self.names, name)
         if not cluster:
-            return dataclasses.replace(self, names=names, hubs={**self.hubs, name: self.home})
+            return dataclasses.replace(self, names=names, hubs={**self.hubs, name: self.default_servers})
         clusters = {
             group: (*members, name) if group == cluster else members
             for group, members in self.clusters.items()
@@ -159,7 +161,7 @@ class Topology:
         }
         return dataclasses.replace(self, names=names, clusters=clusters, hubs=hubs)
 
-    def without(self, name: str) -> Topology:
+    def without_server(self, name: str) -> Topology:
         """Return a copy without the named server."""
         clusters = {
             group: tuple(member for member in members if member != name)
@@ -175,10 +177,10 @@ class Topology:
 
     def configs(
         self,
-        passwords: Logins,
+        passwords: Passwords,
         folder: Path,
         store: Path | None,
-        dial: Ports | None = None,
+        dial: PortLookup | None = None,
         trust: Trust | None = None,
         accounts: tuple[Account, ...] = (),
     ) -> dict[str, Config]:
@@ -186,43 +188,45 @@ class Topology:
 
         `dial(type, a, b)` returns the port at which `a` reaches `b`; without `wires`, `b`'s own listener.
         """
-        dial = dial or _nowhere
+        dial = dial or _no_dial_port
         accounts = accounts or server_config.lab_accounts(passwords, self.mappings)
-        added = tuple(account.name for account in accounts if account.name not in OWN)
-        at_hub, at_edge = tenancy.at_hub(accounts, passwords.peer), tenancy.at_edge(accounts)
+        added = tuple(account.name for account in accounts if account.name not in BUILTIN_ACCOUNTS)
+        at_hub, at_edge = tenancy.for_hub(accounts, passwords.peer), tenancy.for_leafnode(accounts)
         configs = {}
         for name in self.names:
-            types = self.types_of(name)
-            ports = {type: RANDOM if self.wires else dial(type, name, name) for type in types}
+            types = self.listener_types(name)
+            ports = {type: RANDOM_PORT if self.wires else dial(type, name, name) for type in types}
             hubs = tuple(dial("leafnode", name, hub) for hub in self.hubs.get(name, ()))
             configs[name] = Config(
                 name=name,
                 accounts=at_hub if "leafnode" in types else at_edge if hubs else accounts,
                 store=(store / name) if store else (folder / name / "store"),
                 log=folder / name / "log",
-                port=self.port if self.port is not None and name == self.names[0] else RANDOM,
-                http=RANDOM if self.http else None,
+                port=self.port if self.port is not None and name == self.names[0] else RANDOM_PORT,
+                http=RANDOM_PORT if self.http else None,
                 max_payload=self.max_payload,
-                cluster=self._cluster(name, passwords, dial, ports["route"]) if "route" in ports else None,
-                gateway=self._gateway(name, passwords, dial, ports["gateway"])
+                cluster=self._make_cluster(name, passwords, dial, ports["route"])
+                if "route" in ports
+                else None,
+                gateway=self._make_gateway(name, passwords, dial, ports["gateway"])
                 if "gateway" in ports
                 else None,
-                leafs=Leafs(ports["leafnode"], advertised=bool(self.version))
+                leafs=LeafListener(ports["leafnode"], advertised=bool(self.version))
                 if "leafnode" in ports
                 else None,
-                remote=Remote(hubs, passwords.peer, added) if hubs else None,
+                remote=LeafRemote(hubs, passwords.peer, added) if hubs else None,
                 domain=self.domain_of(name),
                 trust=trust,
             )
         return configs
 
-    def _cluster(self, name: str, passwords: Logins, dial: Ports, port: int) -> Cluster:
+    def _make_cluster(self, name: str, passwords: Passwords, dial: PortLookup, port: int) -> Cluster:
         """Return a server's Cluster settings, listening on `port` and with a route to each peer."""
         cluster = self.cluster_of(name)
         routes = tuple(dial("route", name, peer) for peer in self.clusters[cluster] if peer != name)
         return Cluster(cluster, passwords.peer, routes, port, hidden=self.wires)
 
-    def _gateway(self, name: str, passwords: Logins, dial: Ports, port: int) -> Gateway:
+    def _make_gateway(self, name: str, passwords: Passwords, dial: PortLookup, port: int) -> Gateway:
         """Return a server's Gateway settings: its own `port`, and the ports of all other clusters."""
         local = self.cluster_of(name)
         remotes = {
@@ -233,28 +237,30 @@ class Topology:
         return Gateway(passwords.peer, remotes, port, hidden=self.wires)
 
 
-def _nowhere(type: WireType, a: str, b: str) -> int:
+def _no_dial_port(type: LinkType, a: str, b: str) -> int:
     """Always raise LabError: the default `dial`, for topologies without links."""
     raise LabError(f"Nobody said where {a} finds {b}.", "Give the ports.")
 
 
 def single(**options: object) -> Topology:
     """Return the topology of one server, n1. `options` are those of LabOptions."""
-    return _made(("n1",), options)
+    return _make_topology(("n1",), options)
 
 
-def cluster(servers: int = 3, *, name: str = CLUSTER, wires: bool = True, **options: object) -> Topology:
+def cluster(
+    servers: int = 3, *, name: str = DEFAULT_CLUSTER, wires: bool = True, **options: object
+) -> Topology:
     """Return the topology of one cluster of `servers` servers: n1, n2, ... Raises LabError unless 1 to 9.
 
     A cluster of one has no JetStream until a second server joins.
     """
-    if not 1 <= servers <= MOST:
+    if not 1 <= servers <= MAX_SERVERS:
         raise LabError(
             f"A cluster of {servers} servers is not possible here.",
-            f"Choose 1 to {MOST}; 3 is usual, and 5 where two may fail at once.",
+            f"Choose 1 to {MAX_SERVERS}; 3 is usual, and 5 where two may fail at once.",
         )
     names = tuple(f"n{i}" for i in range(1, servers + 1))
-    return _made(names, options, clusters={name: names}, wires=wires)
+    return _make_topology(names, options, clusters={name: names}, wires=wires)
 
 
 def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **options: object) -> Topology:
@@ -268,13 +274,14 @@ def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **options: obj
         _check_name(name, "cluster")
         if size < 1:
             raise LabError(f"A cluster of {size} servers is none.", f"Give {name} 1 or 3.")
-    if sum(sizes.values()) > MOST:
+    if sum(sizes.values()) > MAX_SERVERS:
         raise LabError(
-            f"{sum(sizes.values())} servers are more than this lab holds.", f"Choose {MOST} or fewer in all."
+            f"{sum(sizes.values())} servers are more than this lab holds.",
+            f"Choose {MAX_SERVERS} or fewer in all.",
         )
     clusters = {name: tuple(f"{name}-n{i}" for i in range(1, size + 1)) for name, size in sizes.items()}
     names = tuple(itertools.chain.from_iterable(clusters.values()))
-    return _made(names, options, clusters=clusters, wires=wires)
+    return _make_topology(names, options, clusters=clusters, wires=wires)
 
 
 def leafnodes(
@@ -298,10 +305,12 @@ def leafnodes(
     if len({*names, *hubs}) < len({*hubs, hub}) + len(edges):
         raise LabError("Two servers cannot have one name.", "Give each its own: hub edge1 edge2")
     names = (*hubs, *edges)
-    if len(names) > MOST:
-        raise LabError(f"{len(names)} servers are more than this lab holds.", f"Choose {MOST} or fewer.")
+    if len(names) > MAX_SERVERS:
+        raise LabError(
+            f"{len(names)} servers are more than this lab holds.", f"Choose {MAX_SERVERS} or fewer."
+        )
     clusters = {hub: hubs} if servers > 1 else {}
-    return _made(names, options, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
+    return _make_topology(names, options, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
 
 
 def _check_name(name: str, kind: str) -> None:
@@ -313,7 +322,7 @@ def _check_name(name: str, kind: str) -> None:
         )
 
 
-def _made(names: Iterable[str], options: Mapping[str, object], **fields: object) -> Topology:
+def _make_topology(names: Iterable[str], options: Mapping[str, object], **fields: object) -> Topology:
     """Return a Topology from server names, LabOptions `options` and further Topology `fields`.
 
     Converts `store` to a Path, and each mapping (a subject or weighted targets) to a tuple of Targets.

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from natslab.servers.config.quoting import key, quote
+from natslab.servers.config.quoting import quote, quote_key
 
 
 @dataclass(frozen=True)
@@ -17,7 +17,7 @@ class Trust:
     system: str
     accounts: Mapping[str, str]
 
-    def lines(self, folder: Path, interval: str) -> list[str]:
+    def to_lines(self, folder: Path, interval: str) -> list[str]:
         """Return configuration lines with a full resolver in `folder` that syncs every `interval`.
 
         That resolver needs a system account; without one, the server knows only the preloaded accounts.
@@ -28,6 +28,6 @@ class Trust:
             f"operator: {quote(self.operator)}",
             *(full if self.system else ["resolver: MEMORY"]),
             "resolver_preload {",
-            *(f"  {key(public)}: {quote(token)}" for public, token in self.accounts.items()),
+            *(f"  {quote_key(public)}: {quote(token)}" for public, token in self.accounts.items()),
             "}",
         ]

@@ -27,17 +27,17 @@ _TOUCH_FILES = ("tls", "resolver", "resolver_tls", "operator", "ocsp_cache")
 
 
 @dataclass
-class Verdict:
+class CheckResult:
     """The errors and warnings of `nats-server -t`, each beginning with `line N: ` where it names one."""
 
     errors: list[str] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
 
 
-def check_file(program: Path, path: Path) -> Verdict:
+def check_file(program: Path, path: Path) -> CheckResult:
     """Run `nats-server -t` on a file and return its errors and warnings. Blocks for about 10 ms."""
     process = subprocess.run([program, "-t", "-c", path], capture_output=True, text=True, errors="replace")
-    result = Verdict()
+    result = CheckResult()
     if process.returncode:
         output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", process.stderr)
         for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
@@ -45,7 +45,7 @@ def check_file(program: Path, path: Path) -> Verdict:
     return result
 
 
-def check_settings(program: Path, settings: Settings) -> Verdict:
+def check_settings(program: Path, settings: Settings) -> CheckResult:
     """Return the `nats-server -t` result for canonical settings, without touching the files they name.
 
     The settings may be meant for another machine.
@@ -56,7 +56,7 @@ def check_settings(program: Path, settings: Settings) -> Verdict:
         write_atomic(path, text)
         result = check_file(program, path)
     lines = text.split("\n")
-    return Verdict([_with_key(error, lines) for error in result.errors], result.warnings)
+    return CheckResult([_with_key(error, lines) for error in result.errors], result.warnings)
 
 
 def is_warning(line: str) -> bool:

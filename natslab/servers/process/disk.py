@@ -9,7 +9,7 @@ from pathlib import Path
 from natslab._util.files import write_atomic
 from natslab.errors import ServerError
 
-_WHY = {
+_EXPLANATIONS = {
     errno.ENOSPC: ("the disk is full", "Free some space there, or give a folder on another disk."),
     errno.EDQUOT: ("your quota is used up", "Free some space there, or give a folder on another disk."),
     errno.EROFS: ("that disk is read-only", "Give a folder on a disk that can be written."),
@@ -22,9 +22,9 @@ _WHY = {
 }
 
 
-def refused(path: str | Path, code: int) -> ServerError:
+def write_error(path: str | Path, code: int) -> ServerError:
     """Return the ServerError for a write to `path` that failed with the errno `code`."""
-    reason, hint = _WHY.get(code, (os.strerror(code).lower(), "Give another folder."))
+    reason, hint = _EXPLANATIONS.get(code, (os.strerror(code).lower(), "Give another folder."))
     return ServerError(f"{path} cannot be written: {reason}.", hint)
 
 
@@ -36,7 +36,7 @@ def write(path: Path, text: str | bytes) -> None:
     try:
         write_atomic(path, text, 0o600)
     except OSError as e:
-        raise refused(path, e.errno or errno.EIO) from None
+        raise write_error(path, e.errno or errno.EIO) from None
 
 
 def read(path: Path) -> str:
@@ -47,9 +47,9 @@ def read(path: Path) -> str:
         raise ServerError(f"{path} cannot be read: {os.strerror(e.errno or errno.EIO).lower()}.") from None
 
 
-def folder(path: Path) -> None:
+def make_folder(path: Path) -> None:
     """Create a folder for its owner only, with its parents, unless it exists. Raises ServerError."""
     try:
         path.mkdir(0o700, parents=True, exist_ok=True)
     except OSError as e:
-        raise refused(path, e.errno or errno.EIO) from None
+        raise write_error(path, e.errno or errno.EIO) from None

@@ -21,12 +21,12 @@ from natslab._util import redaction
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
-from natslab.servers.config.keys import canonical
-from natslab.servers.config.links import RANDOM
-from natslab.servers.config.overlay import applied
+from natslab.servers.config.keys import canonicalize
+from natslab.servers.config.links import RANDOM_PORT
+from natslab.servers.config.overlay import apply_overlay
 from natslab.servers.config.server import Config
 from natslab.servers.config.syntax import Settings
-from natslab.servers.config.topology import WireType
+from natslab.servers.config.topology import LinkType
 from natslab.servers.process import config_check, disk
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.supervisor import Supervisor
@@ -34,20 +34,20 @@ from natslab.servers.process.uninterrupted import uninterrupted
 
 State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "removed"]
 
-_START = 30.0  # seconds; measured 0.02, and 0.2 with 100 streams of 10 consumers
-_STOP = 2.0  # seconds; a graceful stop takes up to 10 ms per consumer, and SIGKILL lost nothing acked
-_LAME_DUCK = 45.0  # seconds; the lab's lame_duck_duration is 30
-_DEAD = 5.0  # seconds for a signal to take effect
-TAKEN = "another process uses port"  # part of the error of a server that cannot bind its port
-_POLL = 0.001  # seconds
+_START_TIMEOUT = 30.0  # seconds; measured 0.02, and 0.2 with 100 streams of 10 consumers
+_STOP_TIMEOUT = 2.0  # seconds; a graceful stop takes up to 10 ms per consumer, and SIGKILL lost nothing acked
+_LAME_DUCK_TIMEOUT = 45.0  # seconds; the lab's lame_duck_duration is 30
+_SIGNAL_TIMEOUT = 5.0  # seconds for a signal to take effect
+PORT_IN_USE = "another process uses port"  # part of the error of a server that cannot bind its port
+_POLL_INTERVAL = 0.001  # seconds
 
 # nats-server's log levels by their tags, from least to most severe.
 _LEVELS = {"TRC": "trace", "DBG": "debug", "INF": "info", "WRN": "warn", "ERR": "error", "FTL": "fatal"}
-_LINE = re.compile(r"\[\d+\] (\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[([A-Z]{3})\] (.*)")
+_LOG_LINE = re.compile(r"\[\d+\] (\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[([A-Z]{3})\] (.*)")
 
 _BANNER = re.compile(r"\[INF\]   (Version|ID): +(\S+)")
 # Unlike the others, these ports are not in the ports file.
-_LISTENS = re.compile(r"\[INF\] Listening for (gateway|leafnode)s? connections on \S+:(\d+)")
+_PEER_LISTENER = re.compile(r"\[INF\] Listening for (gateway|leafnode)s? connections on \S+:(\d+)")
 
 
 class Refused(ServerError):
@@ -59,7 +59,7 @@ class NeedsRestart(Refused):
 
 
 @dataclass(frozen=True)
-class Change:
+class StateChange:
     """A server's change of state. `at` is a time.time() value; `why` is a short reason or ""."""
 
     name: str
@@ -92,7 +92,7 @@ class Server:
         supervisor: Supervisor,
         store: Path | None,
         request: Callable[[str, bytes], Awaitable[dict[str, Any]]],
-        on_change: Callable[[Change], None],
+        on_change: Callable[[StateChange], None],
     ) -> None:
         self.config = config
         self.overlay: Settings = {}  # the user's settings, merged over `config`
@@ -101,20 +101,20 @@ class Server:
         self.id = ""  # new at every start
         self.pid = 0  # 0 when there is no process
         self.http: int | None = None  # the monitoring port, if one is open
-        self.inner: dict[WireType, int] = {}  # its ports for other servers; new at every start
+        self.inner: dict[LinkType, int] = {}  # its ports for other servers; new at every start
         self.folder = config.log.parent
         self.program = binary
         self._supervisor = supervisor
         self._store = store
         self._request = request
-        self._changed = on_change
+        self._on_change = on_change
         self._text: str | None = None  # a configuration given as text, instead of `config`
         self._masks: dict[str, str] = {}  # password -> its stable placeholder in `conf()`
-        self._busy = asyncio.Lock()
-        self._news = asyncio.Event()
-        self._ending = ""  # the reason to report when we stop it
-        self._awake: State = "up"  # the state to return to after a thaw
-        self._log_from = 0
+        self._lock = asyncio.Lock()
+        self._state_changed = asyncio.Event()
+        self._stop_reason = ""  # the reason to report when we stop it
+        self._thawed_state: State = "up"  # the state to return to after a thaw
+        self._log_offset = 0
 
     @property
     def name(self) -> str:
@@ -133,8 +133,8 @@ class Server:
 
     async def start(self) -> None:
         """Start the server and wait until it accepts clients (about 20 ms). Raises ServerError."""
-        async with self._busy:
-            self._refuse(
+        async with self._lock:
+            self._reject_states(
                 "starting",
                 "up",
                 "frozen",
@@ -145,14 +145,14 @@ class Server:
 
     async def stop(self) -> None:
         """Stop the server with SIGTERM, or with SIGKILL after 2 s. Raises ServerError if it is down."""
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
             await self._stop("stopped")
 
     async def kill(self) -> None:
         """Kill the server with SIGKILL, like a crash, and wait for it. Raises ServerError if it is down."""
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
             await self._kill("killed")
 
     async def restart(self) -> None:
@@ -160,7 +160,7 @@ class Server:
 
         An interrupt does not leave it stopped. Raises ServerError.
         """
-        async with self._busy:
+        async with self._lock:
             await uninterrupted(self._restart())
 
     async def freeze(self) -> None:
@@ -168,19 +168,21 @@ class Server:
 
         Raises ServerError if it is down or frozen already.
         """
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
-            self._refuse("frozen", hint=f"`%natslab thaw {self.name}` lets it go on.")
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
+            self._reject_states("frozen", hint=f"`%natslab thaw {self.name}` lets it go on.")
             await self._signal(signal.SIGSTOP)
-            await self._until("frozen", "down", within=_DEAD)
+            await self._wait_for_state("frozen", "down", timeout=_SIGNAL_TIMEOUT)
 
     async def thaw(self) -> None:
         """Resume a frozen server with SIGCONT. Raises ServerError if it is not frozen."""
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
-            self._refuse("up", "lame duck", "starting", hint=f"`%natslab freeze {self.name}` freezes it.")
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
+            self._reject_states(
+                "up", "lame duck", "starting", hint=f"`%natslab freeze {self.name}` freezes it."
+            )
             await self._signal(signal.SIGCONT)
-            await self._until("up", "lame duck", "down", within=_DEAD)
+            await self._wait_for_state("up", "lame duck", "down", timeout=_SIGNAL_TIMEOUT)
 
     async def lame_duck(self) -> None:
         """Enter lame duck mode (SIGUSR2): the server notifies its clients, closes them gradually and exits.
@@ -188,14 +190,16 @@ class Server:
         Returns at once. The server starts closing clients after 1 s and exits some seconds later (measured: 4
         to 11 with 6 clients). Raises ServerError if it is not up.
         """
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
-            self._refuse("frozen", "lame duck", "starting", hint="Only a server that is up can say goodbye.")
-            self._ending = "lame duck"
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
+            self._reject_states(
+                "frozen", "lame duck", "starting", hint="Only a server that is up can say goodbye."
+            )
+            self._stop_reason = "lame duck"
             await self._signal(signal.SIGUSR2)
-            self._set("lame duck")
+            self._set_state("lame duck")
 
-    async def replace(self, program: Path) -> None:
+    async def replace_binary(self, program: Path) -> None:
         """Stop through lame duck mode, and start the binary `program` with the same port and store.
 
         Raises ServerError if that does not start; the old binary then runs. After an interrupt, one of the
@@ -206,7 +210,7 @@ class Server:
             if self.state == "up":
                 await uninterrupted(self.lame_duck())
             with contextlib.suppress(ServerError):  # then the restart stops it
-                await self._until("down", within=_LAME_DUCK)
+                await self._wait_for_state("down", timeout=_LAME_DUCK_TIMEOUT)
         except asyncio.CancelledError:
             if self.state != "up":  # lame duck mode cannot be cancelled
                 await uninterrupted(self.restart())
@@ -230,41 +234,43 @@ class Server:
         may contain the placeholders of `conf()` for passwords. If the server refuses, nothing is changed and
         ServerError is raised with its reason.
         """
-        async with self._busy:
-            self._refuse("down", hint=self._start_hint)
-            self._refuse("frozen", "lame duck", "starting", hint="Only a server that is up can reload.")
+        async with self._lock:
+            self._reject_states("down", hint=self._start_hint)
+            self._reject_states(
+                "frozen", "lame duck", "starting", hint="Only a server that is up can reload."
+            )
             # Once it has begun, an interrupt must not leave file and server inconsistent.
             await uninterrupted(self._reload(new, overlay))
 
     @property
-    def own_text(self) -> bool:
+    def has_custom_text(self) -> bool:
         """Whether the server runs a configuration that was given as text instead of a Config."""
         return self._text is not None
 
-    def removed(self) -> None:
+    def mark_removed(self) -> None:
         """Set the state to "removed", because the server has left its lab permanently."""
-        self._set("removed", "taken out of the lab")
+        self._set_state("removed", "taken out of the lab")
 
-    async def started(self) -> None:
+    async def wait_started(self) -> None:
         """Wait until the server's state is no longer "starting"."""
         while self.state == "starting":
-            self._news.clear()
-            await self._news.wait()
+            self._state_changed.clear()
+            await self._state_changed.wait()
 
     # configuration and log
 
     def conf(self) -> str:
         """Return the server's configuration text, with placeholders for passwords."""
-        return conf.mask(self._running(), self._masks)[0]
+        return conf.mask_passwords(self._effective_text(), self._masks)[0]
 
     @property
     def settings(self) -> Settings:
         """The server's configuration as plain values, including its overlay and passwords."""
-        return self.settings_under(self.overlay)
+        return self.settings_with(self.overlay)
 
-    def settings_under(self, overlay: Settings) -> Settings:
+    def settings_with(self, overlay: Settings) -> Settings:
         """Return the settings that the server would have with this overlay instead of its current one."""
-        return self._merged(self._base(), overlay)
+        return self._merge_overlay(self._base_text(), overlay)
 
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None
@@ -277,7 +283,7 @@ class Server:
         level: only this level (trace, debug, info, warn, error, fatal, or TRC etc.) and more severe ones.
         grep: only entries that contain this text, ignoring case.
         """
-        min_level = _level(level) if level else 0
+        min_level = _level_index(level) if level else 0
         levels = list(_LEVELS.values())
         needle = grep.casefold() if grep else ""
         return [
@@ -295,7 +301,7 @@ class Server:
     def logged_problems(self, offset: int) -> list[str]:
         """Return the warnings and errors in its log after `offset` bytes."""
         lines = parse_log(redaction.redact(self._read_log(offset)))
-        return [self._plain(line.text) for line in lines if line.level in ("warn", "error")]
+        return [self._strip_paths(line.text) for line in lines if line.level in ("warn", "error")]
 
     async def config_warnings(self) -> list[str]:
         """Return the warnings of `nats-server -t` about its configuration; a reload does not report them."""
@@ -312,29 +318,29 @@ class Server:
     def _conf_path(self) -> Path:
         return self.folder / "nats-server.conf"
 
-    def _base(self) -> str:
+    def _base_text(self) -> str:
         """Return the configuration text without the overlay."""
         return self._text if self._text is not None else self.config.text()
 
-    def _merged(self, base: str, overlay: Settings) -> Settings:
+    def _merge_overlay(self, base: str, overlay: Settings) -> Settings:
         """Parse the configuration text `base`, and return its settings with `overlay` applied."""
-        return applied(canonical(syntax.parse(base, self.folder)), overlay)
+        return apply_overlay(canonicalize(syntax.parse(base, self.folder)), overlay)
 
-    def _running(self) -> str:
+    def _effective_text(self) -> str:
         """Return the configuration text with the overlay applied, including passwords."""
-        return syntax.dumps(self.settings) if self.overlay else self._base()
+        return syntax.dumps(self.settings) if self.overlay else self._base_text()
 
-    def _refuse(self, *states: State, hint: str) -> None:
+    def _reject_states(self, *states: State, hint: str) -> None:
         """Raise ServerError with `hint` if the server is in one of these states."""
         if self.state in states:
-            raise ServerError(f"Server {self.name} is {_SAID[self.state]}.", hint)
+            raise ServerError(f"Server {self.name} is {_STATE_PHRASES[self.state]}.", hint)
 
     async def _validate(self, program: Path) -> None:
         """Check the configuration file with `program -t`. Raises Refused if it has errors."""
         result = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
         if result.errors:
             raise Refused(
-                f"That version refuses the configuration of {self.name}: {self._plain(result.errors[0])}.",
+                f"That version refuses the configuration of {self.name}: {self._strip_paths(result.errors[0])}.",
                 f"Take that setting out first; `%natslab conf {self.name}` shows it.",
             )
 
@@ -346,18 +352,18 @@ class Server:
 
     async def _start(self) -> None:
         """Pick free ports where needed and launch the server; if one is taken, let the system pick."""
-        if self.config.http == RANDOM and self.http is not None:
+        if self.config.http == RANDOM_PORT and self.http is not None:
             # Kept over restarts.
             self.config = dataclasses.replace(self.config, http=self.http)
         requested = self.config
         if self._text is None:
-            port = free_port() if requested.port == RANDOM else requested.port
-            http = free_port() if requested.http == RANDOM else requested.http
+            port = free_port() if requested.port == RANDOM_PORT else requested.port
+            http = free_port() if requested.http == RANDOM_PORT else requested.http
             self.config = dataclasses.replace(requested, port=port, http=http)
         try:
             await self._launch()
         except ServerError as e:
-            if self.config == requested or TAKEN not in e.what:
+            if self.config == requested or PORT_IN_USE not in e.what:
                 raise
             self.config = requested  # another process took the port: let the system pick
             await self._launch()
@@ -367,78 +373,80 @@ class Server:
 
         On failure or cancellation the process is killed.
         """
-        disk.folder(self.folder)
-        disk.folder(self.config.store)
-        disk.write(self._conf_path, self._running())
+        disk.make_folder(self.folder)
+        disk.make_folder(self.config.store)
+        disk.write(self._conf_path, self._effective_text())
         for old in self.folder.glob("*.ports"):  # left behind by SIGKILL
             old.unlink(missing_ok=True)
-        self._log_from = self.log_size()
-        self._ending = ""
-        self._awake = "up"
+        self._log_offset = self.log_size()
+        self._stop_reason = ""
+        self._thawed_state = "up"
         self.id = ""
         self.inner = {}
         output = self.folder / "output"
         argv = [str(self.program), "-c", str(self._conf_path), "--ports_file_dir", str(self.folder)]
-        self._set("starting")
+        self._set_state("starting")
         try:
-            starting = asyncio.ensure_future(self._supervisor.start(argv, output, self._store, self._heard))
+            starting = asyncio.ensure_future(
+                self._supervisor.start(argv, output, self._store, self._on_process_event)
+            )
             try:
                 self.pid = await asyncio.shield(starting)
             except asyncio.CancelledError:
                 self.pid = await starting  # takes 1 ms; the pid is needed to kill it
                 raise
-            ports = await self._ports()
+            ports = await self._wait_for_ports()
         except BaseException as e:  # also an interrupt
             if self.pid:
                 await asyncio.shield(asyncio.ensure_future(self._kill("start given up")))
             elif self.state == "starting":
-                self._set("down", e.what if isinstance(e, ServerError) else "start given up")
+                self._set_state("down", e.what if isinstance(e, ServerError) else "start given up")
             raise
-        self.config = dataclasses.replace(self.config, port=_port(ports["nats"]))
-        self.http = _port(ports["monitoring"]) if "monitoring" in ports else None
+        self.config = dataclasses.replace(self.config, port=_first_port(ports["nats"]))
+        self.http = _first_port(ports["monitoring"]) if "monitoring" in ports else None
         self._read_banner(ports)
-        self._set("up")
+        self._set_state("up")
         if self._text is None:
             # Save the port for restarts. Deferred, so that clients need not wait for the write.
-            asyncio.get_running_loop().call_soon(self._keep_port)
+            asyncio.get_running_loop().call_soon(self._save_config)
 
-    async def _ports(self) -> dict[str, list[str]]:
+    async def _wait_for_ports(self) -> dict[str, list[str]]:
         """Wait for the server's ports file, and return its URLs by listener.
 
         Raises ServerError if the server exits first or takes more than 30 s.
         """
         file = self.folder / f"nats-server_{self.pid}.ports"
-        deadline = time.monotonic() + _START
+        deadline = time.monotonic() + _START_TIMEOUT
         while self.state != "down":
             with contextlib.suppress(OSError, ValueError):  # missing or incomplete
                 ports: dict[str, list[str]] = json.loads(file.read_bytes())
                 return ports
             if time.monotonic() > deadline:
                 raise ServerError(
-                    f"Server {self.name} did not start within {_START:.0f} s.",
+                    f"Server {self.name} did not start within {_START_TIMEOUT:.0f} s.",
                     f"`%natslab log {self.name}` shows how far it came.",
                 )
-            await asyncio.sleep(_POLL)
-        raise self._failure()
+            await asyncio.sleep(_POLL_INTERVAL)
+        raise self._startup_error()
 
-    def _keep_port(self) -> None:
+    def _save_config(self) -> None:
         """Rewrite the configuration file, which now has the actual port; ignore write errors."""
         with contextlib.suppress(ServerError):  # a full disk; the next start writes it again
-            disk.write(self._conf_path, self._running())
+            disk.write(self._conf_path, self._effective_text())
 
-    def _failure(self) -> ServerError:
+    def _startup_error(self) -> ServerError:
         """Return the error that explains, from its log or output, why the server exited during startup."""
-        fatal = [line.text for line in parse_log(self._read_log(self._log_from)) if line.level == "fatal"]
+        fatal = [line.text for line in parse_log(self._read_log(self._log_offset)) if line.level == "fatal"]
         reason = fatal[-1] if fatal else ""
         if not reason:
             with contextlib.suppress(OSError):
                 text = (self.folder / "output").read_text(errors="replace").strip()
                 reason = text.splitlines()[-1] if text else ""
-        reason = self._plain(reason.removeprefix("nats-server: "))
+        reason = self._strip_paths(reason.removeprefix("nats-server: "))
         if "address already in use" in reason:
             port = re.search(r":(\d+)", reason)
             return ServerError(
-                f"Server {self.name} cannot start: {TAKEN} {port[1] if port else self.port}.",
+                f"Server {self.name} cannot start: {PORT_IN_USE} {port[1] if port else self.port}.",
                 "End that process, or let the system pick a port: give none.",
             )
         if "no space left on device" in reason:
@@ -451,19 +459,19 @@ class Server:
             f"`%natslab conf {self.name}` shows its configuration, `%natslab log {self.name}` its log.",
         )
 
-    def _plain(self, message: str) -> str:
+    def _strip_paths(self, message: str) -> str:
         """Return a server message without lab paths and its final period; FILE:N becomes "line N"."""
         message = re.sub(re.escape(str(self._conf_path)) + r":(\d+)(?::\d+)?", r"line \1", message)
         return message.replace(f"{self.folder}/", "").strip().rstrip(".")
 
     def _read_banner(self, ports: dict[str, list[str]]) -> None:
         """Set `version`, `id` and the ports in `inner` from the startup log, which needs no connection."""
-        log = self._read_log(self._log_from)
+        log = self._read_log(self._log_offset)
         banner = dict(_BANNER.findall(log))
         self.version, self.id = banner.get("Version", ""), banner.get("ID", "")
-        self.inner = {type: int(port) for type, port in _LISTENS.findall(log)}
+        self.inner = {type: int(port) for type, port in _PEER_LISTENER.findall(log)}
         if "cluster" in ports:
-            self.inner["route"] = _port(ports["cluster"])
+            self.inner["route"] = _first_port(ports["cluster"])
 
     def _read_log(self, start: int = 0) -> str:
         """Return the log file's text from byte offset `start`; "" if the file does not exist."""
@@ -476,82 +484,85 @@ class Server:
 
     async def _stop(self, reason: str) -> None:
         """Send SIGTERM and wait for the exit, or kill after 2 s. `reason` goes into the StateChange."""
-        self._ending = reason
+        self._stop_reason = reason
         with contextlib.suppress(ServerError):
             await self._signal(signal.SIGTERM)
             if self.state == "frozen":
                 await self._signal(signal.SIGCONT)
-            await self._until("down", within=_STOP)
+            await self._wait_for_state("down", timeout=_STOP_TIMEOUT)
             return
         await self._kill(reason)
 
     async def _kill(self, reason: str) -> None:
         """Send SIGKILL and wait for the exit. `reason` goes into the StateChange."""
-        self._ending = reason
+        self._stop_reason = reason
         await self._signal(signal.SIGKILL)
-        await self._until("down", within=_DEAD)
+        await self._wait_for_state("down", timeout=_SIGNAL_TIMEOUT)
 
     async def _signal(self, number: signal.Signals) -> None:
         """Send a signal to the server's process, if it has one."""
         if self.pid:
             await self._supervisor.signal(self.pid, number)
 
-    async def _until(self, *states: State, within: float) -> None:
+    async def _wait_for_state(self, *states: State, timeout: float) -> None:
         """Wait until the server is in one of these states. Raises ServerError after `timeout` seconds."""
         try:
-            async with asyncio.timeout(within):
+            async with asyncio.timeout(timeout):
                 while self.state not in states:
-                    self._news.clear()
-                    await self._news.wait()
+                    self._state_changed.clear()
+                    await self._state_changed.wait()
         except TimeoutError:
             raise ServerError(
-                f"Server {self.name} is still {_SAID[self.state]} after {within:.0f} s.",
+                f"Server {self.name} is still {_STATE_PHRASES[self.state]} after {timeout:.0f} s.",
                 f"`%natslab kill {self.name}` ends it at once.",
             ) from None
 
-    def _heard(self, event: str, code: int) -> None:
+    def _on_process_event(self, event: str, code: int) -> None:
         """Update the state for a supervisor event: "stopped", "continued", "exited" or "lost"."""
         if event == "stopped":
             if self.state != "frozen":
-                self._awake = self.state
-                self._set("frozen")
+                self._thawed_state = self.state
+                self._set_state("frozen")
         elif event == "continued":
             if self.state == "frozen":
-                self._set(self._awake)
+                self._set_state(self._thawed_state)
         else:
             if event == "lost" and sys.platform != "linux":  # Linux kills it with its parent
                 with contextlib.suppress(OSError):
                     os.kill(self.pid, signal.SIGKILL)
             self.pid = 0
-            reason = "its supervisor died" if event == "lost" else self._ending or _ended(code)
-            self._set("down", reason)
+            reason = "its supervisor died" if event == "lost" else self._stop_reason or _describe_exit(code)
+            self._set_state("down", reason)
 
-    def _set(self, state: State, reason: str = "") -> None:
+    def _set_state(self, state: State, reason: str = "") -> None:
         """Set the state, wake those waiting for it, and call `on_change`."""
         self.state = state
-        self._news.set()
-        self._changed(Change(self.name, state, self.version, reason, time.time()))
+        self._state_changed.set()
+        self._on_change(StateChange(self.name, state, self.version, reason, time.time()))
 
     async def _reload(self, new: Config | str | None, overlay: Settings | None) -> None:
         """Write the new configuration file, have the server reload it, and store the new settings.
 
         On failure, restore the old file and raise.
         """
-        old = self._running()
+        old = self._effective_text()
         config, custom, new_overlay = self.config, self._text, self.overlay if overlay is None else overlay
         if new is None and overlay is None and (file := disk.read(self._conf_path)) != old:
             new = file
         if isinstance(new, Config):
-            config, custom = dataclasses.replace(new, port=self.port) if new.port == RANDOM else new, None
+            config, custom = (
+                dataclasses.replace(new, port=self.port) if new.port == RANDOM_PORT else new,
+                None,
+            )
         elif new is not None:
-            custom, new_overlay = conf.unmask(new, conf.mask(old, self._masks)[1]), {}
+            custom, new_overlay = conf.unmask_passwords(new, conf.mask_passwords(old, self._masks)[1]), {}
         text = config.text() if custom is None else custom
-        text = syntax.dumps(self._merged(text, new_overlay)) if new_overlay else text
+        text = syntax.dumps(self._merge_overlay(text, new_overlay)) if new_overlay else text
         disk.write(self._conf_path, text)
         try:
             reply = await self._request(f"$SYS.REQ.SERVER.{self.id}.RELOAD", b"")
             if error := reply.get("error"):
-                raise self._refusal(
+                raise self._reload_error(
                     str(error.get("description", error)), None if isinstance(new, str) else text
                 )
         except Exception as e:
@@ -566,24 +577,26 @@ class Server:
             raise
         self.config, self._text, self.overlay = config, custom, new_overlay
 
-    def _refusal(self, message: str, generated: str | None) -> Refused:
+    def _reload_error(self, message: str, generated: str | None) -> Refused:
         """Return the Refused or NeedsRestart error for the server's reload error `message`.
 
         `generated` is the configuration text if the user did not write it; the error then quotes the line
         instead of giving its number.
         """
         errors = (line for line in message.strip().split("\n") if not config_check.is_warning(line))
-        message = self._plain(next(errors, message))
+        message = self._strip_paths(next(errors, message))
         if "not support" in message:  # old and new values follow, as Go structs with passwords and keys
             message = message.partition(": old=")[0]
         if generated and (match := re.match(r"line (\d+): (.*)", message)):
-            line = conf.mask(generated.split("\n")[int(match[1]) - 1])[0].strip()
+            line = conf.mask_passwords(generated.split("\n")[int(match[1]) - 1])[0].strip()
             message = f"{match[2]}, in `{line[:120]}`"
         kind = NeedsRestart if "reload" in message and "not support" in message else Refused
-        return kind(f"Server {self.name} refused the new configuration: {message}.", refusals.advice(message))
+        return kind(
+            f"Server {self.name} refused the new configuration: {message}.", refusals.suggest_fix(message)
+        )
 
 
-_SAID = {
+_STATE_PHRASES = {
     "starting": "starting",
     "up": "up",
     "down": "down",
@@ -593,19 +606,19 @@ _SAID = {
 }
 
 
-def _ended(code: int) -> str:
+def _describe_exit(code: int) -> str:
     """Return a phrase for a process's exit code; a negative code is a signal number."""
     if code < 0:
         return f"ended by {signal.Signals(-code).name}"
     return f"ended by itself, code {code}"
 
 
-def _port(urls: list[str]) -> int:
+def _first_port(urls: list[str]) -> int:
     """Return the port of the first URL."""
     return int(urls[0].rpartition(":")[2])
 
 
-def _level(level: str) -> int:
+def _level_index(level: str) -> int:
     """Return a log level's severity, from 0 (trace) to 5 (fatal). Raises ServerError if it is unknown."""
     names = list(_LEVELS.values())
     stripped = level.strip()
@@ -621,7 +634,7 @@ def parse_log(text: str) -> list[LogLine]:
     """Parse a nats-server log (UTC, microseconds) into entries, joining continuation lines."""
     lines: list[LogLine] = []
     for raw in text.splitlines():
-        match = _LINE.match(raw)
+        match = _LOG_LINE.match(raw)
         if match:
             at = datetime.strptime(match[1], "%Y/%m/%d %H:%M:%S.%f").replace(tzinfo=UTC).timestamp()
             lines.append(LogLine(at, _LEVELS.get(match[2], "info"), match[3]))

@@ -24,25 +24,25 @@ from natslab.errors import LabError, ServerError
 from natslab.servers.process import disk
 
 # Imported rather than run as a script, which would be compiled each time (7 of 28 ms).
-_CHILD = """\
+_CHILD_CODE = """\
 import sys
 sys.path.append(sys.argv[1])
 import supervisor_child
 supervisor_child.main(int(sys.argv[2]))
 """
-_ANSWER = 5.0  # seconds; a reply takes 0.1 ms, or 30 ms while the child is starting
+_REPLY_TIMEOUT = 5.0  # seconds; a reply takes 0.1 ms, or 30 ms while the child is starting
 
-Heard = Callable[[str, int], None]  # event ("exited", "stopped", "continued", "lost"), exit code
+ProcessListener = Callable[[str, int], None]  # event ("exited", "stopped", "continued", "lost"), exit code
 
 
 class Supervisor:
     """A handle on one supervisor process. Except for the constructor and `close`, use natslab's loop."""
 
     def __init__(self) -> None:
-        self._owner = os.getpid()
+        self._owner_pid = os.getpid()
         self._process = subprocess.Popen(
             # -I -S: ignore the user's environment, and halve the startup time
-            [sys.executable, "-I", "-S", "-c", _CHILD, str(Path(__file__).parent), str(self._owner)],
+            [sys.executable, "-I", "-S", "-c", _CHILD_CODE, str(Path(__file__).parent), str(self._owner_pid)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
@@ -53,13 +53,13 @@ class Supervisor:
         )
         assert self._process.stdin is not None
         assert self._process.stdout is not None
-        self._to = self._process.stdin
-        self._from = self._process.stdout
+        self._stdin = self._process.stdin
+        self._stdout = self._process.stdout
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._rest = b""
-        self._no = 0
-        self._asked: dict[int, tuple[asyncio.Future[dict[str, Any]], Heard | None]] = {}
-        self._heard: dict[int, Heard] = {}
+        self._partial_line = b""
+        self._last_id = 0
+        self._pending: dict[int, tuple[asyncio.Future[dict[str, Any]], ProcessListener | None]] = {}
+        self._listeners: dict[int, ProcessListener] = {}
         self._folders: set[Path] = set()
         self.alive = True
         self._closed = False
@@ -76,7 +76,7 @@ class Supervisor:
         It is created in `within`, by default the system's temporary folder. Raises ServerError.
         """
         base = str(within or tempfile.gettempdir())
-        path = Path((await self._ask("folder", base=base, prefix=prefix))["path"])
+        path = Path((await self._request("folder", base=base, prefix=prefix))["path"])
         self._folders.add(path)
         return path
 
@@ -85,11 +85,11 @@ class Supervisor:
 
         Raises ServerError.
         """
-        return bool((await self._ask("file", path=str(path), text=text, folder=str(folder)))["made"])
+        return bool((await self._request("file", path=str(path), text=text, folder=str(folder)))["made"])
 
     async def remove_folder(self, path: Path) -> None:
         """Remove a folder that `make_folder` made. Raises ServerError."""
-        await self._ask("remove", path=str(path))
+        await self._request("remove", path=str(path))
         self._folders.discard(path)
 
     async def lock(self, store: Path) -> None:
@@ -97,7 +97,7 @@ class Supervisor:
 
         Raises LabError if another lab holds the lock, and ServerError if the folder cannot be written.
         """
-        request = asyncio.ensure_future(self._ask("lock", path=str(store)))
+        request = asyncio.ensure_future(self._request("lock", path=str(store)))
         try:
             holder = (await asyncio.shield(request))["holder"]
         except asyncio.CancelledError:
@@ -105,7 +105,7 @@ class Supervisor:
                 await self.unlock(store)
             raise
         if holder is not None:
-            owner = "this notebook" if holder == self._owner else f"process {holder or 'unknown'}"
+            owner = "this notebook" if holder == self._owner_pid else f"process {holder or 'unknown'}"
             raise LabError(
                 f"The store folder {store} is in use by another lab, of {owner}.",
                 "Run `%natslab down` there first, or give another folder.",
@@ -113,14 +113,14 @@ class Supervisor:
 
     async def unlock(self, store: Path) -> None:
         """Release the lock on a store folder, leaving its contents."""
-        await self._ask("unlock", path=str(store))
+        await self._request("unlock", path=str(store))
 
     async def start(
         self,
         argv: list[str],
         output: Path,
         store: Path | None,
-        heard: Heard,
+        on_event: ProcessListener,
         env: dict[str, str] | None = None,
     ) -> int:
         """Start a program that is killed when this process exits, and return its process ID.
@@ -128,9 +128,9 @@ class Supervisor:
         Its output goes to the file `output`, and it inherits the lock on `store`. The listener `heard(event,
         code)` is called on the loop when it exits, is stopped or continues. Raises ServerError.
         """
-        reply = await self._ask(
+        reply = await self._request(
             "start",
-            heard,
+            on_event,
             argv=argv,
             output=str(output),
             store=None if store is None else str(store),
@@ -140,18 +140,18 @@ class Supervisor:
 
     async def signal(self, pid: int, number: signal.Signals) -> bool:
         """Send a signal to a supervised process; return False if it has already exited."""
-        return bool((await self._ask("signal", pid=pid, number=int(number)))["sent"])
+        return bool((await self._request("signal", pid=pid, number=int(number)))["sent"])
 
     def close(self, wait: float = 1.0) -> None:
         """Make the supervisor kill its processes, remove its folders and exit; wait up to `wait` seconds.
 
         Any thread may call this. It does nothing in a forked child.
         """
-        if os.getpid() != self._owner:
+        if os.getpid() != self._owner_pid:
             return
         self._closed = True
         with contextlib.suppress(OSError):
-            self._to.close()
+            self._stdin.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(wait)
         for folder in self._folders:  # the supervisor has removed them, unless it was killed
@@ -159,7 +159,9 @@ class Supervisor:
 
     # the pipe
 
-    async def _ask(self, op: str, heard: Heard | None = None, /, **body: Any) -> dict[str, Any]:
+    async def _request(
+        self, op: str, on_event: ProcessListener | None = None, /, **body: Any
+    ) -> dict[str, Any]:
         """Send the request `op` to the supervisor and return its reply. Raises ServerError.
 
         The listener `heard` is registered for the events of the process that the request starts.
@@ -167,17 +169,17 @@ class Supervisor:
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop
-            os.set_blocking(self._from.fileno(), False)
-            loop.add_reader(self._from.fileno(), self._readable)
+            os.set_blocking(self._stdout.fileno(), False)
+            loop.add_reader(self._stdout.fileno(), self._on_readable)
         if not self.alive:
-            raise _lost()
-        self._no += 1
-        request_id = self._no
+            raise _died_error()
+        self._last_id += 1
+        request_id = self._last_id
         future: asyncio.Future[dict[str, Any]] = loop.create_future()
-        self._asked[request_id] = future, heard
+        self._pending[request_id] = future, on_event
         try:
-            self._to.write(json.dumps({"id": request_id, "op": op, **body}).encode() + b"\n")
-            async with asyncio.timeout(_ANSWER):  # not wait_for: it can swallow a cancellation (3.11)
+            self._stdin.write(json.dumps({"id": request_id, "op": op, **body}).encode() + b"\n")
+            async with asyncio.timeout(_REPLY_TIMEOUT):  # not wait_for: it can swallow a cancellation (3.11)
                 reply = await future
         except TimeoutError:
             raise ServerError(
@@ -185,57 +187,57 @@ class Supervisor:
                 "Run `%natslab down`, then `%natslab up`.",
             ) from None
         except (OSError, ValueError):
-            raise _lost() from None
+            raise _died_error() from None
         finally:
-            self._asked.pop(request_id, None)
+            self._pending.pop(request_id, None)
         if "error" in reply:
-            raise disk.refused(reply["path"], reply["error"])
+            raise disk.write_error(reply["path"], reply["error"])
         return reply
 
-    def _readable(self) -> None:
+    def _on_readable(self) -> None:
         """Read the supervisor's output: pass process events to listeners, and replies to their requests."""
         try:
-            data = os.read(self._from.fileno(), 65536)
+            data = os.read(self._stdout.fileno(), 65536)
         except BlockingIOError:
             return
         if not data:
-            self._ended()
+            self._on_eof()
             return
-        *lines, self._rest = (self._rest + data).split(b"\n")
+        *lines, self._partial_line = (self._partial_line + data).split(b"\n")
         for line in lines:
             message = json.loads(line)
             if "event" in message:
-                listener = self._heard.get(message["pid"])
+                listener = self._listeners.get(message["pid"])
                 if message["event"] == "exited":
-                    self._heard.pop(message["pid"], None)
+                    self._listeners.pop(message["pid"], None)
                 if listener is not None:
                     listener(message["event"], message.get("code", 0))
                 continue
-            future, listener = self._asked.get(message["id"], (None, None))
+            future, listener = self._pending.get(message["id"], (None, None))
             if listener is not None and "pid" in message:
-                self._heard[message["pid"]] = listener  # now: the next line may report its exit
+                self._listeners[message["pid"]] = listener  # now: the next line may report its exit
             if future is not None and not future.done():
                 future.set_result(message)
 
-    def _ended(self) -> None:
+    def _on_eof(self) -> None:
         """Mark the supervisor as dead, fail pending requests, and unless closed send listeners "lost"."""
         self.alive = False
         assert self._loop is not None
-        self._loop.remove_reader(self._from.fileno())
-        self._from.close()
+        self._loop.remove_reader(self._stdout.fileno())
+        self._stdout.close()
         with contextlib.suppress(OSError):
-            self._to.close()
-        for future, _ in self._asked.values():
+            self._stdin.close()
+        for future, _ in self._pending.values():
             if not future.done():
-                future.set_exception(_lost())
+                future.set_exception(_died_error())
         if self._closed:  # this process is exiting, and its listeners with it
             return
-        listeners, self._heard = self._heard, {}
+        listeners, self._listeners = self._listeners, {}
         for listener in listeners.values():
             listener("lost", -signal.SIGKILL)  # they die with it
 
 
-def _lost() -> ServerError:
+def _died_error() -> ServerError:
     """Return the error that the supervisor has died."""
     return ServerError(
         "The process that looks after the servers of this lab has died, and the servers with it.",
@@ -243,7 +245,7 @@ def _lost() -> ServerError:
     )
 
 
-_the: Supervisor | None = None
+_instance: Supervisor | None = None
 _lock = threading.Lock()
 
 
@@ -252,7 +254,7 @@ def supervisor() -> Supervisor:
 
     Raises LabError on native Windows.
     """
-    global _the
+    global _instance
     if not hasattr(os, "fork"):
         raise LabError(
             "natslab runs on Linux, macOS or WSL, and this is Windows itself.",
@@ -260,19 +262,19 @@ def supervisor() -> Supervisor:
         )
     with _lock:
         # Poll too: a supervisor's death goes unnoticed until it has been sent a request.
-        if _the is None or not _the.alive or _the._process.poll() is not None:
-            _the = Supervisor()
-        return _the
+        if _instance is None or not _instance.alive or _instance._process.poll() is not None:
+            _instance = Supervisor()
+        return _instance
 
 
-def _forget() -> None:
+def _reset_after_fork() -> None:
     """In a forked child, close the inherited pipe and forget the parent's supervisor."""
-    global _the, _lock
-    if _the is not None:
+    global _instance, _lock
+    if _instance is not None:
         with contextlib.suppress(OSError):
-            os.close(_the._to.fileno())
-    _the, _lock = None, threading.Lock()
+            os.close(_instance._stdin.fileno())
+    _instance, _lock = None, threading.Lock()
 
 
 if hasattr(os, "fork"):
-    os.register_at_fork(after_in_child=_forget)
+    os.register_at_fork(after_in_child=_reset_after_fork)

@@ -21,7 +21,7 @@ import sys
 import time
 
 PR_SET_PDEATHSIG = 1  # Linux, prctl(2)
-NEW = 60.0  # seconds; a newer folder may not be locked yet
+MIN_SWEEP_AGE = 60.0  # seconds; a newer folder may not be locked yet
 
 prctl = getattr(ctypes.CDLL(None), "prctl", None) if sys.platform == "linux" else None
 
@@ -52,7 +52,7 @@ class Supervisor:
                 os.mkdir(path, 0o700)
             except FileExistsError:
                 continue
-            self.folders[path] = locked(path)
+            self.folders[path] = lock_folder(path)
             return {"path": path}
 
     def file(self, path: str, text: str, folder: str) -> "dict[str, object]":
@@ -169,7 +169,7 @@ class Supervisor:
 
     # events and shutdown
 
-    def changes(self) -> "list[dict[str, object]]":
+    def poll_events(self) -> "list[dict[str, object]]":
         """Reap and return an event for each server that exited, stopped or continued since the last call."""
         events: list[dict[str, object]] = []
         for pid in sorted(self.pids):
@@ -186,7 +186,7 @@ class Supervisor:
                 events.append({"event": "exited", "pid": pid, "code": os.waitstatus_to_exitcode(status)})
         return events
 
-    def end(self) -> None:
+    def shut_down(self) -> None:
         """Kill all servers, then remove the folders. The locks end with this process."""
         for pid in self.pids:
             os.kill(pid, signal.SIGKILL)
@@ -201,7 +201,7 @@ class Supervisor:
                 pass
 
 
-def locked(path: str) -> int:
+def lock_folder(path: str) -> int:
     """Lock a folder and return the descriptor that holds the lock. Raises OSError if it is locked."""
     fd = os.open(path, os.O_RDONLY)
     try:
@@ -222,8 +222,8 @@ def sweep(base: str, prefix: str) -> None:
     for entry in candidates:
         try:
             status = entry.stat(follow_symlinks=False)
-            if status.st_uid == os.getuid() and time.time() - status.st_mtime > NEW:
-                fd = locked(entry.path)
+            if status.st_uid == os.getuid() and time.time() - status.st_mtime > MIN_SWEEP_AGE:
+                fd = lock_folder(entry.path)
                 remove_tree(entry.path)
                 os.close(fd)
         except OSError:
@@ -244,7 +244,7 @@ def remove_tree(path: str) -> None:
     os.rmdir(path)
 
 
-def answer(supervisor: Supervisor, line: bytes) -> "dict[str, object]":
+def handle_request(supervisor: Supervisor, line: bytes) -> "dict[str, object]":
     """Run the request in one JSON line and return its reply, with "error" and "path" after an OSError."""
     request = json.loads(line)
     request_id, op = request.pop("id"), request.pop("op")
@@ -284,13 +284,13 @@ def serve(supervisor: Supervisor) -> None:
             if fd == wake_reader:
                 if signal.SIGTERM in os.read(wake_reader, 4096):
                     return
-                messages += supervisor.changes()
+                messages += supervisor.poll_events()
             else:
                 data = os.read(0, 65536)
                 if not data:
                     return
                 *lines, partial = (partial + data).split(b"\n")
-                messages += [answer(supervisor, line) for line in lines]
+                messages += [handle_request(supervisor, line) for line in lines]
             for message in messages:
                 os.write(1, json.dumps(message).encode() + b"\n")
 
@@ -304,4 +304,4 @@ def main(parent: int) -> None:
     except BrokenPipeError:
         pass  # the kernel's end of the pipe is gone
     finally:
-        supervisor.end()
+        supervisor.shut_down()

@@ -9,10 +9,10 @@ if TYPE_CHECKING:
     from natslab.servers.proxy.link import Link
 
 #: The listener prefix that matches every message.
-ALL = b""
+ALL_MESSAGES = b""
 
 
-def account(name: str) -> bytes:
+def account_prefix(name: str) -> bytes:
     """Return the listener prefix that matches one account's messages on a route or gateway."""
     return f"{name} ".encode()
 
@@ -80,13 +80,13 @@ class Frame:
 class Framer:
     """An incremental parser for one direction of a connection. Counts unwanted messages and skips them."""
 
-    __slots__ = ("_have", "_need", "_parts", "_skip", "messages")
+    __slots__ = ("_buffered", "_needed", "_parts", "_skip", "messages")
 
     def __init__(self) -> None:
         self.messages = 0  # complete messages so far
         self._parts: list[bytes] = []  # an incomplete message or line
-        self._have = 0
-        self._need = 0  # its total size, once its protocol line has been read
+        self._buffered = 0
+        self._needed = 0  # its total size, once its protocol line has been read
         self._skip = 0  # remaining bytes of an unwanted message
 
     def feed(
@@ -106,18 +106,18 @@ class Framer:
             self.messages += 1
         if self._parts:
             self._parts.append(data)
-            self._have += len(data)
-            if self._have < self._need:
+            self._buffered += len(data)
+            if self._buffered < self._needed:
                 return
             data = b"".join(self._parts)
             self._parts.clear()
-            self._have = self._need = 0
+            self._buffered = self._needed = 0
         length = len(data)
         find, rfind, starts = data.find, data.rfind, data.startswith
         while pos < length:
             end = find(b"\r\n", pos)
             if end < 0:
-                self._keep(data[pos:], 0)
+                self._save_partial(data[pos:], 0)
                 return
             if not starts(b"MSG ", pos + 1):  # INFO, CONNECT, PING, RS+ ...
                 pos = end + 2
@@ -127,7 +127,7 @@ class Framer:
                 raise ValueError("a size below nothing")
             if stop > length:
                 if starts(prefixes, pos + 5):
-                    self._keep(data[pos:], stop - pos)
+                    self._save_partial(data[pos:], stop - pos)
                 else:
                     self._skip = stop - length
                 return
@@ -136,8 +136,8 @@ class Framer:
                 on_message(data[pos:end], data[end + 2 : stop - 2])
             pos = stop
 
-    def _keep(self, rest: bytes, needed: int) -> None:
+    def _save_partial(self, rest: bytes, needed: int) -> None:
         """Buffer an incomplete message until it has `needed` bytes (0: the size is not known yet)."""
         self._parts.append(rest)
-        self._have = len(rest)
-        self._need = needed
+        self._buffered = len(rest)
+        self._needed = needed

@@ -12,10 +12,10 @@ import contextlib
 from collections.abc import Callable
 
 from natslab.errors import LabError
-from natslab.servers.config.topology import WireType
-from natslab.servers.proxy.framing import ALL, Frame
-from natslab.servers.proxy.port import Port
-from natslab.servers.proxy.process import Carrier
+from natslab.servers.config.topology import LinkType
+from natslab.servers.proxy.framing import ALL_MESSAGES, Frame
+from natslab.servers.proxy.port import PortReservation
+from natslab.servers.proxy.process import ProxyProcess
 from natslab.servers.proxy.relay import Counts, State
 
 
@@ -26,19 +26,19 @@ class Link:
     """
 
     def __init__(
-        self, a: str, b: str, type: WireType, proxy: Carrier, changed: Callable[[Link], None]
+        self, a: str, b: str, type: LinkType, proxy: ProxyProcess, changed: Callable[[Link], None]
     ) -> None:
         self.a = a
         self.b = b
-        self.type: WireType = type
+        self.type: LinkType = type
         self.state: State = "open"
         self.delay = 0.0  # seconds each way, while delayed
         self.connected = False  # whether both servers have sent data on an open connection
-        self._carrier = proxy
-        self._changed = changed
-        self._hearers: list[tuple[Callable[[Frame], None], bytes, bool]] = []
-        self._ports = {name: Port() for name in ((a,) if type == "leafnode" else (a, b))}
-        self._busy = asyncio.Lock()
+        self._proxy = proxy
+        self._on_change = changed
+        self._listeners: list[tuple[Callable[[Frame], None], bytes, bool]] = []
+        self._ports = {name: PortReservation() for name in ((a,) if type == "leafnode" else (a, b))}
+        self._lock = asyncio.Lock()
         proxy.add(self)
 
     def __repr__(self) -> str:
@@ -50,7 +50,7 @@ class Link:
         return self.a, self.b
 
     @property
-    def said(self) -> str:
+    def description(self) -> str:
         """A phrase for messages, such as "the wire between n1 and n2"."""
         return f"the wire between {self.a} and {self.b}"
 
@@ -60,21 +60,21 @@ class Link:
         return {name: port.number for name, port in self._ports.items()}
 
     @property
-    def wanted(self) -> tuple[bytes, ...]:
+    def prefixes(self) -> tuple[bytes, ...]:
         """The distinct message prefixes that listeners want (see `framing.account_prefix`)."""
-        return tuple({prefix for _, prefix, _ in self._hearers})
+        return tuple({prefix for _, prefix, _ in self._listeners})
 
     @property
     def sampled(self) -> bool:
         """Whether all listeners accept samples of busy RAFT traffic."""
-        return all(sampled for _, _, sampled in self._hearers)
+        return all(sampled for _, _, sampled in self._listeners)
 
     def port(self, server: str) -> int:
         """Return the port on 127.0.0.1 that `server` dials to reach the other one. It never changes."""
         return self._ports[server].number
 
     def listen(
-        self, listener: Callable[[Frame], None], prefix: bytes = ALL, *, sampled: bool = False
+        self, listener: Callable[[Frame], None], prefix: bytes = ALL_MESSAGES, *, sampled: bool = False
     ) -> Callable[[], None]:
         """Call `listener` soon after each message enters the link; return a function that removes it.
 
@@ -83,64 +83,64 @@ class Link:
         represent a run of similar ones (sampling.py).
         """
         entry = (listener, prefix, sampled)
-        self._hearers.append(entry)
-        self._carrier.want(self)
+        self._listeners.append(entry)
+        self._proxy.update_filter(self)
 
         def remove() -> None:
             """Remove the listener, if it is still registered, and update the proxy's filter."""
             with contextlib.suppress(ValueError):
-                self._hearers.remove(entry)
-                self._carrier.want(self)
+                self._listeners.remove(entry)
+                self._proxy.update_filter(self)
 
         return remove
 
     async def counts(self) -> Counts:
         """Return the message and byte counts per direction, once listeners have all earlier frames."""
-        return await self._carrier.counts(self)
+        return await self._proxy.counts(self)
 
     # control
 
     async def open(self) -> None:
         """Start accepting connections."""
-        await self._carrier.turn(self, "open")
+        await self._proxy.set_state(self, "open")
 
     async def cut(self) -> None:
         """Reset the link's connections and refuse new ones. Raises LabError if it is already cut."""
-        async with self._busy:
-            self._refuse("cut", hint=self._heal_hint)
-            await self._carrier.turn(self, "cut")
+        async with self._lock:
+            self._reject_states("cut", hint=self._heal_hint)
+            await self._proxy.set_state(self, "cut")
 
     async def hold(self) -> None:
         """Stop forwarding, but keep the connections and queue their data. Raises LabError if cut or held."""
-        async with self._busy:
-            self._refuse("cut", "held", hint=self._heal_hint)
-            await self._carrier.turn(self, "held")
+        async with self._lock:
+            self._reject_states("cut", "held", hint=self._heal_hint)
+            await self._proxy.set_state(self, "held")
 
     async def delay_by(self, seconds: float) -> None:
         """Delay all data by `seconds` in each direction. Raises LabError if the link is cut."""
-        async with self._busy:
-            self._refuse("cut", hint=self._heal_hint)
-            await self._carrier.turn(self, "delayed", seconds)
+        async with self._lock:
+            self._reject_states("cut", hint=self._heal_hint)
+            await self._proxy.set_state(self, "delayed", seconds)
 
     async def heal(self) -> None:
         """End a cut, hold or delay, and forward the queued data. Raises LabError if the link is open."""
-        async with self._busy:
-            self._refuse("open", hint="Nothing has to be healed there.")
-            await self._carrier.turn(self, "open")
+        async with self._lock:
+            self._reject_states("open", hint="Nothing has to be healed there.")
+            await self._proxy.set_state(self, "open")
 
     async def remove(self) -> None:
         """Close the link permanently and release its ports."""
-        async with self._busy:
+        async with self._lock:
             if self.state != "removed":
-                await self._carrier.remove(self)
+                await self._proxy.remove(self)
                 for port in self._ports.values():
                     port.release()
 
     async def restore(self) -> None:
         """Reapply this link's state and delay after the proxy restarts."""
-        async with self._busy:
+        async with self._lock:
             if self.state not in ("cut", "removed"):
-                await self._carrier.turn(self, self.state, self.delay)
+                await self._proxy.set_state(self, self.state, self.delay)
 
     # internals
 
@@ -148,26 +148,26 @@ class Link:
     def _heal_hint(self) -> str:
         return f"`%natslab heal {self.a} {self.b}` makes it whole again."
 
-    def _refuse(self, *states: State, hint: str) -> None:
+    def _reject_states(self, *states: State, hint: str) -> None:
         """Raise LabError with `hint` if the link is in one of these states."""
         if self.state in states:
             phrase = {"open": "whole"}.get(self.state, self.state)
-            raise LabError(f"{self.said[0].upper()}{self.said[1:]} is {phrase} already.", hint)
+            raise LabError(f"{self.description[0].upper()}{self.description[1:]} is {phrase} already.", hint)
 
     # called by the proxy
 
-    def turned(self, state: State, delay: float, connected: bool) -> None:
+    def update_state(self, state: State, delay: float, connected: bool) -> None:
         """Store the state that the proxy reports, and call the link's change callback."""
         self.state, self.delay, self.connected = state, delay, connected
-        self._changed(self)
+        self._on_change(self)
 
-    def came(self, src: str, dst: str, line: bytes, body: bytes, at: float, count: int) -> None:
+    def dispatch(self, src: str, dst: str, line: bytes, body: bytes, at: float, count: int) -> None:
         """Parse a message from the proxy into a Frame, and pass it to the listeners whose prefix matches."""
         try:
             frame = Frame(self, src, dst, line, body, at, count)
         except ValueError:  # a malformed message is only counted
             return
-        for listener, prefix, _ in tuple(self._hearers):
+        for listener, prefix, _ in tuple(self._listeners):
             if not line.startswith(prefix, 5):
                 continue
             try:

@@ -12,19 +12,19 @@ from collections.abc import Callable
 LOCALHOST = "127.0.0.1"
 
 
-class Port:
+class PortReservation:
     """Holds a port `number`, so that no other program gets it even while nothing listens on it."""
 
     def __init__(self) -> None:
-        self._keeper = _bound(0)  # never listens
-        self.number: int = self._keeper.getsockname()[1]
+        self._socket = _bind_socket(0)  # never listens
+        self.number: int = self._socket.getsockname()[1]
 
     def release(self) -> None:
         """Give up the reservation."""
-        self._keeper.close()
+        self._socket.close()
 
 
-class ReservedPort:
+class PortListener:
     """A listener on a reserved port that can be opened and closed repeatedly. Initially closed."""
 
     def __init__(self, port: int) -> None:
@@ -34,7 +34,9 @@ class ReservedPort:
     async def open(self, factory: Callable[[], asyncio.BaseProtocol]) -> None:
         """Start accepting connections, unless already open. `factory` creates the protocol for each."""
         if self._server is None:
-            self._server = await asyncio.get_running_loop().create_server(factory, sock=_bound(self._port))
+            self._server = await asyncio.get_running_loop().create_server(
+                factory, sock=_bind_socket(self._port)
+            )
 
     def close(self) -> None:
         """Refuse new connections; existing ones stay open."""
@@ -43,7 +45,7 @@ class ReservedPort:
             self._server = None
 
 
-def _bound(port: int) -> socket.socket:
+def _bind_socket(port: int) -> socket.socket:
     """Return a TCP socket bound to `port` (0: any) on 127.0.0.1, with SO_REUSEPORT."""
     # Name the protocol, or asyncio does not set TCP_NODELAY and each reply is 40 ms late (measured).
     sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)

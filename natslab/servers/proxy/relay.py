@@ -11,14 +11,14 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from natslab.servers.proxy.connection import Call, End
-from natslab.servers.proxy.port import LOCALHOST, ReservedPort
+from natslab.servers.proxy.connection import ConnectionEnd, ProxiedConnection
+from natslab.servers.proxy.port import LOCALHOST, PortListener
 
 State: TypeAlias = Literal["open", "cut", "held", "delayed", "removed"]
 
-_DIAL = 2.0  # seconds
-_HANDSHAKE = 0.25  # seconds that one dial may hold up the other server's; measured 0.01
-_READ = 128 * 1024  # bytes
+_CONNECT_TIMEOUT = 2.0  # seconds
+_HANDSHAKE_TIMEOUT = 0.25  # seconds that one dial may hold up the other server's; measured 0.01
+_READ_SIZE = 128 * 1024  # bytes
 
 
 @dataclass
@@ -45,108 +45,108 @@ class Relay:
         ports: dict[str, int],
         names: tuple[str, str],
         *,
-        once: bool,
-        where: Callable[[str], Awaitable[int | None]],
-        changed: Callable[[Relay], None],
-        came: Callable[[Relay, str, bytes, bytes], None],
+        serialize: bool,
+        find_port: Callable[[str], Awaitable[int | None]],
+        on_change: Callable[[Relay], None],
+        on_message: Callable[[Relay, str, bytes, bytes], None],
     ) -> None:
         self.a, self.b = names
         self.state: State = "cut"
         self.delay = 0.0  # seconds each way, while delayed
         self.connected = False  # whether both servers have sent data on an open connection
-        self.wanted: tuple[bytes, ...] = ()  # the message prefixes that have listeners (see framing)
+        self.prefixes: tuple[bytes, ...] = ()  # the message prefixes that have listeners (see framing)
         # Shared, since each read is consumed at once. Without it asyncio allocates 256 kB per read
         # (measured).
-        self.buffer = memoryview(bytearray(_READ))
-        self.calls: set[Call] = set()
-        self._where = where
-        self._changed = changed
-        self._came = came
-        self._doors = {name: ReservedPort(port) for name, port in ports.items()}
-        self._past = Counts()
+        self.buffer = memoryview(bytearray(_READ_SIZE))
+        self.connections: set[ProxiedConnection] = set()
+        self._find_port = find_port
+        self._on_change = on_change
+        self._on_message = on_message
+        self._listeners = {name: PortListener(port) for name, port in ports.items()}
+        self._closed_counts = Counts()
         # Both servers of a route dial, and they keep one connection. If the dials overlap, each may keep a
         # different one, which leaves them disconnected for a second (measured).
-        self._one = asyncio.Lock() if once else None
+        self._dial_lock = asyncio.Lock() if serialize else None
 
     @property
     def counts(self) -> Counts:
         """The message and byte totals in each direction, over closed and open connections."""
-        closed = self._past
+        closed = self._closed_counts
         total = Counts(closed.ab_msgs, closed.ba_msgs, closed.ab_bytes, closed.ba_bytes)
-        for connection in self.calls:
+        for connection in self.connections:
             connection.add_to(total)
         return total
 
-    async def turn(self, state: State, delay: float = 0.0) -> None:
+    async def set_state(self, state: State, delay: float = 0.0) -> None:
         """Switch to `state` and call `on_change`.
 
         "cut" and "removed" close the ports and reset all connections. Other states open the ports and forward
         the queued data that is due.
         """
         if state in ("cut", "removed"):
-            for listener in self._doors.values():
+            for listener in self._listeners.values():
                 listener.close()
             self.connected = False  # reported together with the state
             self.state, self.delay = state, 0.0
-            for connection in tuple(self.calls):
+            for connection in tuple(self.connections):
                 connection.reset()
         else:
-            for name, listener in self._doors.items():
+            for name, listener in self._listeners.items():
                 far = self.b if name == self.a else self.a
-                await listener.open(lambda near=name, far=far: self._called(near, far))  # type: ignore[misc]
+                await listener.open(lambda near=name, far=far: self._accept(near, far))  # type: ignore[misc]
             self.state, self.delay = state, delay
-            for connection in tuple(self.calls):
-                connection.turn()
-        self._changed(self)
+            for connection in tuple(self.connections):
+                connection.apply_state()
+        self._on_change(self)
 
-    def _called(self, near: str, far: str) -> asyncio.BaseProtocol:
+    def _accept(self, near: str, far: str) -> asyncio.BaseProtocol:
         """Register a new connection from server `near` to `far`, and return its dialling end's protocol."""
-        connection = Call(self, near, far)
-        self.calls.add(connection)
+        connection = ProxiedConnection(self, near, far)
+        self.connections.add(connection)
         return connection.near
 
-    async def reach(self, connection: Call) -> None:
+    async def connect_target(self, connection: ProxiedConnection) -> None:
         """Connect an accepted connection on to its target server, or reset it if that fails."""
         try:
-            if self._one is None:
-                await self._reach(connection)
+            if self._dial_lock is None:
+                await self._try_connect(connection)
                 return
-            async with self._one:
-                if await self._reach(connection):
+            async with self._dial_lock:
+                if await self._try_connect(connection):
                     with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(_HANDSHAKE):
-                            await connection.known.wait()
+                        async with asyncio.timeout(_HANDSHAKE_TIMEOUT):
+                            await connection.settled.wait()
         except OSError:  # also a timeout
             connection.reset()
 
-    async def _reach(self, connection: Call) -> bool:
+    async def _try_connect(self, connection: ProxiedConnection) -> bool:
         """Connect to the target server and return True; reset and return False if it has no port.
 
         Also returns False if the connection has ended in the meantime. Raises OSError if connecting fails.
         """
-        port = await self._where(connection.far.name)
-        if port and connection in self.calls:
-            async with asyncio.timeout(_DIAL):
+        port = await self._find_port(connection.far.name)
+        if port and connection in self.connections:
+            async with asyncio.timeout(_CONNECT_TIMEOUT):
                 await asyncio.get_running_loop().create_connection(lambda: connection.far, LOCALHOST, port)
-            if connection in self.calls:
+            if connection in self.connections:
                 return True
         connection.reset()
         return False
 
-    def look(self) -> None:
+    def update_connected(self) -> None:
         """Recompute `connected` from the open connections, and call `on_change` if it has changed."""
-        connected = any(connection.speaks for connection in self.calls)
+        connected = any(connection.is_active for connection in self.connections)
         if connected != self.connected:
             self.connected = connected
-            self._changed(self)
+            self._on_change(self)
 
-    def ended(self, connection: Call) -> None:
+    def remove_connection(self, connection: ProxiedConnection) -> None:
         """Remove a closed connection, keep its counts, and update `connected`."""
-        if connection in self.calls:
-            connection.add_to(self._past)
-            self.calls.discard(connection)
-            self.look()
+        if connection in self.connections:
+            connection.add_to(self._closed_counts)
+            self.connections.discard(connection)
+            self.update_connected()
 
-    def came(self, end: End, line: bytes, body: bytes) -> None:
+    def report_message(self, end: ConnectionEnd, line: bytes, body: bytes) -> None:
         """Pass a message from the server at `end` to `on_message`."""
-        self._came(self, end.name, line, body)
+        self._on_message(self, end.name, line, body)

@@ -11,54 +11,54 @@ from collections import Counter
 from collections.abc import Callable
 
 WINDOW = 0.1  # seconds
-RATE = 20  # messages per subject, direction and window that are forwarded individually
+MAX_PER_WINDOW = 20  # messages per subject, direction and window that are forwarded individually
 
 _ENTRIES, _FIRST_TYPE = slice(40, 42), slice(46, 47)  # in an append
-_ANSWER = 25  # bytes of an append response
+_RESPONSE_SIZE = 25  # bytes of an append response
 
-_Way = tuple[int, int, bytes]  # direction, link, protocol line without the size
+_Flow = tuple[int, int, bytes]  # direction, link, protocol line without the size
 
 
 class Sampler:
     """Passes messages to `emit(direction, link, at, line, body, count)`, at once or at the next `flush`."""
 
     def __init__(self, emit: Callable[[int, int, float, bytes, bytes, int], None]) -> None:
-        self._out = emit
-        self._since = 0.0
-        self._seen: Counter[_Way] = Counter()  # in this window
-        self._busy: set[_Way] = set()  # flows above the limit in the previous window
+        self._emit = emit
+        self._window_start = 0.0
+        self._seen: Counter[_Flow] = Counter()  # in this window
+        self._busy: set[_Flow] = set()  # flows above the limit in the previous window
         #: The last message of each run and the run's length, in the order of those messages.
-        self.runs: dict[tuple[_Way, bytes], tuple[float, bytes, bytes, int]] = {}
+        self.runs: dict[tuple[_Flow, bytes], tuple[float, bytes, bytes, int]] = {}
 
     def add(self, direction: int, link: int, at: float, line: bytes, body: bytes) -> None:
         """Add a message to a run if its flow is busy; otherwise flush all runs and emit it at once."""
-        if not 0 <= at - self._since < WINDOW:
-            recent = at - self._since < 2 * WINDOW
-            self._busy = {flow for flow, seen in self._seen.items() if recent and seen > RATE}
-            self._since, self._seen = at, Counter()
-        if key := _likeness(line, body):
+        if not 0 <= at - self._window_start < WINDOW:
+            recent = at - self._window_start < 2 * WINDOW
+            self._busy = {flow for flow, seen in self._seen.items() if recent and seen > MAX_PER_WINDOW}
+            self._window_start, self._seen = at, Counter()
+        if key := _run_key(line, body):
             flow = (direction, link, line.rpartition(b" ")[0])
             self._seen[flow] += 1
-            if flow in self._busy or self._seen[flow] > RATE:
+            if flow in self._busy or self._seen[flow] > MAX_PER_WINDOW:
                 before = self.runs.pop((flow, key), None)
                 self.runs[flow, key] = (at, line, body, before[3] + 1 if before else 1)
                 return
         self.flush()
-        self._out(direction, link, at, line, body, 1)
+        self._emit(direction, link, at, line, body, 1)
 
     def flush(self) -> None:
         """Emit the last message and the count of each run, and clear the runs."""
         for ((direction, link, _), _), last in self.runs.items():
-            self._out(direction, link, *last)
+            self._emit(direction, link, *last)
         self.runs.clear()
 
 
-def _likeness(line: bytes, body: bytes) -> bytes:
+def _run_key(line: bytes, body: bytes) -> bytes:
     """Return the key that a run's messages share (sender, term, whether they have entries).
 
     Returns b"" for a message that must not be sampled.
     """
-    if len(body) == _ANSWER:
+    if len(body) == _RESPONSE_SIZE:
         return body[:8] + body[16:] if body[-1] == 1 and b"$NRG.R." in line else b""
     if b" $NRG.AE." not in line:
         return b""

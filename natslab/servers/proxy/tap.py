@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from natslab.servers.proxy.port import LOCALHOST
 
-Sees = Callable[[bytes], None]
+Observer = Callable[[bytes], None]
 
 
 class Tap:
@@ -17,10 +17,10 @@ class Tap:
     For each connection, `on_connect()` returns the observers of (the client's data, the server's data).
     """
 
-    def __init__(self, port: int, on_connect: Callable[[], tuple[Sees, Sees]]) -> None:
+    def __init__(self, port: int, on_connect: Callable[[], tuple[Observer, Observer]]) -> None:
         self._port = port
-        self._called = on_connect
-        self._ends: set[asyncio.StreamWriter] = set()
+        self._on_connect = on_connect
+        self._writers: set[asyncio.StreamWriter] = set()
 
     async def open(self) -> int:
         """Start listening on 127.0.0.1, and return the port."""
@@ -30,24 +30,26 @@ class Tap:
     def close(self) -> None:
         """Stop listening and abort all connections."""
         self._listener.close()
-        for writer in tuple(self._ends):
+        for writer in tuple(self._writers):
             writer.transport.abort()
 
     async def _relay(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
         """Connect an accepted client to the server, and copy data both ways until they disconnect."""
         with contextlib.closing(to_client), contextlib.suppress(OSError):
             from_server, to_server = await asyncio.open_connection(LOCALHOST, self._port)
-            up, down = self._called()
+            up, down = self._on_connect()
             await asyncio.gather(
                 self._pump(from_client, to_server, up), self._pump(from_server, to_client, down)
             )
 
-    async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, observe: Sees) -> None:
+    async def _pump(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, observe: Observer
+    ) -> None:
         """Copy data from `reader` to `observe` and then to `writer` until EOF; then close `writer`."""
-        self._ends.add(writer)
+        self._writers.add(writer)
         with contextlib.closing(writer), contextlib.suppress(OSError):
             while data := await reader.read(1 << 16):
                 observe(data)  # first, so that the tape has the data before it takes effect
                 writer.write(data)
                 await writer.drain()
-        self._ends.discard(writer)
+        self._writers.discard(writer)

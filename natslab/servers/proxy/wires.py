@@ -9,15 +9,15 @@ from dataclasses import dataclass
 from natslab._util.listeners import Listeners
 from natslab._util.text import join_names
 from natslab.errors import LabError
-from natslab.servers.config.topology import Wire
+from natslab.servers.config.topology import LinkSpec
 from natslab.servers.proxy.link import Link
-from natslab.servers.proxy.process import Carrier
+from natslab.servers.proxy.process import ProxyProcess
 
-_SOME = "Start a lab that has some: %natslab down, then %natslab up --servers 3"
+_NO_LINKS_HINT = "Start a lab that has some: %natslab down, then %natslab up --servers 3"
 
 
 @dataclass(frozen=True)
-class End:
+class LinkEnd:
     """A server or a whole cluster, as one end of links. Links within the cluster do not count."""
 
     name: str
@@ -25,7 +25,7 @@ class End:
     cluster: bool = False
 
     @classmethod
-    def server(cls, name: str) -> End:
+    def for_server(cls, name: str) -> LinkEnd:
         """Return the LinkEnd of a single server."""
         return cls(name, frozenset({name}))
 
@@ -37,20 +37,20 @@ class End:
 class Wiring:
     """All links of one lab. Use it on natslab's loop."""
 
-    def __init__(self, proxy: Carrier) -> None:
+    def __init__(self, proxy: ProxyProcess) -> None:
         #: Keyed by the names of their two servers, in the lab's order.
         self.links: dict[tuple[str, str], Link] = {}
         #: The process that relays them.
         self.carrier = proxy
-        self._hearers: Listeners[[Link]] = Listeners()
+        self._listeners: Listeners[[Link]] = Listeners()
 
-    def lay(self, specs: Iterable[Wire]) -> list[Link]:
+    def create_links(self, specs: Iterable[LinkSpec]) -> list[Link]:
         """Create the links that do not exist yet, and return those. They refuse connections until opened."""
         created = []
         for spec in specs:
             if (spec.a, spec.b) not in self.links:
                 link = self.links[spec.a, spec.b] = Link(
-                    spec.a, spec.b, spec.type, self.carrier, self._changed
+                    spec.a, spec.b, spec.type, self.carrier, self._notify
                 )
                 created.append(link)
         return created
@@ -76,19 +76,19 @@ class Wiring:
         match = self.find(a, b)
         if match is not None:
             return match
-        self.of()
+        self.links_of()
         if a == b:
             raise LabError(f"{a} has no wire to itself.", "Name two servers.")
-        peers = [link.b if link.a == a else link.a for link in self.of(End.server(a))]
+        peers = [link.b if link.a == a else link.a for link in self.links_of(LinkEnd.for_server(a))]
         raise LabError(
             f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {join_names(peers)}."
         )
 
-    def between(self, a: End, b: End) -> list[Link]:
+    def between(self, a: LinkEnd, b: LinkEnd) -> list[Link]:
         """Return all links between two ends. Raises LabError if there is none."""
         if not a.cluster and not b.cluster:
             return [self.link(a.name, b.name)]
-        self.of()
+        self.links_of()
         if a == b:
             raise LabError(
                 f"{a.name} has no wires to itself.", "Name two clusters, or a cluster and a server."
@@ -100,60 +100,66 @@ class Wiring:
             raise LabError(f"No wire joins {a.name} and {b.name}.", "See: %natslab view topology")
         return links
 
-    def of(self, end: End | None = None) -> list[Link]:
+    def links_of(self, end: LinkEnd | None = None) -> list[Link]:
         """Return the links that leave `end`, or all of the lab's. Raises LabError if there is none."""
         links = [link for (x, y), link in self.links.items() if end is None or end.has(x) != end.has(y)]
         if not links and end is not None and end.cluster and self.links:
             raise LabError(f"No wire leads away from {end.name}.", "It is the only cluster; name a server.")
         if not links:
-            raise LabError(f"{end.name if end else 'This lab'} has no wires that can be changed.", _SOME)
+            raise LabError(
+                f"{end.name if end else 'This lab'} has no wires that can be changed.", _NO_LINKS_HINT
+            )
         return links
 
     def listen(self, listener: Callable[[Link], None]) -> Callable[[], None]:
         """Call `listener` when a link's state, delay or connectedness changes; return a remover function."""
-        return self._hearers.add(listener)
+        return self._listeners.add(listener)
 
     # several at once
 
-    async def heal(self, *ends: End) -> list[Link]:
+    async def heal(self, *ends: LinkEnd) -> list[Link]:
         """Heal the links between two ends, those of one end, or all, and return those that had a fault.
 
         Raises LabError if none had one.
         """
-        links = self._of(*ends)
+        links = self._select(*ends)
         faulty = [link for link in links if link.state != "open"]
         if not faulty:
-            raise LabError(f"{_all(links, ends)} is whole: there is nothing to heal.", "See: %natslab status")
+            raise LabError(
+                f"{_describe_links(links, ends)} is whole: there is nothing to heal.", "See: %natslab status"
+            )
         for link in faulty:
             await link.heal()
         return faulty
 
-    async def change(
-        self, action: Callable[[Link], Awaitable[None]], skip_states: tuple[str, ...], *ends: End
+    async def apply(
+        self, action: Callable[[Link], Awaitable[None]], skip_states: tuple[str, ...], *ends: LinkEnd
     ) -> list[Link]:
         """Await `action(link)` for the links between two ends, those of one end, or all; return those links.
 
         Links whose state is in `skip_states` are left out. Raises LabError if none remains.
         """
-        links = self._of(*ends)
+        links = self._select(*ends)
         targets = [link for link in links if link.state not in skip_states]
         if not targets:
             state = links[0].state
             heal = " ".join(["%natslab heal", *(end.name for end in ends)])
-            raise LabError(f"{_all(links, ends)} is {state} already.", f"Make it whole first: {heal}")
+            raise LabError(
+                f"{_describe_links(links, ends)} is {state} already.", f"Make it whole first: {heal}"
+            )
         for link in targets:
             await action(link)
         return targets
 
-    def _of(self, *ends: End) -> list[Link]:
+    def _select(self, *ends: LinkEnd) -> list[Link]:
         """Return the links between two ends, those of one end, or all. Raises LabError if there is none."""
         if len(ends) > 2:
             raise LabError("A wire has two ends.", "Name two servers or clusters, one, or none.")
-        return self.between(*ends) if len(ends) == 2 else self.of(*ends)
+        return self.between(*ends) if len(ends) == 2 else self.links_of(*ends)
 
-    def _changed(self, link: Link) -> None:
+    def _notify(self, link: Link) -> None:
         """Pass a changed link to each listener; exceptions go to the loop's exception handler."""
-        for listener in self._hearers:
+        for listener in self._listeners:
             try:
                 listener(link)
             except Exception as e:
@@ -162,7 +168,7 @@ class Wiring:
                 )
 
 
-def _all(links: list[Link], ends: tuple[End, ...]) -> str:
+def _describe_links(links: list[Link], ends: tuple[LinkEnd, ...]) -> str:
     """Return a phrase for these links that can begin a sentence, such as "Every wire of n1"."""
     if len(ends) == 2:
         return f"{'The' if len(links) == 1 else 'Every'} wire between {ends[0].name} and {ends[1].name}"

@@ -152,7 +152,7 @@ class Certificates:
         peer_tls = Tls(self._peer.cert, self._peer.key, self.ca, verify=True)
         return dataclasses.replace(
             config,
-            tls=Tls(*self._files("servers", name), self.ca, topology.mutual, topology.tls_first),
+            tls=Tls(*self._paths("servers", name), self.ca, topology.mutual, topology.tls_first),
             peer_tls=None if topology.wires else peer_tls,
         )
 
@@ -161,7 +161,7 @@ class Certificates:
 
         Raises ServerError if the server refuses; its old files are then restored.
         """
-        old = {path: disk.read(path) for path in self._files("servers", server.name)}
+        old = {path: disk.read(path) for path in self._paths("servers", server.name)}
         self._install(server.name, self[name], self[key or name])
         try:
             await server.reload()
@@ -178,11 +178,11 @@ class Certificates:
 
     def _install(self, server: str, certificate: Certificate, key_source: Certificate) -> None:
         """Copy `certificate` and the private key of `key_source` into a server's TLS files."""
-        cert, key = self._files("servers", server)
+        cert, key = self._paths("servers", server)
         disk.write(cert, disk.read(certificate.cert))
         disk.write(key, disk.read(key_source.key))
 
-    def _files(self, kind: str, name: str) -> tuple[Path, Path]:
+    def _paths(self, kind: str, name: str) -> tuple[Path, Path]:
         """Return the (certificate, key) paths for `name` in the subfolder `kind`, which is created.
 
         Raises LabError for an invalid name, or if the lab is down.
@@ -193,7 +193,7 @@ class Certificates:
             )
         if not self._folder.parent.is_dir():
             raise LabError("This lab is down, and its certificates are gone.", "Start one: %natslab up --tls")
-        disk.folder(self._folder / kind)
+        disk.make_folder(self._folder / kind)
         return self._folder / kind / f"{name}.pem", self._folder / kind / f"{name}.key"
 
     def _sign(
@@ -209,7 +209,7 @@ class Certificates:
 
         `valid` and `starts` are in seconds, as in `issue`.
         """
-        files, root = self._files(kind, name), self._files("ca", ca)[0]
+        files, root = self._paths(kind, name), self._paths("ca", ca)[0]
         # Start a second early, because OpenSSL reads a coarser clock.
         start = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=starts - 1)
         end = start + timedelta(seconds=valid + 1)

@@ -50,7 +50,7 @@ async def of_lab(fleet: Fleet) -> Poll:
     async def request(name: str) -> Report | None:
         """Return one server's reports, or None if it does not respond."""
         try:
-            return Report(*[await fleet.ask(name, kind, **body) for kind, body in _ASKED_IN_LAB.items()])
+            return Report(*[await fleet.query(name, kind, **body) for kind, body in _ASKED_IN_LAB.items()])
         except NatslabError:
             return None
 

@@ -108,7 +108,7 @@ class Authorization:
             if lines:
                 self._read[server.name] = lines[-1].time
             external = {
-                (self._fleet.names.name(line.identity) or NAMELESS, line.said): line.client
+                (self._fleet.names.to_name(line.identity) or NAMELESS, line.said): line.client
                 for line in lines
                 if (server.id, line.cid) not in self_reported
                 and not matches(TRACES, refused(line.said).subject)

@@ -44,7 +44,7 @@ def of_lab(fleet: Fleet) -> dict[str, User]:
         internal = (SYS, LAB, callout.ACCOUNT) if fleet.callout else (SYS, LAB)
         users = [user for account, user in _configured(fleet, server) if account not in internal]
     else:
-        tokens = [signed.token for signed in fleet.operator.signed() if signed.kind == "user"]
+        tokens = [signed.token for signed in fleet.operator.iter_entities() if signed.kind == "user"]
         users = [user for token in tokens if (user := _signed(token, server)).name not in ("sys", "watcher")]
     if fleet.callout:
         users += [
@@ -72,7 +72,7 @@ def of_client(client: BaseClient, fleet: Fleet | None) -> User:
     if "jwt" not in identity:
         name = (
             identity.get("user")
-            or fleet.names.name(identity.get("nkey", ""))
+            or fleet.names.to_name(identity.get("nkey", ""))
             or server.settings.get("no_auth_user")
         )
         current = next((user for _, user in _configured(fleet, server) if user.name == name), current)
@@ -108,7 +108,7 @@ def _configured(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
     for account, block in blocks.items():
         default = first(block, "default_permissions", "default_permission", "permissions")
         for entry in first(block, "users") or ():
-            name = str(first(entry, "user", "username") or fleet.names.name(first(entry, "nkey")))
+            name = str(first(entry, "user", "username") or fleet.names.to_name(first(entry, "nkey")))
             explicit = first(entry, "permissions", "permission", "authorization")
             if explicit is None and default:
                 yield account, User(name, Permissions.read(default), " (in default_permissions)")

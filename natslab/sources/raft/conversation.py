@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Literal, TypeAlias
 
-from natslab.servers.proxy.sampling import RATE, WINDOW
+from natslab.servers.proxy.sampling import MAX_PER_WINDOW, WINDOW
 from natslab.sources.raft.codec import PREFIX, Append, Appended, Message, Proposal, Vote, Voted, decode, plain
 from natslab.tape.event import How, Leader, Quorum, Raft
 
@@ -72,10 +72,10 @@ class _Pace:
     def quick(self, t: float, appends: int) -> bool:
         """Count `appends` at time `t`; return whether the rate is too high to emit them singly."""
         if not 0 <= t - self.since < WINDOW:
-            self.fast = self.count > RATE and t - self.since < 2 * WINDOW
+            self.fast = self.count > MAX_PER_WINDOW and t - self.since < 2 * WINDOW
             self.since, self.count = t, 0
         self.count += appends
-        return self.fast or self.count > RATE
+        return self.fast or self.count > MAX_PER_WINDOW
 
 
 @dataclass(slots=True)

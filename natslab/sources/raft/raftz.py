@@ -101,7 +101,7 @@ class RaftReports:
             ]
             began = self._tape.now()
             results = await asyncio.gather(*(self._groups(name) for name in names))
-            await self._fleet.caught_up()  # emit the messages that led to a report before it
+            await self._fleet.sync_links()  # emit the messages that led to a report before it
             replies = {
                 name: result for name, result in zip(names, results, strict=True) if result is not None
             }
@@ -132,14 +132,14 @@ class RaftReports:
     async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
         """Return a server's monitoring report of this kind (e.g. "raftz"), or None on an error or timeout."""
         try:
-            return await asyncio.wait_for(self._fleet.ask(server, what, **body), PATIENCE)
+            return await asyncio.wait_for(self._fleet.query(server, what, **body), PATIENCE)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None
 
     async def _groups(self, server: str) -> dict[str, dict[str, Any]] | None:
         """Return {group: RAFTZ report} for a server's meta and learner groups; None if it does not reply."""
         system, learner = await asyncio.gather(
-            self._ask(server, "raftz"), self._ask(server, "raftz", account=LEARNER)
+            self._request(server, "raftz"), self._request(server, "raftz", account=LEARNER)
         )
         if system is None or learner is None:
             return None
@@ -149,7 +149,7 @@ class RaftReports:
 
     async def _purposes(self, server: str) -> None:
         """Request JSZ from a server, and record the stream and consumer of each RAFT group."""
-        jsz = await self._ask(
+        jsz = await self._request(
             server, "jsz", account=LEARNER, accounts=True, streams=True, consumer=True, raft=True
         )
         for account in (jsz or {}).get("account_details") or []:

@@ -37,8 +37,8 @@ from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import SYS
-from natslab.servers.process.server import Change
-from natslab.servers.proxy.framing import Frame, account
+from natslab.servers.process.server import StateChange
+from natslab.servers.proxy.framing import Frame, account_prefix
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.sampling import WINDOW
 from natslab.sources.monitor import Monitor
@@ -59,7 +59,7 @@ class RaftWire:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
-        self._system = fleet.names.key(SYS)
+        self._system = fleet.names.to_key(SYS)
         self._tape = tape
         self._names: dict[str, str] = {}
         self.talk = Talk(self._tell, self._name)
@@ -145,7 +145,7 @@ class RaftWire:
         if not link.connected:
             self.talk.parted(link.a, link.b)
         if link not in self._links:
-            self._links[link] = link.listen(self._framed, account(self._system), sampled=True)
+            self._links[link] = link.listen(self._framed, account_prefix(self._system), sampled=True)
 
     def _framed(self, frame: Frame) -> None:
         """Pass a frame captured on a link to the tracker, if it may be a RAFT message."""
@@ -177,7 +177,7 @@ class RaftWire:
 
     # --- the system account -------------------------------------------------------------------
 
-    def _changed(self, change: Change) -> None:
+    def _changed(self, change: StateChange) -> None:
         """Request a poll; drop a stopped server's open requests, or subscribe on one that came up.
 
         A server with an unsupported version switches the mode to "monitoring".
@@ -202,7 +202,7 @@ class RaftWire:
     async def _listen(self, server: str) -> None:
         """Subscribe on a server to election and quorum advisories, and to $NRG.> in "system account" mode."""
         with contextlib.suppress(NatslabError, nats.errors.Error, OSError, TimeoutError):
-            client: Client = await self._fleet.system(server)
+            client: Client = await self._fleet.system_client(server)
             if server in self._subs:
                 return
             subs = self._subs[server] = []

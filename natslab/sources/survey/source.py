@@ -194,12 +194,12 @@ async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
 
     Raises ServerError if no server responds.
     """
-    observer = Observer(await fleet.system())
+    observer = Observer(await fleet.system_client())
     try:
         await asyncio.wait_for(observer.start(system=True), PATIENCE)
     except (TimeoutError, nats.errors.Error):
         raise ServerError("No server of this lab answers.", "See: %natslab status") from None
-    survey = Survey(tape, observer, None, every=LAB, home=fleet.names.key(LEARNER))
+    survey = Survey(tape, observer, None, every=LAB, home=fleet.names.to_key(LEARNER))
     await survey.start()
     return survey
 

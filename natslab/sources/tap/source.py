@@ -7,7 +7,7 @@ import itertools
 
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.proxy.tap import Sees, Tap
+from natslab.servers.proxy.tap import Observer, Tap
 from natslab.sources.tap.dissector import Dissector
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
@@ -39,12 +39,12 @@ class Taps:
         while self._taps:
             self._taps.pop().close()
 
-    def _called(self, client: str, server: str) -> tuple[Sees, Sees]:
+    def _called(self, client: str, server: str) -> tuple[Observer, Observer]:
         """Number a new tapped connection, and return its (sent, received) data callbacks."""
         fields = {"connection": next(self._numbers), "client": client}
         return self._teller(server, fields | {"sent": True}), self._teller(server, fields | {"sent": False})
 
-    def _teller(self, server: str, fields: dict[str, object]) -> Sees:
+    def _teller(self, server: str, fields: dict[str, object]) -> Observer:
         """Return a callback that dissects bytes and appends up to MAX_FRAMES Snaps "frame" with `fields`."""
         dissector, remaining = Dissector(), FRAMES
 
