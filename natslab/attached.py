@@ -12,14 +12,14 @@ from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.session import current_session
 from natslab.sources.diagnosis.reports import Sample
-from natslab.sources.load import Load
-from natslab.sources.survey.clients import Clients
-from natslab.sources.survey.counters import Counters
-from natslab.sources.survey.sample import COUNT, SECONDS
-from natslab.sources.survey.servers import Servers
-from natslab.sources.survey.services import Services
+from natslab.sources.load import LoadSource
+from natslab.sources.survey.clients import ClientEvents
+from natslab.sources.survey.counters import CounterEvents
+from natslab.sources.survey.sample import DEFAULT_COUNT, DEFAULT_SECONDS
+from natslab.sources.survey.servers import ServerEvents
+from natslab.sources.survey.services import ServiceEvents
 from natslab.sources.survey.source import Survey
-from natslab.sources.survey.traces import Traces
+from natslab.sources.survey.traces import TraceEvents
 from natslab.tape.event import Mark
 from natslab.tape.overview import Overview
 from natslab.tape.tape import Tape
@@ -66,14 +66,14 @@ class Attached(Recording):
         self.jobs: dict[int, Any] = {}
         self.recording: Block | None = None  # started by %natslab record
         self._changed = False  # a command may have changed something since the last poll
-        clients = Clients(tape)
-        self.traces = Traces(tape, clients)
-        survey.polled.add(Servers(tape).heard)
-        self._load = Load(tape)
-        survey.polled.add(lambda snapshot: self._load.heard(snapshot.varz))
-        survey.polled.add(clients.heard)
-        survey.polled.add(Services(tape).heard)
-        survey.polled.add(Counters(tape).heard)
+        clients = ClientEvents(tape)
+        self.traces = TraceEvents(tape, clients)
+        survey.polled.add(ServerEvents(tape).on_poll)
+        self._load = LoadSource(tape)
+        survey.polled.add(lambda snapshot: self._load.add_reports(snapshot.varz))
+        survey.polled.add(clients.on_poll)
+        survey.polled.add(ServiceEvents(tape).on_poll)
+        survey.polled.add(CounterEvents(tape).on_poll)
 
     def __repr__(self) -> str:
         return f"{self.name}: {'detached' if self.tape.over else 'attached'}"
@@ -122,10 +122,10 @@ class Attached(Recording):
             return
         if self._changed:
             self.look()
-        elif self.survey.round.seen:  # do not wait for a slow first poll
-            run(self.survey.poll(whole=False, older=FRESH))
+        elif self.survey.latest.seen:  # do not wait for a slow first poll
+            run(self.survey.poll(full=False, max_age=FRESH))
 
-    def sample(self, *subjects: str, count: int = COUNT, seconds: float = SECONDS) -> Sample:
+    def sample(self, *subjects: str, count: int = DEFAULT_COUNT, seconds: float = DEFAULT_SECONDS) -> Sample:
         """Subscribe briefly and return a sample of the messages on `subjects`, or on the prefixes in use.
 
         Stops after `count` messages or `seconds` seconds. Raises ClientError without the credentials of an
@@ -169,7 +169,7 @@ class Attached(Recording):
         key = (name, *of)
         if key not in self._views:
             if name == "servers":
-                loop().post(self._load.follow)
+                loop().post(self._load.enable)
             self._views[key] = View(
                 self.tape, name, of, settle=self.settle, act=self.session.button_handler(self)
             )

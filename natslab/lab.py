@@ -40,18 +40,18 @@ from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.wires import LinkEnd
 from natslab.session import Session, current_session
 from natslab.session import current_lab as current  # noqa: F401  a released import path
-from natslab.sources.acks import Acks
-from natslab.sources.advisories import Advisories
-from natslab.sources.clients import Clients
-from natslab.sources.links import Links
-from natslab.sources.logins import Logins
+from natslab.sources.acks import AckSource
+from natslab.sources.advisories import AdvisorySource
+from natslab.sources.clients import ClientSource
+from natslab.sources.links import LinkSource
+from natslab.sources.logins import LoginSource
 from natslab.sources.monitor import Monitor
-from natslab.sources.quiescence import settled
-from natslab.sources.raft.source import RaftWire
-from natslab.sources.servers import Servers
-from natslab.sources.streams import Streams
+from natslab.sources.quiescence import wait_until_settled
+from natslab.sources.raft.source import RaftSource
+from natslab.sources.servers import ServerSource
+from natslab.sources.streams import StreamSource
 from natslab.sources.tap.source import Taps
-from natslab.sources.trace import Traces
+from natslab.sources.trace import TraceSource
 from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
 
@@ -119,18 +119,18 @@ class Lab:
         self._connecting = asyncio.Lock()
         self.recording: Block | None = None  # started by %natslab record
         self._views: dict[tuple[str, ...], View] = {}
-        self._followers = Servers(fleet, hub, tape)
-        self._wires = Links(fleet, hub, tape)
-        self._reports = Clients(fleet, hub, tape)
-        self._traces = Traces(fleet, hub, tape)
+        self._followers = ServerSource(fleet, hub, tape)
+        self._wires = LinkSource(fleet, hub, tape)
+        self._reports = ClientSource(fleet, hub, tape)
+        self._traces = TraceSource(fleet, hub, tape)
         self._monitor = Monitor(fleet, hub, tape)
         self._monitor.rerouting.add(self._traces.flush)
-        self._logins = Logins(fleet, tape, self._monitor)
-        self._raft = RaftWire(fleet, hub, tape, self._monitor)
-        self._streams = Streams(fleet, hub, tape, self._monitor)
-        self._acks = Acks(fleet, hub, tape, self._monitor)
-        self._advisories = Advisories(fleet, hub, tape, self._acks, self._monitor)
-        self._reports.delivering = (self._streams.delivering, self._acks.delivering)
+        self._logins = LoginSource(fleet, tape, self._monitor)
+        self._raft = RaftSource(fleet, hub, tape, self._monitor)
+        self._streams = StreamSource(fleet, hub, tape, self._monitor)
+        self._acks = AckSource(fleet, hub, tape, self._monitor)
+        self._advisories = AdvisorySource(fleet, hub, tape, self._acks, self._monitor)
+        self._reports.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
         self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
         self.served: Metrics | None = None
@@ -772,11 +772,11 @@ class Lab:
 
         The messages are read afterwards.
         """
-        self._streams.resting += 1
+        self._streams.pause_count += 1
         try:
             yield
         finally:
-            self._streams.resting -= 1
+            self._streams.pause_count -= 1
 
     def settle(self, timeout: float = 1.0) -> None:
         """Wait at most `timeout` seconds until the tape has everything that was published so far.
@@ -798,11 +798,11 @@ class Lab:
         deadline = time.monotonic() + timeout
         await self.hub.sync(timeout, without=self._frozen_servers())
         self._reports.flush()
-        if await self._traces.settled(max(0.01, deadline - time.monotonic())):
+        if await self._traces.wait_until_settled(max(0.01, deadline - time.monotonic())):
             self.hub.reset_rates()
-        self._reports.read()
+        self._reports.flush_with_counters()
         if self._watch:
-            await settled(
+            await wait_until_settled(
                 self.fleet,
                 self._monitor,
                 self._streams,
@@ -843,9 +843,9 @@ class Lab:
             if name == "overview" and self.running:
                 loop().submit(self._surveying())
             if name == "servers" and self.running:
-                loop().post(self._monitor.load.follow)
+                loop().post(self._monitor.load.enable)
             if name == "trust" and self.running:
-                loop().post(self._logins.follow)
+                loop().post(self._logins.watch_trust)
             self._views[key] = View(
                 self.tape,
                 name,
@@ -868,11 +868,11 @@ class Lab:
 
     async def _surveying(self) -> Survey:
         """Return the source that polls the servers for the overview, starting it on first use."""
-        from natslab.sources.survey.source import of_lab
+        from natslab.sources.survey.source import start_lab_survey
 
         async with self._connecting:
             if self._survey is None:
-                self._survey = await of_lab(self.fleet, self.tape)
+                self._survey = await start_lab_survey(self.fleet, self.tape)
                 self._started.append(self._survey)
             return self._survey
 

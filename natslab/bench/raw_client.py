@@ -98,7 +98,7 @@ class RawClient:
         from natslab.bench.login import tls_context
 
         # With TLS, Python retries forever when the OS's timeout ends a read.
-        self._socket.settimeout(self._patience)
+        self._socket.settimeout(self._timeout)
         try:
             self._socket = tls_context(files).wrap_socket(self._socket, server_hostname=host)
         except OSError as e:
@@ -108,7 +108,7 @@ class RawClient:
 
     def set_timeout(self, seconds: float) -> None:
         """Set how many seconds each read or write may take."""
-        self._patience = seconds
+        self._timeout = seconds
         if self._socket.gettimeout() is not None:
             self._socket.settimeout(seconds)
         whole = int(seconds)

@@ -51,13 +51,13 @@ class Dashboard:
     """Keeps the recent history of the charted metrics, and draws the charts."""
 
     def __init__(self) -> None:
-        self._past: dict[Curve, deque[tuple[float, _Sums]]] = {
+        self._history: dict[Curve, deque[tuple[float, _Sums]]] = {
             curve: deque(maxlen=MAX_SCRAPES) for curves in PANELS.values() for curve in curves
         }
 
     def add_scrape(self, now: float, scrape: Scrape) -> None:
         """Append each curve's per-server sums in `scrape` to its history, at tape time `now`."""
-        for curve, history in self._past.items():
+        for curve, history in self._history.items():
             sums: _Sums = {}
             for _, labels, value, _ in scrape.get(curve.metric, ()):
                 if labels.get("is_consumer_leader") != "false":
@@ -67,7 +67,7 @@ class Dashboard:
 
     def _points(self, curve: Curve) -> list[tuple[float, float]]:
         """Return a curve's history as (tape time, value): the total, or its change per second."""
-        history = list(self._past[curve])
+        history = list(self._history[curve])
         if not curve.rate:
             return [(t, sum(sums.values())) for t, sums in history]
         # Per server, because one that joins or leaves would make the sum jump.

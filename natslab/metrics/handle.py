@@ -20,8 +20,8 @@ from natslab.playback.recording import Recording
 from natslab.playback.view import Picture
 from natslab.servers.cluster.fleet import Fleet
 from natslab.sources.metrics import reports
-from natslab.sources.metrics.rules import Rule, rule_file
-from natslab.sources.metrics.samples import Sample, Scrape, exposition
+from natslab.sources.metrics.rules import Rule, format_rule_file
+from natslab.sources.metrics.samples import Sample, Scrape, format_exposition
 from natslab.sources.metrics.source import Scraper
 from natslab.sources.survey.observer import Observer
 from natslab.tape.tape import Tape
@@ -46,9 +46,9 @@ class Metrics:
     def __init__(self, tape: Tape, servers: Fleet | Observer | None) -> None:
         poll: Callable[[], Awaitable[reports.Poll]]
         if isinstance(servers, Fleet):
-            poll = partial(reports.of_lab, servers)
+            poll = partial(reports.poll_lab, servers)
         elif servers and all(servers.may(f"$SYS.REQ.SERVER.PING.{report}") for report in ("VARZ", "JSZ")):
-            poll = partial(reports.of_attached, servers)
+            poll = partial(reports.poll_attached, servers)
         else:
             raise ClientError(
                 "Metrics need a login of the system account that may ask for VARZ and JSZ.",
@@ -139,11 +139,11 @@ class Metrics:
 
     def _latest_text(self) -> str:
         """Return the latest scrape in Prometheus's text format, without polling; no samples once stopped."""
-        return exposition(self._scraper.latest if self._scraper.running else {})
+        return format_exposition(self._scraper.latest if self._scraper.running else {})
 
     def text(self) -> str:
         """Scrape the servers now, and return all samples in Prometheus's text format."""
-        return exposition(self._scrape_now())
+        return format_exposition(self._scrape_now())
 
     def samples(self, name: str, /, **labels: str) -> list[Sample]:
         """Scrape the servers now, and return the samples of the metric `name` that have all of `labels`.
@@ -203,7 +203,7 @@ class Metrics:
 
     def rule_file(self, speed: float = 1) -> str:
         """Return the alerting rules as a Prometheus rule file in YAML, with durations divided by `speed`."""
-        return rule_file(self.rules.values(), speed)
+        return format_rule_file(self.rules.values(), speed)
 
     def write(self, path: str | Path) -> None:
         """Write prometheus.yml, nats-rules.yml and dashboard.html into the folder `path`.

@@ -8,10 +8,10 @@ from typing import Any
 
 from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES, WATCHED
 
-MOST = 40  # accounts that are queried
+MAX_ACCOUNTS = 40  # accounts that are queried
 
 
-async def sharing(
+async def fetch_sharing(
     names: Iterable[str], request: Callable[[str], Awaitable[dict[str, Any] | None]]
 ) -> dict[str, Any]:
     """Request ACCOUNTZ for each account and return {account: {"exports": [...], "imports": [...]}}.
@@ -19,18 +19,18 @@ async def sharing(
     This is the data of the Snap "accounts". SYS, LAB, expired accounts and those without a reply are left
     out. Returns {} without any request if the learner's account is the only one.
     """
-    tenants = sorted(set(names) - {SYS, LAB})[:MOST]
+    tenants = sorted(set(names) - {SYS, LAB})[:MAX_ACCOUNTS]
     if tenants == [LEARNER]:
         return {}
     replies = await asyncio.gather(*map(request, tenants))
     return {
-        name: _shared(name, reply["account_detail"])
+        name: _extract_sharing(name, reply["account_detail"])
         for name, reply in zip(tenants, replies, strict=True)
         if reply and not reply["account_detail"].get("expired")
     }
 
 
-def _shared(name: str, detail: dict[str, Any]) -> dict[str, Any]:
+def _extract_sharing(name: str, detail: dict[str, Any]) -> dict[str, Any]:
     """Return the sorted "exports" and "imports" in an account's ACCOUNTZ detail, without natslab's own."""
     internal = WATCHED if name == LEARNER else (TRACES,)
     # The server's order varies; sort so that a Snap differs only after a real change.

@@ -11,9 +11,9 @@ import re
 from typing import NamedTuple
 
 PREFIX = "$JS.ACK."
-_NAMED = r"([^.]*)\.([^.]*)" + r"\.([0-9]+)" * 5
-_SHORT = re.compile(re.escape(PREFIX) + _NAMED)
-_LONG = re.compile(rf"{re.escape(PREFIX)}[^.]*\.[^.]*\.{_NAMED}(?:\.[^.]*)?")
+_FIELDS = r"([^.]*)\.([^.]*)" + r"\.([0-9]+)" * 5
+_SHORT = re.compile(re.escape(PREFIX) + _FIELDS)
+_LONG = re.compile(rf"{re.escape(PREFIX)}[^.]*\.[^.]*\.{_FIELDS}(?:\.[^.]*)?")
 
 
 class Attempt(NamedTuple):

@@ -25,66 +25,66 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.servers.process.server import StateChange
 from natslab.sources.ack_subject import Attempt, parse
-from natslab.sources.attempts import Attempts
-from natslab.sources.cluster_subscription import ClusterSubscription, Ear
-from natslab.sources.consumer_file import State, StateFile
-from natslab.sources.leader_reports import Report, Told
+from natslab.sources.attempts import AttemptTracker
+from natslab.sources.cluster_subscription import ClusterSubscription, SubjectListener
+from natslab.sources.consumer_file import ConsumerState, StateFile
+from natslab.sources.leader_reports import AssetReport, MergedReport
 from natslab.sources.monitor import Monitor
 from natslab.sources.stream_files import VERSIONS
 from natslab.tape.event import Ack, Deliver, Snap
 from natslab.tape.tape import Tape
 
-DELAY = 0.01  # seconds for which acks are batched before they are emitted, as traces are
-YOUNG = 0.005  # seconds in which the server's latency sample for an ack may still arrive
-PACE = 0.1  # seconds between reads of the state files
+BATCH_DELAY = 0.01  # seconds for which acks are batched before they are emitted, as traces are
+SAMPLE_WAIT = 0.005  # seconds in which the server's latency sample for an ack may still arrive
+POLL_INTERVAL = 0.1  # seconds between reads of the state files
 GRACE = 0.05  # seconds after ack_wait in which an ack may still be on its way to us
-UNSEEN = 0.25  # seconds after which an unreported delivery is attributed to an external client
-WIRE = 256  # characters of an ack body that are kept
-MOST = 2_000  # entries of a list in a Snap
-WINDOW, SINGLES = 0.1, 200  # seconds; acks per consumer emitted singly in that time
-FORGET = 5.0  # seconds after which a consumer that no server reports is forgotten
-GUESSES = 200  # deliveries to external clients that are inferred at a time
-LAP = 1.0  # seconds in which two subscriptions may receive the same ack
-CALM = 1.0  # seconds in which a new leader's state file may lag behind the old leader's
-UNDERWAY = 1.0  # seconds in which an ack may still be on its way to the leader
+INFER_AFTER = 0.25  # seconds after which an unreported delivery is attributed to an external client
+MAX_BODY = 256  # characters of an ack body that are kept
+MAX_ENTRIES = 2_000  # entries of a list in a Snap
+WINDOW, MAX_PER_WINDOW = 0.1, 200  # seconds; acks per consumer emitted singly in that time
+FORGET_AFTER = 5.0  # seconds after which a consumer that no server reports is forgotten
+MAX_INFERRED = 200  # deliveries to external clients that are inferred at a time
+OVERLAP = 1.0  # seconds in which two subscriptions may receive the same ack
+LEADER_GRACE = 1.0  # seconds in which a new leader's state file may lag behind the old leader's
+ACK_TRANSIT = 1.0  # seconds in which an ack may still be on its way to the leader
 
-_ALL = f"{LEARNER}.$JS.ACK.>"
+_ALL_ACKS = f"{LEARNER}.$JS.ACK.>"
 Verb = Literal["nak", "term"]
 _Key = tuple[str, str]  # stream, consumer
 
 
-class _Consumer:
+class _TrackedConsumer:
     """The tracking state of one consumer: its pending attempts, leader, state file and ack rate."""
 
     def __init__(self, first_seen: float) -> None:
-        self.attempts = Attempts()
-        self.began = first_seen
-        self.made = ""
-        self.place = ""  # the leader's server name
-        self.since = math.inf  # when that server became leader, unix seconds
-        self.moved = -math.inf  # last leader change, time.monotonic()
+        self.attempts = AttemptTracker()
+        self.first_seen = first_seen
+        self.created = ""
+        self.leader = ""  # the leader's server name
+        self.leader_since = math.inf  # when that server became leader, unix seconds
+        self.moved_at = -math.inf  # last leader change, time.monotonic()
         self.file: StateFile | None = None  # the leader's
-        self.state: State | None = None
-        self.word = ("", math.inf)  # (leader, leader_since) of the last emitted state
+        self.state: ConsumerState | None = None
+        self.state_source = ("", math.inf)  # (leader, leader_since) of the last emitted state
         self.report: dict[str, Any] = {}  # the leader's latest JSZ report
-        self.all = False  # ack policy "all": an ack covers all earlier messages
+        self.ack_all = False  # ack policy "all": an ack covers all earlier messages
         self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
-        self.window = 0.0
-        self.acks = 0  # in this window
-        self.sent: deque[int] = deque(maxlen=MOST)  # consumer seqs of emitted naks and terms
-        self.hot = False  # too many acks to emit each one
-        self.told_hot = False
-        self.rated = (0.0, 0)  # time and count (deliveries + acks) of the last report
-        self.answered = -math.inf  # time of the latest ack, tape seconds
-        self.sought = -math.inf  # acks up to this time were checked for loss
-        self.unseen: dict[int, float] = {}  # pending but reported by no client: seq -> first noticed
+        self.window_start = 0.0
+        self.ack_count = 0  # in this window
+        self.emitted_cseqs: deque[int] = deque(maxlen=MAX_ENTRIES)  # consumer seqs of emitted naks and terms
+        self.throttled = False  # too many acks to emit each one
+        self.reported_throttled = False
+        self.last_rate_sample = (0.0, 0)  # time and count (deliveries + acks) of the last report
+        self.last_ack_at = -math.inf  # time of the latest ack, tape seconds
+        self.checked_until = -math.inf  # acks up to this time were checked for loss
+        self.unreported: dict[int, float] = {}  # pending but reported by no client: seq -> first noticed
 
-    def single(self, now: float) -> bool:
+    def count_ack(self, now: float) -> bool:
         """Count an ack at unix time `now`; return whether its window is still within MAX_PER_WINDOW."""
-        if not 0 <= now - self.window < WINDOW:
-            self.window, self.acks = now, 0
-        self.acks += 1
-        return self.acks <= SINGLES
+        if not 0 <= now - self.window_start < WINDOW:
+            self.window_start, self.ack_count = now, 0
+        self.ack_count += 1
+        return self.ack_count <= MAX_PER_WINDOW
 
     def apply_to_floor(self, verb: str, seq: int, cseq: int) -> bool:
         """Move the ack floor as the server does for this ack; return False if the server discards it.
@@ -92,7 +92,7 @@ class _Consumer:
         With ack policy "all", acking a redelivery raises the floor's consumer sequence past the first
         deliveries of later messages. Those stay pending, and only their next delivery can be acked.
         """
-        if not self.all or verb == "wpi" or seq <= self.floor[1]:
+        if not self.ack_all or verb == "wpi" or seq <= self.floor[1]:
             return True
         if cseq <= self.floor[0]:
             return False
@@ -100,15 +100,15 @@ class _Consumer:
             self.floor = cseq, seq
         return True
 
-    def rate(self, now: float) -> float:
+    def update_rate(self, now: float) -> float:
         """Return deliveries plus acks per second since the last call, and store the new sample."""
         total = sum(_sequences(self.report, field)[0] for field in ("delivered", "ack_floor"))
-        at, before = self.rated
-        self.rated = now, total
+        at, before = self.last_rate_sample
+        self.last_rate_sample = now, total
         return (total - before) / max(now - at, 0.001)
 
 
-class Acks:
+class AckSource:
     """Event source that appends Ack, inferred Deliver and Snap "pending" events to the tape.
 
     Each ack, nak, term and wpi that a client sends becomes an Ack. A consumer with more than 2 000 of them a
@@ -122,47 +122,50 @@ class Acks:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         self._monitor = monitor
         # One subscription for all consumers; while any is throttled, one for each of the others.
-        self._ears = ClusterSubscription(fleet, fleet.watcher_client)
-        self._all: Ear | None = None
-        self._each: dict[_Key, Ear] = {}
-        self._turning = False
-        self._lapping = 0.0  # until then, both the old and the new subscription may get an ack
-        self._lapped: set[tuple[str, bytes]] = set()  # acks received during the overlap
-        self._heard: list[tuple[float, str, Attempt, bytes]] = []
+        self._subscriber = ClusterSubscription(fleet, fleet.watcher_client)
+        self._wildcard_sub: SubjectListener | None = None
+        self._consumer_subs: dict[_Key, SubjectListener] = {}
+        self._resubscribing = False
+        self._overlap_until = 0.0  # until then, both the old and the new subscription may get an ack
+        self._overlap_acks: set[tuple[str, bytes]] = set()  # acks received during the overlap
+        self._buffer: list[tuple[float, str, Attempt, bytes]] = []
         self._timer: asyncio.TimerHandle | None = None
-        self._consumers: dict[_Key, _Consumer] = {}
-        self._took: dict[tuple[str, str, int], float] = {}
-        self._read = 0  # tape position processed so far
-        self._up: dict[str, float] = {}  # Running servers -> start time, tape seconds.
+        self._consumers: dict[_Key, _TrackedConsumer] = {}
+        self._latencies: dict[tuple[str, str, int], float] = {}
+        self._tape_position = 0  # tape position processed so far
+        self._up_since: dict[str, float] = {}  # Running servers -> start time, tape seconds.
         self._frozen: set[str] = set()
-        self._ends: list[Callable[[], None]] = []
+        self._cleanups: list[Callable[[], None]] = []
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
 
     async def start(self) -> None:
         """Subscribe to all acks and start polling state files. Raises ServerError if no server responds."""
         self._stopped = False
-        self._read = self._tape.head
-        self._all = await self._ears.listen(_ALL, self._hear)
+        self._tape_position = self._tape.head
+        self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack)
         for server in self._fleet.servers.values():
             if server.state in ("up", "lame duck"):
-                self._up[server.name] = self._tape.now()
-        self._ends += [self._monitor.read(self._reported), self._fleet.listen(self._changed)]
-        self._task = asyncio.create_task(self._follow())
+                self._up_since[server.name] = self._tape.now()
+        self._cleanups += [
+            self._monitor.add_listener(self._on_report),
+            self._fleet.listen(self._on_server_change),
+        ]
+        self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
         """Unsubscribe, stop polling, and append the buffered acks to the tape."""
         self._stopped = True
-        for cleanup in self._ends:
+        for cleanup in self._cleanups:
             cleanup()
-        self._ends.clear()
-        await self._ears.stop()
-        self._all = None
-        self._each.clear()
+        self._cleanups.clear()
+        await self._subscriber.stop()
+        self._wildcard_sub = None
+        self._consumer_subs.clear()
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -172,7 +175,7 @@ class Acks:
 
     # --- acks on $JS.ACK.> -------------------------------------------------------------------
 
-    async def _hear(self, msg: Msg) -> None:
+    async def _on_ack(self, msg: Msg) -> None:
         """Buffer an ack message for the tape, or throttle its consumer if that exceeds the rate limit.
 
         Malformed subjects, duplicates and acks of throttled consumers are ignored.
@@ -182,123 +185,127 @@ class Acks:
         attempt = parse(reply)
         if attempt is None:
             return
-        tracked = self._of(attempt.stream, attempt.consumer)
-        if tracked.hot:
+        tracked = self._track(attempt.stream, attempt.consumer)
+        if tracked.throttled:
             return
-        if time.monotonic() < self._lapping:
-            if (reply, msg.data) in self._lapped:
+        if time.monotonic() < self._overlap_until:
+            if (reply, msg.data) in self._overlap_acks:
                 return
-            self._lapped.add((reply, msg.data))
-        elif self._lapped:
-            self._lapped.clear()
-        if not tracked.single(now):
+            self._overlap_acks.add((reply, msg.data))
+        elif self._overlap_acks:
+            self._overlap_acks.clear()
+        if not tracked.count_ack(now):
             self.flush()  # while the deliveries of the waiting acks are still known
-            tracked.hot = True
-            self._look((attempt.stream, attempt.consumer))
-            await self._turn()
+            tracked.throttled = True
+            self._read_state_file((attempt.stream, attempt.consumer))
+            await self._update_subscriptions()
             return
-        self._heard.append((now, reply, attempt, msg.data))
-        self._later()
+        self._buffer.append((now, reply, attempt, msg.data))
+        self._schedule_flush()
 
-    async def _turn(self) -> None:
+    async def _update_subscriptions(self) -> None:
         """Subscribe to the acks of all consumers or, while any is throttled, of each unthrottled one."""
-        throttled = any(tracked.hot for tracked in self._consumers.values())
-        wanted = {key for key, tracked in self._consumers.items() if not tracked.hot} if throttled else set()
-        if self._turning or (throttled == (self._all is None) and wanted == self._each.keys()):
+        throttled = any(tracked.throttled for tracked in self._consumers.values())
+        wanted = (
+            {key for key, tracked in self._consumers.items() if not tracked.throttled} if throttled else set()
+        )
+        if self._resubscribing or (
+            throttled == (self._wildcard_sub is None) and wanted == self._consumer_subs.keys()
+        ):
             return
-        self._turning = True
-        self._lapped.clear()
+        self._resubscribing = True
+        self._overlap_acks.clear()
         try:
             # Subscribe first: some acks then arrive twice for a moment, but none is missed.
-            self._lapping = math.inf
-            for key in wanted - self._each.keys():
+            self._overlap_until = math.inf
+            for key in wanted - self._consumer_subs.keys():
                 subject = f"{LEARNER}.$JS.ACK.{key[0]}.{key[1]}.>"
-                self._each[key] = await self._ears.listen(subject, self._hear, wait=False)
-            if not throttled and self._all is None:
-                self._all = await self._ears.listen(_ALL, self._hear, wait=False)
-            for key in self._each.keys() - wanted:
-                self._ears.leave(self._each.pop(key))
-            if throttled and self._all is not None:
-                wildcard, self._all = self._all, None
-                self._ears.leave(wildcard)
+                self._consumer_subs[key] = await self._subscriber.subscribe(subject, self._on_ack, wait=False)
+            if not throttled and self._wildcard_sub is None:
+                self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack, wait=False)
+            for key in self._consumer_subs.keys() - wanted:
+                self._subscriber.unsubscribe(self._consumer_subs.pop(key))
+            if throttled and self._wildcard_sub is not None:
+                wildcard, self._wildcard_sub = self._wildcard_sub, None
+                self._subscriber.unsubscribe(wildcard)
         except (NatslabError, nats.errors.Error, OSError):
             pass  # retried at the next poll
         finally:
-            self._turning = False
-            self._lapping = time.monotonic() + LAP
+            self._resubscribing = False
+            self._overlap_until = time.monotonic() + OVERLAP
 
-    def _later(self) -> None:
+    def _schedule_flush(self) -> None:
         """Schedule `_on_timer` in BATCH_DELAY seconds, unless it is already scheduled."""
         if self._timer is None:
-            self._timer = asyncio.get_running_loop().call_later(DELAY, self._ripe)
+            self._timer = asyncio.get_running_loop().call_later(BATCH_DELAY, self._on_timer)
 
-    def _ripe(self) -> None:
+    def _on_timer(self) -> None:
         """Append the buffered acks older than SAMPLE_WAIT to the tape, and reschedule if any remain."""
         self._timer = None
-        self._hub.flush()  # the delivery comes before its ack
-        self._tell_until(time.time() - YOUNG)
-        if self._heard:
-            self._later()
+        self._registry.flush()  # the delivery comes before its ack
+        self._emit_until(time.time() - SAMPLE_WAIT)
+        if self._buffer:
+            self._schedule_flush()
 
     def flush(self) -> None:
         """Append all buffered acks to the tape, after the clients' pending reports."""
-        if self._heard:
-            self._hub.flush()
-            self._tell_until(time.time())
+        if self._buffer:
+            self._registry.flush()
+            self._emit_until(time.time())
 
-    def measured(self, stream: str, consumer: str, cseq: int, seconds: float) -> None:
+    def record_latency(self, stream: str, consumer: str, cseq: int, seconds: float) -> None:
         """Store the ack latency that the server sampled for a delivery; it becomes that Ack's `took`."""
-        self._took[stream, consumer, cseq] = seconds
-        while len(self._took) > MOST:
-            del self._took[next(iter(self._took))]
+        self._latencies[stream, consumer, cseq] = seconds
+        while len(self._latencies) > MAX_ENTRIES:
+            del self._latencies[next(iter(self._latencies))]
 
-    def delivering(self, attempt: Attempt, delivery: Delivered) -> None:
+    def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
         """Before a redelivery goes on the tape, append the previous attempt's buffered Ack or expiry.
 
         Does nothing for a first delivery.
         """
         if attempt.attempt < 2:
             return
-        self._events()
-        self._tell_of(attempt)
-        self._events()
+        self._read_tape()
+        self._emit_earlier_acks(attempt)
+        self._read_tape()
         tracked = self._consumers.get((attempt.stream, attempt.consumer))
         previous = tracked.attempts.open.get(attempt.seq) if tracked is not None else None
         at = delivery.at - self._tape.started
-        if tracked is None or previous is None or previous.over or previous.attempt >= attempt.attempt:
+        if tracked is None or previous is None or previous.expired or previous.attempt >= attempt.attempt:
             return
         if previous.due <= at + GRACE:  # otherwise it was nak'd, and the nak has yet to arrive
-            self._expired(attempt.stream, attempt.consumer, tracked, previous.seq, min(previous.due, at))
+            self._emit_expiry(attempt.stream, attempt.consumer, tracked, previous.seq, min(previous.due, at))
 
-    def _tell_of(self, attempt: Attempt) -> None:
+    def _emit_earlier_acks(self, attempt: Attempt) -> None:
         """Move the buffered acks for earlier attempts of this message to the tape."""
         earlier = [
             ack
-            for ack in self._heard
+            for ack in self._buffer
             if ack[2][:2] == attempt[:2] and ack[2].seq == attempt.seq and ack[2].cseq < attempt.cseq
         ]
         for ack in earlier:
-            self._heard.remove(ack)
-            self._answered(*ack)
+            self._buffer.remove(ack)
+            self._emit_ack(*ack)
 
-    def confirmed(
+    def handle_advisory(
         self, t: float, stream: str, consumer: str, seq: int, cseq: int, tries: int, verb: Verb, reason: str
     ) -> None:
         """Append an Ack for a nak or term advisory, unless it was already emitted or is over the rate limit.
 
         An inferred Deliver is appended first if the delivery is unknown. `t` is in tape seconds.
         """
-        tracked = self._of(stream, consumer)
-        if cseq in tracked.sent or tracked.hot or not tracked.single(time.time()):
+        tracked = self._track(stream, consumer)
+        if cseq in tracked.emitted_cseqs or tracked.throttled or not tracked.count_ack(time.time()):
             return
-        self._events()
-        if not tracked.attempts.seen(cseq):
-            self._guess(stream, consumer, tracked, seq, cseq, tries, t)
+        self._read_tape()
+        if not tracked.attempts.has_seen(cseq):
+            self._infer_delivery(stream, consumer, tracked, seq, cseq, tries, t)
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=tracked.place,
+                place=tracked.leader,
                 stream=stream,
                 consumer=consumer,
                 seq=seq,
@@ -310,61 +317,61 @@ class Acks:
             )
         )
 
-    def _tell_until(self, end: float) -> None:
+    def _emit_until(self, end: float) -> None:
         """Move the buffered acks received up to unix time `end` to the tape."""
         count = 0
-        while count < len(self._heard) and self._heard[count][0] <= end:
+        while count < len(self._buffer) and self._buffer[count][0] <= end:
             count += 1
-        ready, self._heard = self._heard[:count], self._heard[count:]
+        ready, self._buffer = self._buffer[:count], self._buffer[count:]
         if ready:
-            self._events()
+            self._read_tape()
         for ack in ready:
-            self._answered(*ack)
+            self._emit_ack(*ack)
 
-    def _answered(self, at: float, reply: str, attempt: Attempt, body: bytes) -> None:
+    def _emit_ack(self, at: float, reply: str, attempt: Attempt, body: bytes) -> None:
         """Append an Ack for an ack message received at unix time `at`; ignore an unrecognised body.
 
         An inferred Deliver is appended first if the delivery is unknown.
         """
-        fields = answer(body)
+        fields = parse_ack_body(body)
         if fields is None:
             return
         t = at - self._tape.started
-        tracked = self._of(attempt.stream, attempt.consumer)
+        tracked = self._track(attempt.stream, attempt.consumer)
         stream, consumer, tries, seq, cseq = attempt[:5]
-        if not tracked.attempts.seen(cseq):
-            self._guess(stream, consumer, tracked, seq, cseq, tries, t)
+        if not tracked.attempts.has_seen(cseq):
+            self._infer_delivery(stream, consumer, tracked, seq, cseq, tries, t)
         if fields["verb"] in ("nak", "term"):
-            tracked.sent.append(cseq)
-        client = self._hub.ackers.get(reply, "")
+            tracked.emitted_cseqs.append(cseq)
+        client = self._registry.ackers.get(reply, "")
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=tracked.place,
+                place=tracked.leader,
                 stream=stream,
                 consumer=consumer,
                 seq=seq,
                 cseq=cseq,
                 attempt=tries,
                 client=client,
-                took=self._took.pop((stream, consumer, cseq), 0.0),
-                wire=body.decode(errors="replace")[:WIRE],
+                took=self._latencies.pop((stream, consumer, cseq), 0.0),
+                wire=body.decode(errors="replace")[:MAX_BODY],
                 ignored=not tracked.apply_to_floor(fields["verb"], seq, cseq),
                 **fields,
             )
         )
 
-    def _guess(
-        self, stream: str, consumer: str, tracked: _Consumer, seq: int, cseq: int, tries: int, t: float
+    def _infer_delivery(
+        self, stream: str, consumer: str, tracked: _TrackedConsumer, seq: int, cseq: int, tries: int, t: float
     ) -> None:
         """Record a delivery that no client reported, and append an inferred Deliver at tape time `t`."""
-        tracked.attempts.deliver(seq, cseq, tries, t, "")
+        tracked.attempts.add_delivery(seq, cseq, tries, t, "")
         self._tape.append(
             Deliver(
                 t=t,
                 source="acks",
-                place=tracked.place,
+                place=tracked.leader,
                 how="inferred",
                 stream=stream,
                 consumer=consumer,
@@ -374,15 +381,15 @@ class Acks:
             )
         )
 
-    def _expired(self, stream: str, consumer: str, tracked: _Consumer, seq: int, t: float) -> None:
+    def _emit_expiry(self, stream: str, consumer: str, tracked: _TrackedConsumer, seq: int, t: float) -> None:
         """Mark the pending attempt for `seq` as expired, and append an inferred Ack "expired" at `t`."""
         attempt = tracked.attempts.open[seq]
-        tracked.attempts.answer(seq, "expired", t)
+        tracked.attempts.apply_ack(seq, "expired", t)
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=tracked.place,
+                place=tracked.leader,
                 how="inferred",
                 stream=stream,
                 consumer=consumer,
@@ -396,96 +403,110 @@ class Acks:
 
     # --- tape events and monitor reports -----------------------------------------------------
 
-    def _of(self, stream: str, consumer: str) -> _Consumer:
+    def _track(self, stream: str, consumer: str) -> _TrackedConsumer:
         """Return the tracking state of a consumer, creating it if the consumer is new."""
         tracked = self._consumers.get((stream, consumer))
         if tracked is None:
-            tracked = self._consumers[stream, consumer] = _Consumer(self._tape.now())
+            tracked = self._consumers[stream, consumer] = _TrackedConsumer(self._tape.now())
         return tracked
 
-    def _events(self) -> None:
+    def _read_tape(self) -> None:
         """Apply the tape's new Deliver and Ack events to the consumers' pending attempts."""
         head = self._tape.head
-        if head == self._read:
+        if head == self._tape_position:
             return
-        events = self._tape.between(self._read, head)
-        self._read = head
+        events = self._tape.between(self._tape_position, head)
+        self._tape_position = head
         for event in events:
             if isinstance(event, Deliver):
-                tracked = self._of(event.stream, event.consumer)
-                if tracked.hot:
+                tracked = self._track(event.stream, event.consumer)
+                if tracked.throttled:
                     continue
                 if event.cseq == 1 and event.how == "observed":
                     tracked.floor = (0, 0)  # a reset consumer counts from 1 again, before any report shows it
-                tracked.attempts.deliver(event.seq, event.cseq, event.attempt, event.t, event.client)
+                tracked.attempts.add_delivery(event.seq, event.cseq, event.attempt, event.t, event.client)
             elif isinstance(event, Ack) and not event.ignored:
-                tracked = self._of(event.stream, event.consumer)
-                tracked.attempts.answer(event.seq, event.verb, event.t, below=tracked.all)
-                tracked.answered = max(tracked.answered, event.t)
+                tracked = self._track(event.stream, event.consumer)
+                tracked.attempts.apply_ack(event.seq, event.verb, event.t, below=tracked.ack_all)
+                tracked.last_ack_at = max(tracked.last_ack_at, event.t)
 
-    def _reported(self, report: Report) -> None:
+    def _on_report(self, report: MergedReport) -> None:
         """Update the tracked consumers from a monitor report; drop those deleted or never reported."""
-        for asset in report.there:
+        for asset in report.present:
             if len(asset.key) > 1:
-                self._told(asset)
+                self._update_consumer(asset)
         gone = set(report.gone)
-        cutoff = self._tape.now() - FORGET  # by then a consumer that was acked is either reported or gone
+        cutoff = (
+            self._tape.now() - FORGET_AFTER
+        )  # by then a consumer that was acked is either reported or gone
         for key, tracked in tuple(self._consumers.items()):
-            if key in gone or (not tracked.made and tracked.began < cutoff):
+            if key in gone or (not tracked.created and tracked.first_seen < cutoff):
                 del self._consumers[key]
 
-    def _told(self, asset: Told) -> None:
+    def _update_consumer(self, asset: AssetReport) -> None:
         """Update a tracked consumer's config, ack floor, leader and throttling from its leader's report.
 
         Appends a Snap "pending" if acks turn out to be lost.
         """
-        key, info = (asset.key[0], asset.key[1]), asset.said
+        key, info = (asset.key[0], asset.key[1]), asset.info
         tracked = self._consumers.get(key)
-        if tracked is None or tracked.made not in ("", asset.made):
-            tracked = self._consumers[key] = _Consumer(self._tape.now())
+        if tracked is None or tracked.created not in ("", asset.created):
+            tracked = self._consumers[key] = _TrackedConsumer(self._tape.now())
         config = info.get("config") or {}
-        tracked.all = config.get("ack_policy") == "all"
+        tracked.ack_all = config.get("ack_policy") == "all"
         tracked.attempts.configure(config)
         tracked.report = info
         floor = _sequences(info, "ack_floor")
         # A report can be older than the newest acks; after a reset the consumer counts from 1 again.
-        recent = self._tape.now() - tracked.answered < UNDERWAY
+        recent = self._tape.now() - tracked.last_ack_at < ACK_TRANSIT
         tracked.floor = (
             max(tracked.floor, floor) if recent and _sequences(info, "delivered") >= tracked.floor else floor
         )
-        if not tracked.made:
-            tracked.made, tracked.place, tracked.since = asset.made, asset.place, asset.since
-            tracked.file = self._file(asset)
-        elif (tracked.place, tracked.since) != (asset.place, asset.since):
-            self._moved(tracked, asset)
-        self._lost(key, tracked)
+        if not tracked.created:
+            tracked.created, tracked.leader, tracked.leader_since = (
+                asset.created,
+                asset.leader,
+                asset.leader_since,
+            )
+            tracked.file = self._find_state_file(asset)
+        elif (tracked.leader, tracked.leader_since) != (asset.leader, asset.leader_since):
+            self._change_leader(tracked, asset)
+        self._check_lost_acks(key, tracked)
         if tracked.file is None and not info.get("num_ack_pending"):
-            tracked.attempts.none(self._tape.now() - FORGET)
-        if tracked.rate(time.monotonic()) < 2 * SINGLES / WINDOW and tracked.hot and tracked.told_hot:
-            tracked.hot = False
+            tracked.attempts.discard_before(self._tape.now() - FORGET_AFTER)
+        if (
+            tracked.update_rate(time.monotonic()) < 2 * MAX_PER_WINDOW / WINDOW
+            and tracked.throttled
+            and tracked.reported_throttled
+        ):
+            tracked.throttled = False
 
-    def _moved(self, tracked: _Consumer, asset: Told) -> None:
+    def _change_leader(self, tracked: _TrackedConsumer, asset: AssetReport) -> None:
         """Switch a consumer to its newly elected leader's state file, and reset it as after a restart."""
-        tracked.place, tracked.since, tracked.moved = asset.place, asset.since, time.monotonic()
-        tracked.file = self._file(asset)
-        if asset.since < math.inf:
-            self._anew(tracked, asset.since - self._tape.started)
+        tracked.leader, tracked.leader_since, tracked.moved_at = (
+            asset.leader,
+            asset.leader_since,
+            time.monotonic(),
+        )
+        tracked.file = self._find_state_file(asset)
+        if asset.leader_since < math.inf:
+            self._reset_after_restart(tracked, asset.leader_since - self._tape.started)
 
-    def _anew(self, tracked: _Consumer, now: float) -> None:
+    def _reset_after_restart(self, tracked: _TrackedConsumer, now: float) -> None:
         """Reset a consumer's ack floor and ack deadlines for a leader that took over at tape time `now`."""
         tracked.floor = (0, 0)  # the newest acks may be lost; the next report has the floor
         if tracked.state is not None:
             stored = {seq: at - self._tape.started for seq, (_, at) in tracked.state.pending.items()}
-            tracked.attempts.restarted(now, stored)
+            tracked.attempts.reschedule_after_restart(now, stored)
 
-    def _file(self, asset: Told) -> StateFile | None:
+    def _find_state_file(self, asset: AssetReport) -> StateFile | None:
         """Return the consumer's state file on its leader, or None if it cannot be used.
 
         That is the case for memory storage, encrypted stores, untested server versions and replicated
         last_per_subject consumers.
         """
-        server = self._fleet.servers[asset.place]
-        config = asset.said.get("config") or {}
+        server = self._fleet.servers[asset.leader]
+        config = asset.info.get("config") or {}
         on_disk = (asset.stream.get("config") or {}).get("storage") == "file" and not config.get(
             "mem_storage"
         )
@@ -500,23 +521,23 @@ class Acks:
 
     # --- state files and expiry ----------------------------------------------------------------
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Until stopped, read state files, update subscriptions and emit expiries at each interval."""
         while not self._stopped:
             began = time.monotonic()
             for key in tuple(self._consumers):
-                self._look(key)
+                self._read_state_file(key)
                 await asyncio.sleep(0)
-            await self._turn()
+            await self._update_subscriptions()
             self.expire()
-            await asyncio.sleep(max(PACE, 5 * (time.monotonic() - began)))
+            await asyncio.sleep(max(POLL_INTERVAL, 5 * (time.monotonic() - began)))
 
-    def look(self) -> None:
+    def read_state_files(self) -> None:
         """Read every consumer's state file now, and append events for what changed."""
         for key in tuple(self._consumers):
-            self._look(key)
+            self._read_state_file(key)
 
-    def _look(self, key: _Key) -> None:
+    def _read_state_file(self, key: _Key) -> None:
         """Read one consumer's state file; append a Snap "pending" if its state or throttling changed.
 
         Also appends inferred Deliver events for deliveries that only the file shows.
@@ -527,47 +548,51 @@ class Acks:
         state = None
         if tracked.file is not None:
             try:
-                state = tracked.file.changed()
+                state = tracked.file.read_if_changed()
             except ValueError:
                 tracked.file = None
-            if tracked.file is not None and state is not None and self._lags(tracked, state):
-                tracked.file.again()
+            if tracked.file is not None and state is not None and self._is_lagging(tracked, state):
+                tracked.file.invalidate()
                 state = None
         # Report the end of throttling only once the consumer's acks are subscribed to again.
-        toggled = tracked.hot != tracked.told_hot and (
-            tracked.hot or self._all is not None or key in self._each
+        toggled = tracked.throttled != tracked.reported_throttled and (
+            tracked.throttled or self._wildcard_sub is not None or key in self._consumer_subs
         )
         # Emit an unchanged state again after a leader change: an ack that only the old leader had is lost,
         # although it was observed.
-        leader = (tracked.place, tracked.since)
-        if toggled or (state is not None and (state, leader) != (tracked.state, tracked.word)):
-            tracked.told_hot = tracked.hot if toggled else tracked.told_hot
-            tracked.word = leader if state is not None else tracked.word
-            self._pending(key, tracked, state)
-        if tracked.hot:
-            tracked.attempts = Attempts()  # their acks are not observed
+        leader = (tracked.leader, tracked.leader_since)
+        if toggled or (state is not None and (state, leader) != (tracked.state, tracked.state_source)):
+            tracked.reported_throttled = tracked.throttled if toggled else tracked.reported_throttled
+            tracked.state_source = leader if state is not None else tracked.state_source
+            self._emit_pending(key, tracked, state)
+        if tracked.throttled:
+            tracked.attempts = AttemptTracker()  # their acks are not observed
             tracked.attempts.configure(tracked.report.get("config") or {})
         if state is not None:
             tracked.state = state
-            if not tracked.hot:
-                self._compare(tracked, state)
-        if tracked.unseen:
-            self._others(key, tracked)
+            if not tracked.throttled:
+                self._reconcile(tracked, state)
+        if tracked.unreported:
+            self._infer_external_deliveries(key, tracked)
 
-    def _lags(self, tracked: _Consumer, state: State) -> bool:
+    def _is_lagging(self, tracked: _TrackedConsumer, state: ConsumerState) -> bool:
         """Return whether `state`, from a new leader's file, is still behind the old leader's last state."""
         previous = tracked.state
-        if previous is None or time.monotonic() - tracked.moved > CALM or _agrees(tracked, state):
+        if (
+            previous is None
+            or time.monotonic() - tracked.moved_at > LEADER_GRACE
+            or _matches_report(tracked, state)
+        ):
             return False
         return state.delivered[0] < previous.delivered[0] or state.floor[0] < previous.floor[0]
 
-    def _pending(self, key: _Key, tracked: _Consumer, state: State | None) -> None:
+    def _emit_pending(self, key: _Key, tracked: _TrackedConsumer, state: ConsumerState | None) -> None:
         """Append a Snap "pending" with `state`, or with the consumer's last state if that is None."""
         data: dict[str, Any] = {"stream": key[0], "consumer": key[1]}
         state = state or tracked.state
         if state is not None:
-            pending = [[seq, cseq, at] for seq, (cseq, at) in sorted(state.pending.items())[:MOST]]
-            redelivered = [[seq, count] for seq, count in sorted(state.redelivered.items())[:MOST]]
+            pending = [[seq, cseq, at] for seq, (cseq, at) in sorted(state.pending.items())[:MAX_ENTRIES]]
+            redelivered = [[seq, count] for seq, count in sorted(state.redelivered.items())[:MAX_ENTRIES]]
             data |= {
                 "floor": list(state.floor),
                 "delivered": list(state.delivered),
@@ -578,71 +603,76 @@ class Acks:
                 data["left_out"] = omitted
             if omitted := len(state.redelivered) - len(redelivered):
                 data["left_out_again"] = omitted
-        if tracked.told_hot:
+        if tracked.reported_throttled:
             data["singly"] = False
         self._tape.append(
-            Snap(t=self._tape.now(), source="acks", place=tracked.place, what="pending", data=data)
+            Snap(t=self._tape.now(), source="acks", place=tracked.leader, what="pending", data=data)
         )
 
-    def _lost(self, key: _Key, tracked: _Consumer) -> None:
+    def _check_lost_acks(self, key: _Key, tracked: _TrackedConsumer) -> None:
         """Reopen acked attempts that the leader still lists as pending; if any, append a Snap "pending"."""
         state = tracked.state
-        if tracked.sought >= tracked.answered or self._tape.now() - tracked.answered < UNDERWAY:
+        if (
+            tracked.checked_until >= tracked.last_ack_at
+            or self._tape.now() - tracked.last_ack_at < ACK_TRANSIT
+        ):
             return
-        if state is None or tracked.hot or not _agrees(tracked, state):
+        if state is None or tracked.throttled or not _matches_report(tracked, state):
             return
-        tracked.sought = tracked.answered
-        if tracked.attempts.lost(state.pending):
-            self._pending(key, tracked, state)
+        tracked.checked_until = tracked.last_ack_at
+        if tracked.attempts.reopen_lost(state.pending):
+            self._emit_pending(key, tracked, state)
 
-    def _compare(self, tracked: _Consumer, state: State) -> None:
+    def _reconcile(self, tracked: _TrackedConsumer, state: ConsumerState) -> None:
         """Note pending messages that no client reported, and drop open attempts the state file lacks."""
-        self._hub.flush()
-        self._events()
+        self._registry.flush()
+        self._read_tape()
         now = self._tape.now()
         attempts = tracked.attempts
         unreported: dict[int, float] = {}
         for seq, (cseq, _) in state.pending.items():
             attempt = attempts.open.get(seq)
             tries = state.redelivered.get(seq, 0) + 1
-            if (attempt is None and not attempts.seen(cseq)) or (
+            if (attempt is None and not attempts.has_seen(cseq)) or (
                 attempt is not None and attempt.attempt < tries
             ):
-                unreported[seq] = tracked.unseen.get(seq, now)
-                if len(unreported) >= GUESSES:
+                unreported[seq] = tracked.unreported.get(seq, now)
+                if len(unreported) >= MAX_INFERRED:
                     break
-        tracked.unseen = unreported
+        tracked.unreported = unreported
         for seq in [
             seq
             for seq, attempt in attempts.open.items()
-            if seq not in state.pending and attempt.cseq <= state.delivered[0] and now - attempt.at > UNSEEN
+            if seq not in state.pending
+            and attempt.cseq <= state.delivered[0]
+            and now - attempt.at > INFER_AFTER
         ]:
             if seq not in state.redelivered:  # a message that reached max_deliver stays there
                 del attempts.open[seq]
 
-    def _others(self, key: _Key, tracked: _Consumer) -> None:
+    def _infer_external_deliveries(self, key: _Key, tracked: _TrackedConsumer) -> None:
         """Append an inferred Deliver for each pending message that no lab client reported in INFER_AFTER."""
         now = self._tape.now()
-        self._events()
-        for seq, since in tuple(tracked.unseen.items()):
+        self._read_tape()
+        for seq, since in tuple(tracked.unreported.items()):
             state = tracked.state
             if state is None or seq not in state.pending or tracked.attempts.open.get(seq) is not None:
                 attempt = tracked.attempts.open.get(seq)
                 tries = state.redelivered.get(seq, 0) + 1 if state is not None else 1
                 if state is None or attempt is None or attempt.attempt >= tries:
-                    del tracked.unseen[seq]
+                    del tracked.unreported[seq]
                     continue
-            if now - since < UNSEEN:
+            if now - since < INFER_AFTER:
                 continue
-            del tracked.unseen[seq]
+            del tracked.unreported[seq]
             assert state is not None
             cseq, _ = state.pending[seq]
             tries = state.redelivered.get(seq, 0) + 1
             previous = tracked.attempts.open.get(seq)
-            if previous is not None and not previous.over and previous.due <= now:
-                self._expired(*key, tracked, seq, previous.due)
+            if previous is not None and not previous.expired and previous.due <= now:
+                self._emit_expiry(*key, tracked, seq, previous.due)
             # The file has only the first delivery's consumer seq, and no delivery times.
-            self._guess(*key, tracked, seq, cseq if tries == 1 else 0, tries, since)
+            self._infer_delivery(*key, tracked, seq, cseq if tries == 1 else 0, tries, since)
 
     def expire(self) -> None:
         """Append an Ack "expired" for each attempt whose ack wait has passed.
@@ -651,54 +681,55 @@ class Acks:
         """
         now = self._tape.now()
         due = []
-        self._events()
+        self._read_tape()
         for key, tracked in self._consumers.items():
-            if tracked.place in self._up:
+            if tracked.leader in self._up_since:
                 due += [
-                    (key, tracked, attempt.seq, attempt.due) for attempt in tracked.attempts.due(now - GRACE)
+                    (key, tracked, attempt.seq, attempt.due)
+                    for attempt in tracked.attempts.pop_due(now - GRACE)
                 ]
         if not due:
             return
         self.flush()
-        self._hub.flush()
-        self._events()
+        self._registry.flush()
+        self._read_tape()
         for key, tracked, seq, at in due:
             attempt = tracked.attempts.open.get(seq)
-            if attempt is not None and attempt.due == at and not attempt.over:
-                self._expired(*key, tracked, seq, max(at, self._up[tracked.place]))
+            if attempt is not None and attempt.due == at and not attempt.expired:
+                self._emit_expiry(*key, tracked, seq, max(at, self._up_since[tracked.leader]))
 
-    def _changed(self, change: StateChange) -> None:
+    def _on_server_change(self, change: StateChange) -> None:
         """Track which servers are running, and reset the consumers led by one that has restarted."""
         if change.state == "frozen":
             self._frozen.add(change.name)
         if change.state not in ("up", "lame duck"):
-            self._up.pop(change.name, None)
+            self._up_since.pop(change.name, None)
             if change.state != "frozen":
                 self._frozen.discard(change.name)
             return
-        if change.name in self._up:
+        if change.name in self._up_since:
             return
-        now = self._up[change.name] = change.at - self._tape.started
+        now = self._up_since[change.name] = change.at - self._tape.started
         if change.name in self._frozen:
             self._frozen.discard(change.name)
             return
         for tracked in self._consumers.values():
-            if tracked.place == change.name:
-                self._anew(tracked, now)
+            if tracked.leader == change.name:
+                self._reset_after_restart(tracked, now)
 
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Return whether no acks are buffered and each consumer's state file matches its leader's report.
 
         False while a consumer has no leader, unless too many of its servers are down to elect one.
         """
-        leaderless = {key for key in self._monitor.mute() if len(key) > 1}
-        if self._heard or any(not self._monitor.silenced(key) for key in leaderless):
+        leaderless = {key for key in self._monitor.unreported() if len(key) > 1}
+        if self._buffer or any(not self._monitor.lacks_quorum(key) for key in leaderless):
             return False
         led = [tracked for key, tracked in self._consumers.items() if key not in leaderless]
-        return all(not tracked.unseen and _agrees(tracked, tracked.state) for tracked in led)
+        return all(not tracked.unreported and _matches_report(tracked, tracked.state) for tracked in led)
 
 
-def _agrees(tracked: _Consumer, state: State | None) -> bool:
+def _matches_report(tracked: _TrackedConsumer, state: ConsumerState | None) -> bool:
     """Return whether a state file's contents match the leader's latest report; True if there is no file."""
     report = tracked.report
     if tracked.file is None or state is None:
@@ -714,12 +745,12 @@ def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
     return int(pair.get("consumer_seq", 0)), int(pair.get("stream_seq", 0))
 
 
-def answer(body: bytes) -> dict[str, Any] | None:
+def parse_ack_body(body: bytes) -> dict[str, Any] | None:
     """Return the Ack fields (verb, and delay or reason) in an ack body; None if the server ignores it."""
     if body in (b"", b"+ACK", b"+OK") or body.startswith(b"+NXT"):
         return {"verb": "ack"}
     if body.startswith(b"-NAK"):
-        return {"verb": "nak", "delay": _delay(body[4:].decode(errors="replace").strip())}
+        return {"verb": "nak", "delay": _parse_delay(body[4:].decode(errors="replace").strip())}
     if body == b"+WPI":
         return {"verb": "wpi"}
     if body.startswith(b"+TERM"):
@@ -727,7 +758,7 @@ def answer(body: bytes) -> dict[str, Any] | None:
     return None
 
 
-def _delay(text: str) -> float:
+def _parse_delay(text: str) -> float:
     """Return the seconds in a nak delay, `{"delay": <ns>}` or a Go duration like 1.5s; 0 if invalid."""
     if text.startswith("{"):
         with contextlib.suppress(ValueError, TypeError, AttributeError):

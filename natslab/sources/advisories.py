@@ -14,21 +14,21 @@ from natslab._util.files import load_json
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
-from natslab.sources.acks import Acks
+from natslab.sources.acks import AckSource
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.monitor import Monitor
 from natslab.tape.event import Ack, Snap
 from natslab.tape.tape import Tape
 
-DELAY = 0.01  # seconds for which advisories are batched before they are emitted
-MOST = 200  # advisories of one type
-LONG = 2_000  # characters
+BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are emitted
+MAX_PER_SECOND = 200  # advisories of one type
+MAX_REQUEST_LENGTH = 2_000  # characters
 
-_DULL = ("INFO", "LIST", "NAMES", "MSG.GET", "MSG.NEXT", "DIRECT.GET")  # API requests
-_FAMILY = "io.nats.jetstream."
+_READ_ONLY = ("INFO", "LIST", "NAMES", "MSG.GET", "MSG.NEXT", "DIRECT.GET")  # API requests
+_TYPE_PREFIX = "io.nats.jetstream."
 
 
-class Advisories:
+class AdvisorySource:
     """Event source that appends JetStream advisories to the tape as the Snap "advisory".
 
     The Snap has the advisory's fields without `id` and `timestamp`. API audits are kept only for requests
@@ -38,35 +38,35 @@ class Advisories:
     """
 
     def __init__(
-        self, fleet: Fleet, registry: ClientRegistry, tape: Tape, acks: Acks, monitor: Monitor
+        self, fleet: Fleet, registry: ClientRegistry, tape: Tape, acks: AckSource, monitor: Monitor
     ) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         self._acks = acks
         self._monitor = monitor
-        self._ears = ClusterSubscription(fleet, fleet.watcher_client)
-        self._heard: list[Msg] = []
+        self._subscriber = ClusterSubscription(fleet, fleet.watcher_client)
+        self._buffer: list[Msg] = []
         self._timer: asyncio.TimerHandle | None = None
         self._rates: dict[str, tuple[float, int]] = {}
 
     async def start(self) -> None:
         """Subscribe to advisories on every server. Raises ServerError if no server responds."""
-        await self._ears.listen(f"{LEARNER}.$JS.EVENT.>", self._hear)
+        await self._subscriber.subscribe(f"{LEARNER}.$JS.EVENT.>", self._on_advisory)
 
     async def stop(self) -> None:
         """Unsubscribe, and append the buffered advisories to the tape."""
-        await self._ears.stop()
+        await self._subscriber.stop()
         self.flush()
 
-    async def heard(self) -> None:
+    async def sync(self) -> None:
         """Wait until the advisories that the servers have already sent are received.
 
         Raises ServerError or a nats error if no server responds.
         """
-        await self._ears.flush()
+        await self._subscriber.flush()
 
-    async def _hear(self, msg: Msg) -> None:
+    async def _on_advisory(self, msg: Msg) -> None:
         """Pass an ack latency sample to the AckSource; buffer any other advisory and schedule a flush.
 
         Stream advisories and consumer deletions are flushed immediately.
@@ -75,133 +75,137 @@ class Advisories:
             with contextlib.suppress(ValueError, KeyError, TypeError, OverflowError):
                 metric = load_json(msg.data)
                 seconds = int(metric["ack_time"]) / 1e9
-                self._acks.measured(
+                self._acks.record_latency(
                     metric["stream"], metric["consumer"], int(metric["consumer_seq"]), seconds
                 )
             return
-        self._heard.append(msg)
+        self._buffer.append(msg)
         if ".ADVISORY.STREAM." in msg.subject or ".CONSUMER.DELETED." in msg.subject:
             # Flush now: later events may concern a new stream or consumer with the same name.
             self.flush()
         elif self._timer is None:
-            self._timer = asyncio.get_running_loop().call_later(DELAY, self.flush)
+            self._timer = asyncio.get_running_loop().call_later(BATCH_DELAY, self.flush)
 
     def flush(self) -> None:
         """Append the buffered advisories to the tape, after pending acks and client reports."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        if not self._heard:
+        if not self._buffer:
             return
-        messages, self._heard = self._heard, []
+        messages, self._buffer = self._buffer, []
         self._acks.flush()
-        self._hub.flush()
+        self._registry.flush()
         for msg in messages:
             try:
                 advisory = load_json(msg.data)
-                self._tell(advisory)
+                self._emit(advisory)
             except (ValueError, KeyError, TypeError, AttributeError, OverflowError):
                 continue  # any client can publish here, so ignore malformed messages
 
-    def _tell(self, said: dict[str, Any]) -> None:
+    def _emit(self, advisory: dict[str, Any]) -> None:
         """Append one advisory to the tape as a Snap, within the rate limit.
 
         Naks and terms go to the AckSource instead, and audits of read-only or failed requests are dropped.
         """
-        kind = str(said["type"]).removeprefix(_FAMILY)
-        t = datetime.fromisoformat(said["timestamp"]).timestamp() - self._tape.started
+        kind = str(advisory["type"]).removeprefix(_TYPE_PREFIX)
+        t = datetime.fromisoformat(advisory["timestamp"]).timestamp() - self._tape.started
         if kind == "advisory.v1.max_deliver":
-            self._exhausted(t, said)
+            self._emit_exhausted(t, advisory)
         elif kind in ("advisory.v1.nak", "advisory.v1.terminated"):
-            self._acks.confirmed(
+            self._acks.handle_advisory(
                 t,
-                str(said["stream"]),
-                str(said["consumer"]),
-                int(said["stream_seq"]),
-                int(said["consumer_seq"]),
-                int(said["deliveries"]),
+                str(advisory["stream"]),
+                str(advisory["consumer"]),
+                int(advisory["stream_seq"]),
+                int(advisory["consumer_seq"]),
+                int(advisory["deliveries"]),
                 "nak" if kind.endswith("nak") else "term",
-                str(said.get("reason", "")),
+                str(advisory.get("reason", "")),
             )
             return
-        data = {key: value for key, value in said.items() if key not in ("id", "timestamp", "type")}
+        data = {key: value for key, value in advisory.items() if key not in ("id", "timestamp", "type")}
         if kind == "advisory.v1.api_audit":
-            audited = self._audit(data)
+            audited = self._summarize_audit(data)
             if audited is None:
                 return
             data = audited
             self._monitor.wake()
-        if self._allowed(kind):
+        if self._count_within_limit(kind):
             self._tape.append(
                 Snap(
                     t=t,
                     source="advisories",
-                    place=str(said.get("server") or said.get("leader") or self._place(said)),
+                    place=str(
+                        advisory.get("server") or advisory.get("leader") or self._infer_server(advisory)
+                    ),
                     what="advisory",
-                    data={"type": str(said["type"]), **data},
+                    data={"type": str(advisory["type"]), **data},
                 )
             )
 
-    def _place(self, said: dict[str, Any]) -> str:
+    def _infer_server(self, advisory: dict[str, Any]) -> str:
         """Return the server that presumably sent an advisory: the only server, or the asset's leader.
 
         Returns "" if that is unknown or ambiguous.
         """
         if len(self._fleet.servers) == 1:
             return next(iter(self._fleet.servers))
-        asset = tuple(str(said[key]) for key in ("stream", "consumer") if said.get(key))
+        asset = tuple(str(advisory[key]) for key in ("stream", "consumer") if advisory.get(key))
         leader = self._monitor.leader(asset)
         # A server that lost quorum counts itself as current (measured), and may be a partitioned old leader.
-        current = [str(replica["name"]) for replica in said.get("replicas") or () if replica.get("current")]
+        current = [
+            str(replica["name"]) for replica in advisory.get("replicas") or () if replica.get("current")
+        ]
         if not current or leader in current:
             return leader
         return current[0] if len(current) == 1 else ""
 
-    def _allowed(self, kind: str) -> bool:
+    def _count_within_limit(self, kind: str) -> bool:
         """Count one advisory of this type; return whether it is within MAX_PER_SECOND."""
         now = time.monotonic()
         since, count = self._rates.get(kind, (now, 0))
         if now - since >= 1.0:
             since, count = now, 0
         self._rates[kind] = since, count + 1
-        return count < MOST
+        return count < MAX_PER_SECOND
 
-    def _audit(self, data: dict[str, Any]) -> dict[str, Any] | None:
+    def _summarize_audit(self, data: dict[str, Any]) -> dict[str, Any] | None:
         """Return {subject, request, client, and purged if any} for an API audit advisory.
 
         Returns None if the request was read-only or failed.
         """
         subject = str(data["subject"])
-        if any(f".{verb}." in f"{subject}." for verb in _DULL):
+        if any(f".{verb}." in f"{subject}." for verb in _READ_ONLY):
             return None
         client = data.get("client") or {}
         server = str(client.get("server") or data.get("server", ""))
-        label = self._hub.get_label(server, int(client["id"]), str(client.get("name", "")))
+        label = self._registry.get_label(server, int(client["id"]), str(client.get("name", "")))
         body: str | None = str(data.get("request") or "")
         if body and body.startswith("NATS/1.0"):  # in a cluster, with the headers that name host and user
             body = body.partition("\r\n\r\n")[2]
         if not body and len(self._fleet.servers) > 1:
-            recorded = self._hub.pop_api_request(subject, label)
+            recorded = self._registry.pop_api_request(subject, label)
             body = recorded.decode(errors="replace") if recorded is not None else None
         response: dict[str, Any] = {}
         with contextlib.suppress(ValueError):
             response = load_json(data.get("response") or "{}")
         if "error" in response:
             return None
-        request: Any = body[:LONG] if body is not None else None
+        request: Any = body[:MAX_REQUEST_LENGTH] if body is not None else None
         with contextlib.suppress(ValueError):
-            decoded = load_json(body) if body and len(body) <= LONG else None
+            decoded = load_json(body) if body and len(body) <= MAX_REQUEST_LENGTH else None
             request = decoded if isinstance(decoded, dict) else request
         audited = {"subject": subject, "request": request, "client": label}
         return audited | ({"purged": response["purged"]} if "purged" in response else {})
 
-    def _exhausted(self, t: float, advisory: dict[str, Any]) -> None:
+    def _emit_exhausted(self, t: float, advisory: dict[str, Any]) -> None:
         """Append an Ack "exhausted" at tape time `t` for a max_deliver advisory."""
         self._tape.append(
             Ack(
                 t=t,
                 source="advisories",
-                place=self._place(advisory),
+                place=self._infer_server(advisory),
                 stream=str(advisory["stream"]),
                 consumer=str(advisory["consumer"]),
                 seq=int(advisory["stream_seq"]),

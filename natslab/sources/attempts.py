@@ -15,11 +15,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-SEEN = 20_000  # deliveries
+MAX_REMEMBERED = 20_000  # deliveries
 
 
 @dataclass(slots=True)
-class Attempt:
+class PendingAttempt:
     """One delivery that has not been acknowledged yet; times are in tape seconds."""
 
     seq: int
@@ -28,25 +28,25 @@ class Attempt:
     at: float
     client: str
     due: float = math.inf  # ack deadline
-    over: bool = False  # expired, and not redelivered yet
+    expired: bool = False  # expired, and not redelivered yet
 
 
-class Attempts:
+class AttemptTracker:
     """The unacknowledged deliveries of one consumer (`open`, by stream sequence) and their deadlines."""
 
     def __init__(self) -> None:
-        self.open: dict[int, Attempt] = {}
+        self.open: dict[int, PendingAttempt] = {}
         self._seen: dict[int, None] = {}
-        self._done: dict[int, Attempt] = {}
+        self._acked: dict[int, PendingAttempt] = {}
         self._heap: list[tuple[float, int]] = []
         self._waits: list[float] | None = None
-        self._early = 0  # the highest sequence that was acked before the ack policy was known
+        self._early_ack = 0  # the highest sequence that was acked before the ack policy was known
 
     def configure(self, config: dict[str, Any]) -> None:
         """Apply the consumer's config (the server's JSON); recompute ack deadlines if the waits changed."""
-        early, self._early = self._early, 0
+        early, self._early_ack = self._early_ack, 0
         if config.get("ack_policy") == "all":
-            self._end_through(early)
+            self._close_through(early)
         if config.get("ack_policy") == "none":
             waits = [math.inf]
         else:
@@ -55,26 +55,26 @@ class Attempts:
         if waits != self._waits:
             self._waits = waits
             for attempt in self.open.values():
-                self._wait(attempt, attempt.at)
+                self._set_deadline(attempt, attempt.at)
 
-    def seen(self, cseq: int) -> bool:
+    def has_seen(self, cseq: int) -> bool:
         """Return whether the delivery with this consumer sequence has been recorded."""
         return cseq in self._seen
 
-    def deliver(self, seq: int, cseq: int, attempt: int, at: float, client: str) -> None:
+    def add_delivery(self, seq: int, cseq: int, attempt: int, at: float, client: str) -> None:
         """Record a delivery at tape time `at` with its deadline, unless it or a later one is open."""
         previous = self.open.get(seq)
         if cseq:
             self._seen[cseq] = None
-            if len(self._seen) > SEEN:
+            if len(self._seen) > MAX_REMEMBERED:
                 del self._seen[next(iter(self._seen))]
         if previous is not None and previous.attempt >= attempt:
             return  # already reported by another source
-        pending = self.open[seq] = Attempt(seq, cseq, attempt, at, client)
-        self._done.pop(seq, None)
-        self._wait(pending, at)
+        pending = self.open[seq] = PendingAttempt(seq, cseq, attempt, at, client)
+        self._acked.pop(seq, None)
+        self._set_deadline(pending, at)
 
-    def answer(self, seq: int, verb: str, at: float, *, below: bool = False) -> None:
+    def apply_ack(self, seq: int, verb: str, at: float, *, below: bool = False) -> None:
         """Apply an Ack verb to the open attempt for `seq`, if there is one.
 
         wpi restarts its wait, nak and expired clear its deadline, and any other verb closes it. With `below`,
@@ -82,72 +82,72 @@ class Attempts:
         """
         if verb in ("ack", "term"):
             if below:
-                self._end_through(seq)
+                self._close_through(seq)
                 return
             if self._waits is None:
-                self._early = max(self._early, seq)
+                self._early_ack = max(self._early_ack, seq)
         attempt = self.open.get(seq)
         if attempt is None:
             return
         if verb == "wpi":
-            attempt.over = False
-            self._wait(attempt, at)
+            attempt.expired = False
+            self._set_deadline(attempt, at)
         elif verb == "nak":
             attempt.due = math.inf
         elif verb == "expired":
-            attempt.over, attempt.due = True, math.inf
+            attempt.expired, attempt.due = True, math.inf
         else:
-            self._end(seq)
+            self._close(seq)
 
-    def lost(self, pending: Iterable[int]) -> list[int]:
+    def reopen_lost(self, pending: Iterable[int]) -> list[int]:
         """Reopen acked attempts that are still in the server's `pending`, and return their sequences."""
-        lost = [seq for seq in pending if seq in self._done]
+        lost = [seq for seq in pending if seq in self._acked]
         for seq in lost:
-            attempt = self.open[seq] = self._done.pop(seq)
-            self._wait(attempt, attempt.at)
+            attempt = self.open[seq] = self._acked.pop(seq)
+            self._set_deadline(attempt, attempt.at)
         return lost
 
-    def none(self, before: float) -> None:
+    def discard_before(self, before: float) -> None:
         """Drop the open attempts delivered before tape time `before`."""
         for seq in [seq for seq, attempt in self.open.items() if attempt.at < before]:
             del self.open[seq]
 
-    def restarted(self, now: float, stored: dict[int, float]) -> None:
+    def reschedule_after_restart(self, now: float, stored: dict[int, float]) -> None:
         """Recompute deadlines from the `stored` times (by sequence), as a restarted server does.
 
         No deadline is set earlier than `now`.
         """
         for seq, attempt in self.open.items():
             if attempt.due < math.inf and seq in stored:
-                self._wait(attempt, stored[seq], now)
+                self._set_deadline(attempt, stored[seq], now)
 
-    def due(self, now: float) -> list[Attempt]:
+    def pop_due(self, now: float) -> list[PendingAttempt]:
         """Return the open attempts whose deadline has passed at `now`; each is returned only once."""
-        overdue: list[Attempt] = []
+        overdue: list[PendingAttempt] = []
         while self._heap and self._heap[0][0] <= now:
             at, seq = heapq.heappop(self._heap)
             attempt = self.open.get(seq)
             if (
                 attempt is not None
                 and attempt.due == at
-                and not attempt.over
+                and not attempt.expired
                 and not (overdue and overdue[-1] is attempt)
             ):
                 overdue.append(attempt)
         return overdue
 
-    def _end_through(self, last: int) -> None:
+    def _close_through(self, last: int) -> None:
         """Close every open attempt with a stream sequence up to and including `last`."""
         for seq in [seq for seq in self.open if seq <= last]:
-            self._end(seq)
+            self._close(seq)
 
-    def _end(self, seq: int) -> None:
+    def _close(self, seq: int) -> None:
         """Move the attempt for `seq` from `open` to the bounded history of acked attempts."""
-        self._done[seq] = self.open.pop(seq)
-        if len(self._done) > SEEN:
-            del self._done[next(iter(self._done))]
+        self._acked[seq] = self.open.pop(seq)
+        if len(self._acked) > MAX_REMEMBERED:
+            del self._acked[next(iter(self._acked))]
 
-    def _wait(self, attempt: Attempt, since: float, earliest: float = 0.0) -> None:
+    def _set_deadline(self, attempt: PendingAttempt, since: float, earliest: float = 0.0) -> None:
         """Set an attempt's deadline to `since` plus its ack wait, but not before `earliest`.
 
         Does nothing until the consumer's config is known.

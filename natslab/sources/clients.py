@@ -19,9 +19,9 @@ from natslab.sources.ack_subject import Attempt, parse
 from natslab.tape import event
 from natslab.tape.tape import Tape
 
-PACE = 0.05  # seconds between polls of the client registry
-COUNTERS = 10  # every n-th poll also reads the counters that change with each message
-AGE = 0.015  # seconds for which a redelivery is held back, so that the nak that caused it comes first
+POLL_INTERVAL = 0.05  # seconds between polls of the client registry
+COUNTERS_EVERY = 10  # every n-th poll also reads the counters that change with each message
+NAK_WAIT = 0.015  # seconds for which a redelivery is held back, so that the nak that caused it comes first
 
 
 class _Common(TypedDict):
@@ -33,7 +33,7 @@ class _Common(TypedDict):
     client: str
 
 
-class Clients:
+class ClientSource:
     """Event source that appends the reports of the lab's clients to the tape, 20 times a second.
 
     Each event's `place` is the server that the client is, or was last, connected to.
@@ -41,21 +41,21 @@ class Clients:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         #: Callbacks run before a delivery is appended, so that they can append its causes first.
-        self.delivering: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
-        self._waiting: list[records.Report] = []
-        self._places: dict[str, str] = {}
+        self.delivery_hooks: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
+        self._deferred: list[records.Report] = []
+        self._servers: dict[str, str] = {}
         self._accounts: dict[str, str] = {}
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
         """Start polling the client registry, and let clients with lab credentials request traces."""
-        self._trust()
-        self._fleet.accounts.listeners.add(self._trust)
-        self._hub.flush = self.flush
-        self._task = asyncio.create_task(self._follow())
+        self._register_users()
+        self._fleet.accounts.listeners.add(self._register_users)
+        self._registry.flush = self.flush
+        self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
         """Stop polling, and append everything reported so far to the tape."""
@@ -64,87 +64,92 @@ class Clients:
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
             self._task = None
-            self.read()
-        self._hub.flush = _nothing
+            self.flush_with_counters()
+        self._registry.flush = _noop
 
     def flush(self) -> None:
         """Append all pending client reports to the tape, including unfinished bulk counts."""
-        self._take(force=True)
+        self._drain_reports(force=True)
 
-    def read(self) -> None:
+    def flush_with_counters(self) -> None:
         """Append all pending client reports to the tape, then the current backlogs and service counters."""
         self.flush()
-        self._read(counters=True)
+        self._emit_readings(counters=True)
 
-    def _trust(self) -> None:
+    def _register_users(self) -> None:
         """Register each lab user's credentials, account, trace permission and payload limit with the
         registry.
         """
         if self._fleet.callout:
-            self._hub.find_grant = self._fleet.callout.admitted
+            self._registry.find_grant = self._fleet.callout.admitted
         accounts = self._fleet.accounts
         for account in accounts.tenants.values():
             for user in account.users:
-                self._hub.register_login(
+                self._registry.register_login(
                     accounts.login(user.name),
                     account.name,
                     traced=may_trace(user),
                     payload=account.limits.payload,
                 )
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Append client reports and backlog readings to the tape every POLL_INTERVAL, until cancelled."""
         for i in itertools.count():
-            await asyncio.sleep(PACE)
-            self._take(force=False)
-            self._read(counters=i % COUNTERS == 0)
+            await asyncio.sleep(POLL_INTERVAL)
+            self._drain_reports(force=False)
+            self._emit_readings(counters=i % COUNTERS_EVERY == 0)
 
-    def _read(self, counters: bool) -> None:
+    def _emit_readings(self, counters: bool) -> None:
         """Append "backlog" Snaps; with `counters`, use exact counts and also append "services" Snaps."""
-        self._snaps("backlog", self._hub.backlogs.read(exact=counters))
+        self._emit_snaps("backlog", self._registry.backlogs.read(exact=counters))
         if counters:
-            self._snaps("services", self._hub.services.read())
+            self._emit_snaps("services", self._registry.services.read())
 
-    def _snaps(self, kind: str, readings: Iterable[Reading]) -> None:
+    def _emit_snaps(self, kind: str, readings: Iterable[Reading]) -> None:
         """Append one Snap of type `kind` to the tape for each reading."""
         for at, client, data in readings:
             t = at - self._tape.started
             self._tape.append(event.Snap(t=t, source="clients", place=client.server, what=kind, data=data))
 
-    def _take(self, force: bool) -> None:
+    def _drain_reports(self, force: bool) -> None:
         """Append the registry's pending reports to the tape as events.
 
         Unless `force`, stop at a redelivery younger than NAK_WAIT, and defer it and the rest to the next
         call.
         """
-        deferred, self._waiting = self._waiting, []
-        for report in (drained := iter([*deferred, *self._hub.drain_reports(force=force)])):
+        deferred, self._deferred = self._deferred, []
+        for report in (drained := iter([*deferred, *self._registry.drain_reports(force=force)])):
             if isinstance(report, records.Connection) and report.server:
-                self._places[report.client] = report.server
+                self._servers[report.client] = report.server
                 self._accounts[report.client] = report.account
             # Streams on the tape are the learner's; another account's may have the same names.
             tenant = self._accounts.get(report.client, "") not in ("", LEARNER)
             if tenant and isinstance(report, records.Stored):
                 continue
-            attempt = None if tenant else _attempt(report)
-            if attempt is not None and attempt.attempt > 1 and not force and report.at > time.time() - AGE:
+            attempt = None if tenant else _parse_attempt(report)
+            if (
+                attempt is not None
+                and attempt.attempt > 1
+                and not force
+                and report.at > time.time() - NAK_WAIT
+            ):
                 # The nak that caused it arrives on another connection; wait for it unless forced.
-                self._waiting = [report, *drained]
+                self._deferred = [report, *drained]
                 return
-            self._tape.append(self._event(report))
-            if self._hub.services.has_new_endpoint:  # an endpoint is known before its first request
-                self._snaps("services", self._hub.services.read())
+            self._tape.append(self._make_event(report))
+            if self._registry.services.has_new_endpoint:  # an endpoint is known before its first request
+                self._emit_snaps("services", self._registry.services.read())
             if isinstance(report, records.Delivered) and attempt is not None:
-                for hook in self.delivering:
+                for hook in self.delivery_hooks:
                     hook(attempt, report)
-                self._tape.append(self._deliver(report, attempt))
+                self._tape.append(self._make_deliver_event(report, attempt))
 
-    def _deliver(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
+    def _make_deliver_event(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
         """Return the Deliver event for a JetStream message that a client received."""
         return event.Deliver(
             t=report.at - self._tape.started,
             source="clients",
-            place=self._places.get(report.client, ""),
+            place=self._servers.get(report.client, ""),
             stream=attempt.stream,
             consumer=attempt.consumer,
             seq=attempt.seq,
@@ -159,12 +164,12 @@ class Clients:
             held=report.held,
         )
 
-    def _event(self, report: records.Report) -> event.Event:
+    def _make_event(self, report: records.Report) -> event.Event:
         """Return the tape event that corresponds to a client report."""
         common: _Common = {
             "t": report.at - self._tape.started,
             "source": "clients",
-            "place": self._places.get(report.client, ""),
+            "place": self._servers.get(report.client, ""),
             "client": report.client,
         }
         match report:
@@ -256,10 +261,10 @@ class Clients:
                 )
 
 
-def _attempt(report: records.Report) -> Attempt | None:
+def _parse_attempt(report: records.Report) -> Attempt | None:
     """Return the JetStream delivery attempt in a client report; None for other or overheard messages."""
     return parse(report.reply) if isinstance(report, records.Delivered) and not report.overheard else None
 
 
-def _nothing() -> None:
+def _noop() -> None:
     pass

@@ -25,7 +25,7 @@ MAGIC, VERSION = 22, 2
 _MASK = (1 << 64) - 1
 
 
-class State(NamedTuple):
+class ConsumerState(NamedTuple):
     """The decoded state file of a consumer: what it has delivered, and what is still unacknowledged."""
 
     floor: tuple[int, int]  # consumer seq, stream seq
@@ -34,7 +34,7 @@ class State(NamedTuple):
     redelivered: dict[int, int]  # stream seq -> deliveries - 1
 
 
-def decode(data: bytes) -> State:
+def decode(data: bytes) -> ConsumerState:
     """Decode the bytes of a consumer's state file. Raises ValueError if truncated or in another format."""
     if len(data) < 2 or data[0] != MAGIC or data[1] != VERSION:
         raise ValueError("not a consumer's state in the format that was measured")
@@ -73,7 +73,7 @@ def decode(data: bytes) -> State:
         raise ValueError("half of a consumer's state") from None
     if offset != len(data):
         raise ValueError("more than a consumer's state")
-    return State(floor, delivered, pending, redelivered)
+    return ConsumerState(floor, delivered, pending, redelivered)
 
 
 class StateFile:
@@ -83,7 +83,7 @@ class StateFile:
         self.path = folder / "o.dat"
         self._stamp = (0, 0, 0)
 
-    def changed(self) -> State | None:
+    def read_if_changed(self) -> ConsumerState | None:
         """Return the state if the file changed since the last read; None if unchanged, missing or partial.
 
         Raises ValueError if the file has an unknown format.
@@ -105,6 +105,6 @@ class StateFile:
         self._stamp = stamp
         return state
 
-    def again(self) -> None:
+    def invalidate(self) -> None:
         """Forget the last read, so that `read_if_changed` reads the file again."""
         self._stamp = (0, 0, 0)

@@ -22,14 +22,14 @@ from natslab._util.times import (
     unix_time,
 )
 
-DOUBT = 1.0  # seconds that most replicas must be gone before an asset counts as deleted
-KEPT = 1_000  # deleted assets that are remembered
+DELETION_GRACE = 1.0  # seconds that most replicas must be gone before an asset counts as deleted
+MAX_DELETED = 1_000  # deleted assets that are remembered
 
 Key: TypeAlias = tuple[str, ...]  # (stream,) or (stream, consumer)
 _Rows: TypeAlias = dict[Key, dict[str, dict[str, Any]]]  # asset -> server -> its report
 
 
-class Answer(NamedTuple):
+class JszReply(NamedTuple):
     """One server's JSZ reply: its `stream_detail` list, and whether the server is clustered."""
 
     streams: list[dict[str, Any]]
@@ -37,83 +37,83 @@ class Answer(NamedTuple):
     requested: float = math.inf  # when the request was sent, tape seconds
 
 
-class Told(NamedTuple):
+class AssetReport(NamedTuple):
     """A stream or consumer as reported by its leader."""
 
     key: Key
-    place: str  # the leader
-    since: float  # when it became leader, unix seconds; infinite for a single replica
-    made: str  # the server's creation timestamp
-    said: dict[str, Any]  # the leader's report; a stream's `consumer_detail` is local to that server
+    leader: str  # the leader
+    leader_since: float  # when it became leader, unix seconds; infinite for a single replica
+    created: str  # the server's creation timestamp
+    info: dict[str, Any]  # the leader's report; a stream's `consumer_detail` is local to that server
     stream: dict[str, Any]  # the same server's report of the stream
     requested: float = math.inf  # when the request was sent, tape seconds
 
 
-class Report(NamedTuple):
+class MergedReport(NamedTuple):
     """The assets that leaders reported (`present`, streams before their consumers) and those deleted.
 
     An asset in neither list had no leader among the responding servers.
     """
 
-    there: list[Told]
+    present: list[AssetReport]
     gone: list[Key]
 
 
-class _One:
+class _TrackedAsset:
     """The known leader and replica holders of one stream or consumer."""
 
     def __init__(self, created: str) -> None:
-        self.made = created
-        self.place = ""
-        self.since = -math.inf  # when that server became leader, unix seconds
+        self.created = created
+        self.leader = ""
+        self.leader_since = -math.inf  # when that server became leader, unix seconds
         self.peers: frozenset[str] = frozenset()
-        self.has: set[str] = set()  # servers that have it
-        self.left: set[str] = set()  # servers that had it and do not any more
-        self.doubted = math.inf  # since when a majority of its servers lack it
+        self.holders: set[str] = set()  # servers that have it
+        self.former_holders: set[str] = set()  # servers that had it and do not any more
+        self.missing_since = math.inf  # since when a majority of its servers lack it
 
-    def leads(self, leader: str, since: float, peers: frozenset[str]) -> None:
+    def set_leader(self, leader: str, since: float, peers: frozenset[str]) -> None:
         """Record the leader and peers, and forget holders that are no longer peers."""
-        self.place, self.since, self.peers = leader, since, peers
-        self.has &= peers
-        self.left &= peers
+        self.leader, self.leader_since, self.peers = leader, since, peers
+        self.holders &= peers
+        self.former_holders &= peers
 
-    def over(self, now: float) -> bool:
+    def check_deleted(self, now: float) -> bool:
         """Return whether no server holds the asset, or most have lacked it for DELETION_GRACE seconds.
 
         Starts or resets that timer.
         """
-        if not self.has:
+        if not self.holders:
             return True
-        if 2 * len(self.left) <= len(self.peers):
-            self.doubted = math.inf
+        if 2 * len(self.former_holders) <= len(self.peers):
+            self.missing_since = math.inf
             return False
-        self.doubted = min(self.doubted, now)
-        return now - self.doubted >= DOUBT
+        self.missing_since = min(self.missing_since, now)
+        return now - self.missing_since >= DELETION_GRACE
 
 
-class Merger:
+class ReportMerger:
     """Merges the JSZ replies of one JetStream domain, and tracks leaders and deletions across polls."""
 
     def __init__(self) -> None:
-        self._known: dict[Key, _One] = {}
-        self._over: dict[Key, tuple[str, float]] = {}  # deleted: (created, when noticed)
-        self._spoke: set[Key] = set()  # reported by their leaders in the latest merge
+        self._assets: dict[Key, _TrackedAsset] = {}
+        self._deleted: dict[Key, tuple[str, float]] = {}  # deleted: (created, when noticed)
+        self._reported: set[Key] = set()  # reported by their leaders in the latest merge
 
     def leader(self, key: Key) -> str:
         """Return the last known leader of a stream or consumer; "" if unknown."""
-        asset = self._known.get(key)
-        return asset.place if asset is not None else ""
+        asset = self._assets.get(key)
+        return asset.leader if asset is not None else ""
 
     def peers(self, key: Key) -> frozenset[str]:
         """Return the servers holding a stream or consumer, as its leader last reported; empty if unknown."""
-        asset = self._known.get(key)
+        asset = self._assets.get(key)
         return asset.peers if asset is not None else frozenset()
 
-    def mute(self) -> list[Key]:
+    def unreported(self) -> list[Key]:
         """Return the keys of existing assets that no leader reported in the latest merge."""
-        return [key for key in self._known if key not in self._spoke]
+        return [key for key in self._assets if key not in self._reported]
 
-    def merge(self, replies: Mapping[str, Answer], now: float | None = None) -> Report:
+    def merge(self, replies: Mapping[str, JszReply], now: float | None = None) -> MergedReport:
         """Update the tracked assets from {server: reply}, and return the leaders' reports and the deletions.
 
         Nothing is concluded from a server that is missing from `replies`.
@@ -126,28 +126,34 @@ class Merger:
                 rows.setdefault((name,), {})[server] = stream
                 for consumer in stream.get("consumer_detail") or []:
                     rows.setdefault((name, str(consumer["name"])), {})[server] = consumer
-        self._spoke = set()
+        self._reported = set()
         order = sorted(rows, key=lambda key: (key[0], len(key)))
-        present = [report for key in order if (report := self._leader(key, rows, replies, now)) is not None]
+        present = [
+            report
+            for key in order
+            if (report := self._select_leader_report(key, rows, replies, now)) is not None
+        ]
         gone: list[Key] = []
-        for key, asset in tuple(self._known.items()):
+        for key, asset in tuple(self._assets.items()):
             for server in replies:
                 info = rows.get(key, {}).get(server)
-                if info is not None and str(info.get("created", "")) == asset.made:
-                    asset.has.add(server)
-                    asset.left.discard(server)
-                elif server in asset.has:
-                    asset.has.discard(server)
-                    asset.left.add(server)
-            if asset.over(now):
+                if info is not None and str(info.get("created", "")) == asset.created:
+                    asset.holders.add(server)
+                    asset.former_holders.discard(server)
+                elif server in asset.holders:
+                    asset.holders.discard(server)
+                    asset.former_holders.add(server)
+            if asset.check_deleted(now):
                 gone.append(key)
         streams = {key[0] for key in gone if len(key) == 1}
-        gone += [key for key in self._known if key[0] in streams and key not in gone]
+        gone += [key for key in self._assets if key[0] in streams and key not in gone]
         for key in gone:
             self._forget(key, now)
-        return Report([report for report in present if report.key in self._known], gone)
+        return MergedReport([report for report in present if report.key in self._assets], gone)
 
-    def _leader(self, key: Key, rows: _Rows, replies: Mapping[str, Answer], now: float) -> Told | None:
+    def _select_leader_report(
+        self, key: Key, rows: _Rows, replies: Mapping[str, JszReply], now: float
+    ) -> AssetReport | None:
         """Return the current leader's report of an asset, and record that leader.
 
         Returns None if no server claims to lead, or the claim is outdated.
@@ -155,7 +161,8 @@ class Merger:
         claims = {
             server: since
             for server, info in rows[key].items()
-            if (since := _since(server, info, rows[key[:1]][server], replies[server].clustered)) is not None
+            if (since := _leader_since(server, info, rows[key[:1]][server], replies[server].clustered))
+            is not None
         }
         if not claims:
             return None
@@ -164,37 +171,39 @@ class Merger:
             server = max(claims, key=lambda name: (_unix_time(rows[key][name].get("created")), claims[name]))
         since, info = claims[server], rows[key][server]
         created = str(info.get("created", ""))
-        asset = self._known.get(key)
+        asset = self._assets.get(key)
         if asset is None:
-            before, ended = self._over.get(key, ("", 0.0))
+            before, ended = self._deleted.get(key, ("", 0.0))
             if before == created and since < ended:
                 return None  # a partitioned server does not know that it was deleted
-            asset = self._known[key] = _One(created)
-            asset.has.add(server)
-        elif asset.made != created:
-            if _unix_time(created) < _unix_time(asset.made):
+            asset = self._assets[key] = _TrackedAsset(created)
+            asset.holders.add(server)
+        elif asset.created != created:
+            if _unix_time(created) < _unix_time(asset.created):
                 return None
-            asset = self._known[key] = _One(created)
-            asset.has.add(server)
-        elif since < asset.since and asset.place not in replies:
+            asset = self._assets[key] = _TrackedAsset(created)
+            asset.holders.add(server)
+        elif since < asset.leader_since and asset.leader not in replies:
             return None  # a former leader
         cluster = info.get("cluster") or {}
         replicas = {str(peer.get("name", "")) for peer in cluster.get("replicas") or []}
         # A sole replica leads until more are added, so any later election must compare as newer.
-        asset.leads(server, min(since, now), frozenset({server, *replicas}))
-        self._spoke.add(key)
-        return Told(key, server, since, created, info, rows[key[:1]][server], replies[server].requested)
+        asset.set_leader(server, min(since, now), frozenset({server, *replicas}))
+        self._reported.add(key)
+        return AssetReport(
+            key, server, since, created, info, rows[key[:1]][server], replies[server].requested
+        )
 
     def _forget(self, key: Key, now: float) -> None:
         """Stop tracking an asset, and remember that it was deleted at unix time `now`."""
-        asset = self._known.pop(key)
-        self._over[key] = asset.made, now
-        self._spoke.discard(key)
-        while len(self._over) > KEPT:
-            del self._over[next(iter(self._over))]
+        asset = self._assets.pop(key)
+        self._deleted[key] = asset.created, now
+        self._reported.discard(key)
+        while len(self._deleted) > MAX_DELETED:
+            del self._deleted[next(iter(self._deleted))]
 
 
-class Domains:
+class DomainMerger:
     """Merges JSZ replies with one ReportMerger per JetStream domain, and keeps stream names unique.
 
     `domain` returns the domain of the server with a given name.
@@ -202,57 +211,61 @@ class Domains:
 
     def __init__(self, domain: Callable[[str], str]) -> None:
         self._domain = domain
-        self._mergers: dict[str, Merger] = {}
+        self._mergers: dict[str, ReportMerger] = {}
         self._names: dict[str, tuple[str, str]] = {}  # reported name -> (domain, name)
 
     def leader(self, key: Key) -> str:
         """Return the last known leader of a stream or consumer; "" if unknown."""
-        merger, key = self._find(key)
+        merger, key = self._resolve(key)
         return merger.leader(key)
 
     def peers(self, key: Key) -> frozenset[str]:
         """Return the servers holding a stream or consumer, as its leader last reported; empty if unknown."""
-        merger, key = self._find(key)
+        merger, key = self._resolve(key)
         return merger.peers(key)
 
-    def mute(self) -> list[Key]:
+    def unreported(self) -> list[Key]:
         """Return the keys of existing assets, in all domains, that no leader reported in the latest merge."""
-        return [self._label(domain, key) for domain, merger in self._mergers.items() for key in merger.mute()]
+        return [
+            self._label(domain, key)
+            for domain, merger in self._mergers.items()
+            for key in merger.unreported()
+        ]
 
-    def told_as(self, domain: str, stream: str) -> str:
+    def reported_name(self, domain: str, stream: str) -> str:
         """Return the name on the tape of a stream in `domain`: its own, or NAME@DOMAIN after a clash."""
         if self._names.get(stream) == (domain, stream):
             return stream
         names = (name for name, origin in tuple(self._names.items()) if origin == (domain, stream))
         return next(names, stream)
 
-    def merge(self, replies: Mapping[str, Answer]) -> Report:
+    def merge(self, replies: Mapping[str, JszReply]) -> MergedReport:
         """Merge {server: reply} domain by domain, and return one report with unique stream names.
 
         Nothing is concluded from a server that is missing from `replies`.
         """
-        present: list[Told] = []
+        present: list[AssetReport] = []
         gone: list[Key] = []
         for domain in dict.fromkeys(map(self._domain, replies)):
-            merger = self._mergers.setdefault(domain, Merger())
+            merger = self._mergers.setdefault(domain, ReportMerger())
             report = merger.merge(
                 {name: reply for name, reply in replies.items() if self._domain(name) == domain}
             )
             gone += [self._label(domain, key) for key in report.gone]
-            present += [asset._replace(key=self._label(domain, asset.key)) for asset in report.there]
+            present += [asset._replace(key=self._label(domain, asset.key)) for asset in report.present]
             for key in report.gone:
                 if len(key) == 1:
-                    self._names.pop(self.told_as(domain, key[0]), None)
-        return Report(present, gone)
+                    self._names.pop(self.reported_name(domain, key[0]), None)
+        return MergedReport(present, gone)
 
-    def _find(self, key: Key) -> tuple[Merger, Key]:
+    def _resolve(self, key: Key) -> tuple[ReportMerger, Key]:
         """Return (its domain's merger, key with the stream's real name); an empty merger if unknown."""
         domain, name = self._names.get(key[0], ("", key[0])) if key else ("", "")
-        return self._mergers.get(domain) or Merger(), (name, *key[1:])
+        return self._mergers.get(domain) or ReportMerger(), (name, *key[1:])
 
     def _label(self, domain: str, key: Key) -> Key:
         """Return `key` with the stream's unique reported name, registering that name on first use."""
-        name = self.told_as(domain, key[0])
+        name = self.reported_name(domain, key[0])
         if self._names.get(name) != (domain, key[0]):
             if name in self._names:
                 name = f"{name}@{domain}"
@@ -260,7 +273,7 @@ class Domains:
         return (name, *key[1:])
 
 
-def _since(server: str, info: dict[str, Any], stream: dict[str, Any], clustered: bool) -> float | None:
+def _leader_since(server: str, info: dict[str, Any], stream: dict[str, Any], clustered: bool) -> float | None:
     """Return the unix time since which `server` claims to lead an asset; inf if unreplicated, else None."""
     cluster = info.get("cluster") or {}
     if not clustered:
@@ -269,11 +282,11 @@ def _since(server: str, info: dict[str, Any], stream: dict[str, Any], clustered:
         return None
     if "raft_group" not in cluster:
         # Either it has the only replica, or it has just started and does not know its peers yet.
-        return math.inf if _replicas(info, stream) == 1 else None
+        return math.inf if _replica_count(info, stream) == 1 else None
     return _unix_time(cluster.get("leader_since")) or None
 
 
-def _replicas(info: dict[str, Any], stream: dict[str, Any]) -> int:
+def _replica_count(info: dict[str, Any], stream: dict[str, Any]) -> int:
     """Return an asset's configured replica count; a consumer inherits its stream's, or 1 if ephemeral."""
     config, stream_config = info.get("config") or {}, stream.get("config") or {}
     if number := int(config.get("num_replicas") or 0):

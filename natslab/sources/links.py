@@ -17,34 +17,37 @@ from natslab.servers.proxy.relay import State
 from natslab.tape.event import Link, Snap
 from natslab.tape.tape import Tape
 
-EVERY = 1.0  # seconds between reads of the traffic counts
+POLL_INTERVAL = 1.0  # seconds between reads of the traffic counts
 
 
-class Links:
+class LinkSource:
     """Event source that appends a Link on each state change, and a Snap "wire" when traffic counts change."""
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
-        self._told: dict[tuple[str, str], tuple[LinkType, State, float, bool, str]] = {}
+        self._states: dict[tuple[str, str], tuple[LinkType, State, float, bool, str]] = {}
         self._counts: dict[tuple[str, str], dict[str, int]] = {}
-        self._ends: list[Callable[[], None]] = []
+        self._cleanups: list[Callable[[], None]] = []
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
         """Append the current state of every link, then watch for changes and poll the traffic counts."""
         for link in self._fleet.links.values():
-            self._heard(link)
-        self._ends = [self._fleet.listen_links(self._heard), self._fleet.listen(self._changed)]
+            self._emit_link(link)
+        self._cleanups = [
+            self._fleet.listen_links(self._emit_link),
+            self._fleet.listen(self._on_server_change),
+        ]
         topology = self._fleet.topology
         if topology.wires and (topology.clusters or topology.hubs):
-            self._task = asyncio.create_task(self._follow())
+            self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
         """Remove the listeners and stop polling."""
-        for cleanup in self._ends:
+        for cleanup in self._cleanups:
             cleanup()
-        self._ends = []
+        self._cleanups = []
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -68,24 +71,24 @@ class Links:
                     Snap(t=self._tape.now(), source="links", place=link.a, what="wire", data=data)
                 )
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Poll the traffic counts every POLL_INTERVAL seconds, until cancelled."""
         while True:
             await self.poll()
-            await asyncio.sleep(EVERY)
+            await asyncio.sleep(POLL_INTERVAL)
 
-    def _changed(self, change: StateChange) -> None:
+    def _on_server_change(self, change: StateChange) -> None:
         """Append Link events for a server's links, if its new state changes why they are disconnected."""
         for pair, link in tuple(self._fleet.links.items()):
             if change.name in pair:
-                self._heard(link)
+                self._emit_link(link)
 
-    def _heard(self, link: Wire) -> None:
+    def _emit_link(self, link: Wire) -> None:
         """Append a Link event with the link's current state, unless it equals the last one appended."""
         status = (link.type, link.state, link.delay, link.connected, self._disconnect_reason(link))
-        if self._told.get(link.names) == status:
+        if self._states.get(link.names) == status:
             return
-        self._told[link.names] = status
+        self._states[link.names] = status
         type, state, delay, connected, why = status
         self._tape.append(
             Link(
@@ -102,7 +105,7 @@ class Links:
             )
         )
 
-    def _why(self, link: Wire) -> str:
+    def _disconnect_reason(self, link: Wire) -> str:
         """Return e.g. "n2 is down" if a server's state explains why the link is not connected, else ""."""
         if link.connected or link.state in ("cut", "removed"):
             return ""

@@ -13,35 +13,35 @@ from natslab.tape.event import Snap
 from natslab.tape.measurements import Reading, keep
 from natslab.tape.tape import Tape
 
-_SERVERS = 500  # with a history; names generated at each start would otherwise grow without bound
+_MAX_SERVERS = 500  # with a history; names generated at each start would otherwise grow without bound
 
 
-class Load:
+class LoadSource:
     """Buffers server load readings; after `enable`, appends them to the tape as the Snap "load"."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._past: dict[str, list[Reading]] = {}
-        self._followed = False
+        self._history: dict[str, list[Reading]] = {}
+        self._enabled = False
 
-    def heard(self, reports: dict[str, dict[str, Any]]) -> None:
+    def add_reports(self, reports: dict[str, dict[str, Any]]) -> None:
         """Take a reading from each {server: VARZ}; append it to the tape if enabled, else buffer it."""
         for server, varz in reports.items():
             if "mem" not in varz:
                 continue  # an error reply
             reading = msgspec.convert({**varz, "t": self._tape.now()}, Reading)
-            if self._followed:
-                self._tell(server, [reading])
-            elif server in self._past or len(self._past) < _SERVERS:
-                keep(self._past.setdefault(server, []), reading)
+            if self._enabled:
+                self._emit(server, [reading])
+            elif server in self._history or len(self._history) < _MAX_SERVERS:
+                keep(self._history.setdefault(server, []), reading)
 
-    def follow(self) -> None:
+    def enable(self) -> None:
         """Append the buffered readings to the tape, and from now on every new reading."""
-        self._followed = True
-        while self._past:
-            self._tell(*self._past.popitem())
+        self._enabled = True
+        while self._history:
+            self._emit(*self._history.popitem())
 
-    def _tell(self, server: str, readings: list[Reading]) -> None:
+    def _emit(self, server: str, readings: list[Reading]) -> None:
         """Append one server's readings as a Snap "load", unless the tape is closed."""
         if not self._tape.over:
             data = {"readings": msgspec.to_builtins(readings)}

@@ -31,13 +31,13 @@ from natslab.tape.tape import Tape
 if TYPE_CHECKING:
     from natslab.auth.logins.chain import TrustChain
 
-PACE = 0.5  # seconds between polls of a server's trusted users, while a view is open
-REMEMBERED = 200
+POLL_INTERVAL = 0.5  # seconds between polls of a server's trusted users, while a view is open
+MAX_PRESENTED_JWTS = 200
 
 Data = dict[str, Any]
 
 
-class Logins:
+class LoginSource:
     """Explains login attempts and appends them as the Snap "login"; after `watch_trust`, also "trust"."""
 
     def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor) -> None:
@@ -46,24 +46,24 @@ class Logins:
         self._monitor = monitor
         # User JWTs that clients presented: servers store none, and they outlive the store's copies.
         self._presented: dict[str, Data] = {}
-        self._told: dict[tuple[str, str], Data] = {}
+        self._emitted: dict[tuple[str, str], Data] = {}
         self._recent: deque[Attempt] = deque(maxlen=10)
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
         """Register this source to diagnose the kernel's login attempts."""
         self._loop = asyncio.get_running_loop()
-        refusal.judges.append(self._judge)
+        refusal.judges.append(self._on_attempt)
 
     async def stop(self) -> None:
         """Unregister from login attempts, and stop polling trusted users."""
-        if self._judge in refusal.judges:
-            refusal.judges.remove(self._judge)
+        if self._on_attempt in refusal.judges:
+            refusal.judges.remove(self._on_attempt)
         if self._task is not None:
             self._task.cancel()
             await asyncio.wait([self._task])
 
-    def _judge(self, attempt: Attempt) -> Verdict | None:
+    def _on_attempt(self, attempt: Attempt) -> Verdict | None:
         """Return the verdict on a login attempt, and schedule its Snap "login"; None if not a lab server.
 
         Repeated and internal successful logins get an empty verdict. Those, certificate logins and
@@ -79,28 +79,28 @@ class Logins:
             return Verdict()  # a verdict takes milliseconds, and one user may have a thousand clients
         if (
             not attempt.answer
-            and self._is_own(attempt.sent.get("user"))
-            and not self._refused(attempt.sent["user"])
+            and self._is_internal(attempt.sent.get("user"))
+            and not self._was_refused(attempt.sent["user"])
         ):
             return Verdict()
-        if attempt.info.get("tls_verify") and _maps(server, attempt.connection_type):
-            return _by_certificate(attempt, server)
-        verdict = self._verdict(attempt, server)
-        reason = _cause(attempt, verdict.reason)
+        if attempt.info.get("tls_verify") and _maps_certificates(server, attempt.connection_type):
+            return _diagnose_certificate(attempt, server)
+        verdict = self._diagnose(attempt, server)
+        reason = _plausible_reason(attempt, verdict.reason)
         if reason or attempt.answer not in (TIMEOUT, CLOSED):
             data = {"user": verdict.user[:100], "account": verdict.account, "method": attempt.method}
             if server not in self._fleet.servers.values():
                 data["account"] += f" of {server.name}"
-            data |= {"answer": attempt.answer, **_fault(reason)}
-            self._loop.call_soon_threadsafe(self._attempted, server.name, attempt, data)
+            data |= {"answer": attempt.answer, **_fault_field(reason)}
+            self._loop.call_soon_threadsafe(self._record_attempt, server.name, attempt, data)
         return dataclasses.replace(verdict, reason=reason)
 
-    def _verdict(self, attempt: Attempt, server: Server) -> Verdict:
+    def _diagnose(self, attempt: Attempt, server: Server) -> Verdict:
         """Return an attempt's user, account and refusal reason, from JWTs, configuration or auth callout."""
         if server.config.trust:
             from natslab.auth.logins import chain  # slow to import
 
-            return chain.judge(attempt, self._chain(server))
+            return chain.judge(attempt, self._load_chain(server))
         verdict = configured.judge(attempt, server.settings)
         if callout := self._fleet.callout:
             decision = callout.decision(server.id, attempt.info.get("client_id", 0))
@@ -117,7 +117,7 @@ class Logins:
         """Return the lab's name for a public key, or `identity` itself if it has none."""
         return self._fleet.names.to_name(identity)
 
-    def _chain(self, server: Server) -> TrustChain:
+    def _load_chain(self, server: Server) -> TrustChain:
         """Return the JWT trust chain (operator and accounts) of a server in operator mode."""
         from natslab.auth.logins.chain import TrustChain
 
@@ -125,7 +125,7 @@ class Logins:
         assert self._fleet.operator
         return TrustChain(server.config.trust.operator, server.folder / "accounts", self._fleet.operator.home)
 
-    def _attempted(self, server: str, attempt: Attempt, data: Data) -> None:
+    def _record_attempt(self, server: str, attempt: Attempt, data: Data) -> None:
         """Add an "id" to `data`, remember a presented JWT, and append the Snap "login" if it changed.
 
         The lab's own successful logins are skipped, unless they follow a refusal.
@@ -137,37 +137,37 @@ class Logins:
             if user := chain.read_user_claims(attempt):
                 data["id"] = user["sub"]
                 self._presented[user["sub"]] = user
-                if len(self._presented) > REMEMBERED:
+                if len(self._presented) > MAX_PRESENTED_JWTS:
                     del self._presented[next(iter(self._presented))]
-        internal = self._is_own(data["user"]) and data["account"] in (LEARNER, SYS, LAB)
-        if attempt.answer or not internal or self._refused(data["id"]):
-            self._tell(server, "login", data)
+        internal = self._is_internal(data["user"]) and data["account"] in (LEARNER, SYS, LAB)
+        if attempt.answer or not internal or self._was_refused(data["id"]):
+            self._emit(server, "login", data)
 
-    def _is_own(self, user: object) -> bool:
+    def _is_internal(self, user: object) -> bool:
         """Return whether the lab itself currently logs in under this user name."""
         return any(user == self._fleet.accounts.login(role).get("user", role) for role in overlay.ALIASABLE)
 
-    def _refused(self, user: str) -> bool:
+    def _was_refused(self, user: str) -> bool:
         """Return whether the user's latest login on the tape was refused."""
-        return bool(self._told.get(("login", user), {}).get("answer"))
+        return bool(self._emitted.get(("login", user), {}).get("answer"))
 
-    def _tell(self, place: str, what: str, data: Data) -> None:
+    def _emit(self, place: str, kind: str, data: Data) -> None:
         """Append a Snap unless it equals the last one of this kind and id; refused clients keep retrying."""
-        key = (what, data.get("id", ""))
-        if self._told.get(key) != data and not self._tape.over:
-            self._told[key] = data
-            self._tape.append(Snap(t=self._tape.now(), source="logins", place=place, what=what, data=data))
+        key = (kind, data.get("id", ""))
+        if self._emitted.get(key) != data and not self._tape.over:
+            self._emitted[key] = data
+            self._tape.append(Snap(t=self._tape.now(), source="logins", place=place, what=kind, data=data))
 
-    def follow(self) -> None:
+    def watch_trust(self) -> None:
         """Start polling trusted users for the Snap "trust", if not yet started. Call on the lab's loop."""
-        self._task = self._task or asyncio.create_task(self._follow())
+        self._task = self._task or asyncio.create_task(self._run())
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Poll trusted users every POLL_INTERVAL seconds while a view is open, until cancelled."""
         while True:
             if self._monitor.watching:
                 await self.poll()
-            await asyncio.sleep(PACE)
+            await asyncio.sleep(POLL_INTERVAL)
 
     async def poll(self) -> None:
         """Append a Snap "trust" with the users that the first running server accepts, if they changed.
@@ -192,17 +192,17 @@ class Logins:
                 if (report["server_id"], conn["cid"]) not in gone
             )
             first = servers[0]
-            data = self._signed(first) if first.config.trust else self._configured(first)
+            data = self._trust_from_jwts(first) if first.config.trust else self._trust_from_config(first)
             data["users"] = [
                 user | {"connections": connected[user["account"], self._name(user["id"])]}
                 for user in data["users"]
-                if user["account"] not in (SYS, LAB) or not self._is_own(user["user"])
+                if user["account"] not in (SYS, LAB) or not self._is_internal(user["user"])
             ]
-            self._tell(first.name, "trust", data | {"server": first.name})
+            self._emit(first.name, "trust", data | {"server": first.name})
 
-    def _configured(self, server: Server) -> Data:
+    def _trust_from_config(self, server: Server) -> Data:
         """Return {"users": [...]} for the users in a server's configuration or known to the auth callout."""
-        users, maps = [], _maps(server)
+        users, maps = [], _maps_certificates(server)
         for account, entry in configured.iter_users(server.settings):
             name = self._name(configured.identity(entry))
             user = "" if name == entry.get("nkey") else name
@@ -216,11 +216,11 @@ class Logins:
                 users.append({"id": user, "user": user, "account": account, "method": "callout"})
         return {"users": users}
 
-    def _signed(self, server: Server) -> Data:
+    def _trust_from_jwts(self, server: Server) -> Data:
         """Return the "operator", "accounts" and "users" of a server in operator mode, each with any fault."""
         from natslab.auth.logins.chain import account_key, find_role
 
-        chain = self._chain(server)
+        chain = self._load_chain(server)
         stored = {user.subject: user.claims for owner in chain.signed.values() for user in owner.users()}
         users = []
         for key, user in (stored | self._presented).items():
@@ -229,25 +229,25 @@ class Logins:
             row |= {"account": account.get("name", ""), "role": find_role(user, account).get("role", "")}
             if user.get("exp"):
                 row["valid"] = [user.get(end, 0) - self._tape.started for end in ("iat", "exp")]
-            users.append(row | _fault(chain.user_fault(user)))
+            users.append(row | _fault_field(chain.user_fault(user)))
         accounts = []
         for key in dict.fromkeys([*chain.signed, *(user["issuer"] for user in users)]):
             pushed, signed = chain.pushed_account(key), chain.signed.get(key)
             name = (chain.account(key) or {}).get("name", "")
             stale = bool(pushed and signed and pushed["jti"] != signed.claims["jti"])
             row = {"id": key, "name": name, "kept": bool(pushed), "stale": stale, "own": name in (SYS, LAB)}
-            accounts.append(row | _fault(chain.account_fault(key)))
+            accounts.append(row | _fault_field(chain.account_fault(key)))
         operator = {"id": chain.operator["sub"], "name": chain.operator["name"]}
         return {"operator": operator, "accounts": accounts, "users": users}
 
 
-def _maps(server: Server, connection_type: str = "STANDARD") -> bool:
+def _maps_certificates(server: Server, connection_type: str = "STANDARD") -> bool:
     """Return whether that listener identifies clients by their TLS certificate (verify_and_map)."""
     listener = server.settings.get("websocket", {}) if connection_type == "WEBSOCKET" else server.settings
     return bool(listener.get("tls", {}).get("verify_and_map"))
 
 
-def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
+def _diagnose_certificate(attempt: Attempt, server: Server) -> Verdict:
     """Return the verdict on a login attempt at a listener that maps certificates to users."""
     if attempt.answer.lower() != "authorization violation":
         return Verdict(reason=refusal.find_limit_fault(attempt))
@@ -256,7 +256,7 @@ def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
     return mapped.judge(attempt, server.settings)
 
 
-def _cause(attempt: Attempt, reason: Reason | None) -> Reason | None:
+def _plausible_reason(attempt: Attempt, reason: Reason | None) -> Reason | None:
     """Return the exceeded limit or `reason` if it explains the server's response; else None.
 
     A successful login always gives None.
@@ -270,6 +270,6 @@ def _cause(attempt: Attempt, reason: Reason | None) -> Reason | None:
     return dataclasses.replace(reason, why=f"{reason.why}, and a server looks for such an account for 1.9 s")
 
 
-def _fault(reason: Reason | None) -> Data:
+def _fault_field(reason: Reason | None) -> Data:
     """Return {"fault": reason as a dict}, or {} if there is no reason."""
     return {"fault": dataclasses.asdict(reason)} if reason else {}

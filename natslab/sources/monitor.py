@@ -27,19 +27,19 @@ from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LAB, LEARNER, SYS
-from natslab.sources.accounts import sharing
+from natslab.sources.accounts import fetch_sharing
 from natslab.sources.cluster_subscription import ClusterSubscription
-from natslab.sources.leader_reports import Answer, Domains, Key, Report
-from natslab.sources.load import Load
-from natslab.sources.server_links import Between
+from natslab.sources.leader_reports import DomainMerger, JszReply, Key, MergedReport
+from natslab.sources.load import LoadSource
+from natslab.sources.server_links import ServerLinkReports
 from natslab.tape.event import Conn, How, Snap, Sub
 from natslab.tape.subject import matches, overlaps
 from natslab.tape.tape import Tape
 
-SLOW, QUICK = 1.0, 0.25  # seconds between two polls: without and with a view open
-PATIENCE = 1.0  # seconds for one reply; a healthy server takes 1 ms
-LATE = 0.25  # seconds after which the other servers' replies are processed without a slow one
-MOST = 1000  # subscriptions in one snap
+IDLE_INTERVAL, LIVE_INTERVAL = 1.0, 0.25  # seconds between two polls: without and with a view open
+TIMEOUT = 1.0  # seconds for one reply; a healthy server takes 1 ms
+SLOW_SERVER_WAIT = 0.25  # seconds after which the other servers' replies are processed without a slow one
+MAX_SUBSCRIPTIONS = 1000  # subscriptions in one snap
 
 _VARZ = (
     "server_name",
@@ -76,7 +76,7 @@ _TEMPLATE = re.compile(r"\{\{.*?\}\}|\$\d+")
 
 _OPTIONS = {"leafz": {"subscriptions": True}}
 # Subjects that announce the arrival or departure of a client, stream or consumer.
-_NEWS = (
+_WAKE_SUBJECTS = (
     (SYS, "$SYS.ACCOUNT.{learner}.*"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.STREAM.*.*"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.CONSUMER.CREATED.>"),
@@ -86,7 +86,7 @@ _NEWS = (
 _Cid = tuple[str, int]  # server, connection id
 
 
-class Heard(NamedTuple):
+class ServerReport(NamedTuple):
     """The latest VARZ and client connections reported by one server."""
 
     at: float  # time.monotonic()
@@ -94,7 +94,7 @@ class Heard(NamedTuple):
     connections: list[dict[str, Any]]  # of the learner's accounts; those of leafnodes are left out
 
 
-class _Stranger:
+class _ExternalClient:
     """A connection in one of the learner's accounts that the lab's client registry did not create."""
 
     def __init__(self, label: str, account: str) -> None:
@@ -122,12 +122,12 @@ class Monitor:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         #: How many live views are open.
         self.watching = 0
         #: The latest report of each server that is not down.
-        self.heard: dict[str, Heard] = {}
+        self.reports: dict[str, ServerReport] = {}
         #: Start (tape seconds) of the last poll that all servers replied to, and the streams of all accounts
         #: that they listed. A stream that existed before then and is not listed is gone.
         self.listed: tuple[float, frozenset[str]] = 0.0, frozenset()
@@ -136,33 +136,35 @@ class Monitor:
         #: Notified before new mappings, exports or imports go on the tape, so that messages routed by the old
         #: ones come first.
         self.rerouting: Listeners[[]] = Listeners()
-        self.load = Load(tape)
-        self._told: dict[tuple[str, str], dict[str, Any]] = {}
-        self._strangers: dict[_Cid, _Stranger] = {}
-        self._slow: dict[str, tuple[int, int]] = {}  # server -> its slow_consumers at the last two polls
+        self.load = LoadSource(tape)
+        self._emitted: dict[tuple[str, str], dict[str, Any]] = {}
+        self._externals: dict[_Cid, _ExternalClient] = {}
+        self._slow_counts: dict[
+            str, tuple[int, int]
+        ] = {}  # server -> its slow_consumers at the last two polls
         # server -> (cid, stop) of emitted slow consumers
-        self._cut: dict[str, set[tuple[int, str]]] = {}
+        self._emitted_slow: dict[str, set[tuple[int, str]]] = {}
         self._mappings: dict[str, dict[str, list[str]]] = {}  # server -> source -> targets
-        self._shared: dict[str, Any] = {}  # the last Snap `accounts`
-        self._streams: dict[str, set[str]] = {}  # server -> subjects of its streams
-        self._details: dict[str, int] = {}  # server -> how many streams
-        self._names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
-        self._fresh: frozenset[str] = frozenset()  # subjects of streams that no report has shown yet
-        self._kept: tuple[str, ...] = ()  # subject patterns that a stream would store
-        self._verdicts: dict[str, bool] = {}
-        self._readers: Listeners[[Report]] = Listeners()
-        self._merger = Domains(lambda server: fleet.topology.domain_of(server))
-        self._between = Between(fleet, tape)
-        self._asked: dict[str, asyncio.Task[Answer | None]] = {}  # requests in flight, by server
+        self._sharing_data: dict[str, Any] = {}  # the last Snap `accounts`
+        self._stream_subjects: dict[str, set[str]] = {}  # server -> subjects of its streams
+        self._stream_counts: dict[str, int] = {}  # server -> how many streams
+        self._stream_names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
+        self._new_subjects: frozenset[str] = frozenset()  # subjects of streams that no report has shown yet
+        self._stored_patterns: tuple[str, ...] = ()  # subject patterns that a stream would store
+        self._traceable_cache: dict[str, bool] = {}
+        self._listeners: Listeners[[MergedReport]] = Listeners()
+        self._merger = DomainMerger(lambda server: fleet.topology.domain_of(server))
+        self._link_reports = ServerLinkReports(fleet, tape)
+        self._in_flight: dict[str, asyncio.Task[JszReply | None]] = {}  # requests in flight, by server
         self._wake = asyncio.Event()
-        self._looking = False  # the background task is polling
-        self._one = asyncio.Lock()
+        self._polling = False  # the background task is polling
+        self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
-        self._ears = {
+        self._subscribers = {
             SYS: ClusterSubscription(fleet, fleet.system_client),
             LAB: ClusterSubscription(fleet, fleet.watcher_client),
         }
-        self._news = 0  # how many of _WAKE_SUBJECTS are subscribed to
+        self._subscribed_count = 0  # how many of _WAKE_SUBJECTS are subscribed to
         self._stopped = False
 
     async def start(self) -> None:
@@ -172,24 +174,24 @@ class Monitor:
         raises ServerError if no server responds. A new lab does not wait.
         """
         self._stopped = False
-        self._hub.is_traceable = self._traceable
-        self._hub.on_stream_subjects = self._captured
+        self._registry.is_traceable = self._is_traceable
+        self._registry.on_stream_subjects = self._add_stream_subjects
         self._fleet.accounts.after_change = self.poll
-        self._hub.stream_label = self._merger.told_as
+        self._registry.stream_label = self._merger.reported_name
         if self._fleet.store is not None:
-            await self._listen()
+            await self._subscribe_to_changes()
             await self.poll()
         else:
             self._wake.set()
-        self._task = asyncio.create_task(self._follow())
+        self._task = asyncio.create_task(self._run())
 
-    async def _listen(self) -> None:
+    async def _subscribe_to_changes(self) -> None:
         """Subscribe to connection, stream and consumer advisories, so that changes trigger a poll at once."""
-        while self._news < len(_NEWS):
-            account, subject = _NEWS[self._news]
+        while self._subscribed_count < len(_WAKE_SUBJECTS):
+            account, subject = _WAKE_SUBJECTS[self._subscribed_count]
             subject = subject.format(learner=self._fleet.names.to_key(LEARNER))
-            await self._ears[account].listen(subject, self._woken)
-            self._news += 1
+            await self._subscribers[account].subscribe(subject, self._on_advisory)
+            self._subscribed_count += 1
 
     async def stop(self) -> None:
         """Stop polling, cancel requests in flight, and unsubscribe."""
@@ -199,42 +201,42 @@ class Monitor:
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
             self._task = None
-        for task in tuple(self._asked.values()):
+        for task in tuple(self._in_flight.values()):
             task.cancel()
-        await asyncio.gather(*self._asked.values(), return_exceptions=True)
-        for subscriber in self._ears.values():
+        await asyncio.gather(*self._in_flight.values(), return_exceptions=True)
+        for subscriber in self._subscribers.values():
             await subscriber.stop()
-        self._news = 0
+        self._subscribed_count = 0
 
     @property
-    def streaming(self) -> bool:
+    def may_have_streams(self) -> bool:
         """Whether the learner has streams, or a poll that could reveal some is due or running."""
-        return self._wake.is_set() or self._looking or any(self._details.values())
+        return self._wake.is_set() or self._polling or any(self._stream_counts.values())
 
     def watch(self, by: int) -> None:
         """Change the count of live views by `by`, and poll soon; any view quadruples the poll rate."""
         self.watching = max(0, self.watching + by)
         self._wake.set()
 
-    def read(self, callback: Callable[[Report], None]) -> Callable[[], None]:
+    def add_listener(self, callback: Callable[[MergedReport], None]) -> Callable[[], None]:
         """Call `callback` with each poll's merged JetStream report; return a function to remove it."""
-        return self._readers.add(callback)
+        return self._listeners.add(callback)
 
     def leader(self, key: Key) -> str:
         """Return the last known leader of a stream or consumer; "" if unknown."""
         return self._merger.leader(key)
 
-    def mute(self) -> list[Key]:
+    def unreported(self) -> list[Key]:
         """Return the streams and consumers that have no leader, or whose leader missed the last poll."""
-        return self._merger.mute()
+        return self._merger.unreported()
 
-    def silenced(self, key: Key) -> bool:
+    def lacks_quorum(self, key: Key) -> bool:
         """Return whether at least half of an asset's servers are down or frozen, so it can have no leader."""
         peers = self._merger.peers(key)
-        up = sum(self._runs(name) for name in peers)
+        up = sum(self._is_running(name) for name in peers)
         return 2 * up <= len(peers)
 
-    def _runs(self, name: str) -> bool:
+    def _is_running(self, name: str) -> bool:
         """Return whether the named server is up or in lame duck mode."""
         server = self._fleet.servers.get(name)
         return server is not None and server.state in ("up", "lame duck")
@@ -249,13 +251,19 @@ class Monitor:
         Servers that are down or silent are skipped. With several servers, a slow one is not waited for; its
         reply is processed when it arrives.
         """
-        async with self._one:
-            self._hub.flush()
-            new_subjects, began = self._fresh, self._tape.now()
-            max_wait = LATE if len(self._fleet.servers) > 1 else None
-            if self._asked:
-                await asyncio.wait(self._asked.values(), timeout=max_wait)  # their replies may be outdated
-            tasks = {name: self._ask_all(name) for name in self._fleet.servers if name not in self._asked}
+        async with self._lock:
+            self._registry.flush()
+            new_subjects, began = self._new_subjects, self._tape.now()
+            max_wait = SLOW_SERVER_WAIT if len(self._fleet.servers) > 1 else None
+            if self._in_flight:
+                await asyncio.wait(
+                    self._in_flight.values(), timeout=max_wait
+                )  # their replies may be outdated
+            tasks = {
+                name: self._start_server_poll(name)
+                for name in self._fleet.servers
+                if name not in self._in_flight
+            }
             if not tasks:
                 return False
             try:
@@ -265,38 +273,38 @@ class Monitor:
                     task.cancel()
                 raise
             replies = {name: task.result() for name, task in tasks.items() if task.done()}
-            if all(replies.get(name) is not None for name in self._fleet.servers if self._runs(name)):
-                self._fresh -= new_subjects  # these reports include them
-                self._learn()
+            if all(replies.get(name) is not None for name in self._fleet.servers if self._is_running(name)):
+                self._new_subjects -= new_subjects  # these reports include them
+                self._update_stored_patterns()
             if all(replies.get(name) is not None for name in self._fleet.servers):
-                self.listed = began, frozenset().union(*self._names.values())
+                self.listed = began, frozenset().union(*self._stream_names.values())
             self._merge(replies)
             for name, task in tasks.items():
                 if not task.done():
-                    task.add_done_callback(functools.partial(self._belated, name))
+                    task.add_done_callback(functools.partial(self._on_late_reply, name))
         self.polled.notify()
         return any(reply is not None for reply in replies.values())
 
-    def _ask_all(self, name: str) -> asyncio.Task[Answer | None]:
+    def _start_server_poll(self, name: str) -> asyncio.Task[JszReply | None]:
         """Start and return a task that polls one server; it stays in `_in_flight` until it ends."""
-        task = self._asked[name] = asyncio.create_task(self._poll(name))
-        task.add_done_callback(lambda _: self._asked.pop(name, None))
+        task = self._in_flight[name] = asyncio.create_task(self._poll_server(name))
+        task.add_done_callback(lambda _: self._in_flight.pop(name, None))
         return task
 
-    def _belated(self, name: str, task: asyncio.Task[Answer | None]) -> None:
+    def _on_late_reply(self, name: str, task: asyncio.Task[JszReply | None]) -> None:
         """Merge the reply of a server that responded after `poll` had stopped waiting."""
         if not task.cancelled() and not self._stopped:
             self._merge({name: task.result()})
 
-    def _merge(self, replies: dict[str, Answer | None]) -> None:
+    def _merge(self, replies: dict[str, JszReply | None]) -> None:
         """Merge the servers' JSZ replies and pass the report to the listeners; do nothing if all are None."""
         received = {name: reply for name, reply in replies.items() if reply is not None}
         if received:
             report = self._merger.merge(received)
-            for listener in self._readers:
+            for listener in self._listeners:
                 listener(report)
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Poll at the current interval, or sooner when woken, until stopped."""
         # In Python 3.11, wait_for (used by nats-py's requests) swallows a cancellation that coincides with
         # the reply, so also check the flag.
@@ -304,36 +312,36 @@ class Monitor:
         while not self._stopped:
             # Polling many streams and consumers is slow: spend at most a fifth of the time on it.
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(QUICK if self.watching else SLOW, 5 * cost)):
+                async with asyncio.timeout(max(LIVE_INTERVAL if self.watching else IDLE_INTERVAL, 5 * cost)):
                     await self._wake.wait()
                 await asyncio.sleep(max(0.02, 2 * cost))  # coalesce wake-ups
-            self._looking = True
+            self._polling = True
             self._wake.clear()
             began = time.monotonic()
             with contextlib.suppress(NatslabError, nats.errors.Error):  # retried at the next poll
-                await self._listen()
+                await self._subscribe_to_changes()
             await self.poll()
-            self._looking = False
-            cost = min(PATIENCE, time.monotonic() - began)
+            self._polling = False
+            cost = min(TIMEOUT, time.monotonic() - began)
 
-    async def _woken(self, _: Msg) -> None:
+    async def _on_advisory(self, _: Msg) -> None:
         """Request a poll soon; the message is ignored."""
         self._wake.set()
 
-    async def _poll(self, server: str) -> Answer | None:
+    async def _poll_server(self, server: str) -> JszReply | None:
         """Request one server's reports, append what changed, and return its JSZ reply; None without one.
 
         If the server is down, its external clients are reported as closed.
         """
         state = self._fleet.servers[server].state
         if state in ("down", "starting"):
-            self.heard.pop(server, None)
-            self._lost(server, f"server {server} is {state}")
+            self.reports.pop(server, None)
+            self._close_externals(server, f"server {server} is {state}")
             return None
         if state == "frozen":
             return None
         details: list[dict[str, Any]] = []
-        kinds, requested = self._between.due(server), self._tape.now()
+        kinds, requested = self._link_reports.take_due(server), self._tape.now()
         connz, varz, accountz, jsz, *links = await asyncio.gather(
             self._request(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
             self._request(server, "varz"),
@@ -343,7 +351,7 @@ class Monitor:
         )
         for kind, reply in zip(kinds, links, strict=True):
             if reply is not None:
-                self._between.heard(server, kind, reply, watched=self.watching > 0)
+                self._link_reports.add_report(server, kind, reply, watched=self.watching > 0)
         # A leafnode's connection binds the account like a client's; it is a server.
         clients = [
             conn
@@ -352,81 +360,87 @@ class Monitor:
             if conn.get("kind") != "Leafnode" and conn.get("account", SYS) not in (SYS, LAB)
         ]
         if varz is not None:
-            self.heard[server] = Heard(time.monotonic(), varz, clients)
-            self.load.heard({server: varz})
+            self.reports[server] = ServerReport(time.monotonic(), varz, clients)
+            self.load.add_reports({server: varz})
             summary = {key: varz[key] for key in _VARZ if key in varz}
             if name := str((varz.get("cluster") or {}).get("name", "")):
                 summary["cluster"] = {"name": name}
-            self._snap(server, "varz", summary)
+            self._emit_if_changed(server, "varz", summary)
         if accountz is not None:
-            self._accounts(server, accountz.get("account_detail") or {})
+            self._update_mappings(server, accountz.get("account_detail") or {})
         if jsz is not None:
-            details = self._jetstream(server, jsz)
+            details = self._update_streams(server, jsz)
         if connz is not None:
-            before = self._told.get((server, "connz"), {}).get("connections", [])
-            await self._connections(server, clients)
+            before = self._emitted.get((server, "connz"), {}).get("connections", [])
+            await self._update_connections(server, clients)
             if varz is not None:
-                await self._slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
+                await self._emit_slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
         if jsz is None:
             return None
         if server == next((name for name in self._fleet.topology.default_servers if self._is_up(name)), None):
-            seen = [conn["account"] for report in self.heard.values() for conn in report.connections]
-            await self._sharing(server, seen)
+            seen = [conn["account"] for report in self.reports.values() for conn in report.connections]
+            await self._update_sharing(server, seen)
         # A server that has just started does not know yet that it is in a cluster (measured).
         clustered = bool(self._fleet.topology.cluster_of(server)) or "meta_cluster" in jsz
-        return Answer(details, clustered, requested)
+        return JszReply(details, clustered, requested)
 
-    async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
+    async def _request(self, server: str, endpoint: str, **body: Any) -> dict[str, Any] | None:
         """Return a server's monitoring report of this kind (e.g. "varz"), or None on an error or timeout."""
         try:
-            return await asyncio.wait_for(self._fleet.query(server, what, **body), PATIENCE)
+            return await asyncio.wait_for(self._fleet.query(server, endpoint, **body), TIMEOUT)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None  # going down, frozen, or without JetStream
 
-    def _snap(self, server: str, kind: str, data: dict[str, Any]) -> None:
+    def _emit_if_changed(self, server: str, kind: str, data: dict[str, Any]) -> None:
         """Append a Snap, unless `data` equals the last one of this kind for this server."""
-        if self._told.get((server, kind)) != data:
-            self._told[(server, kind)] = data
+        if self._emitted.get((server, kind)) != data:
+            self._emitted[(server, kind)] = data
             self._tape.append(Snap(t=self._tape.now(), source="monitor", place=server, what=kind, data=data))
 
     # --- streams and mappings ---------------------------------------------------------------
 
-    def _accounts(self, server: str, detail: dict[str, Any]) -> None:
+    def _update_mappings(self, server: str, detail: dict[str, Any]) -> None:
         """Record the learner's subject mappings; on a change, notify `rerouting` and append a Snap."""
         mappings: dict[str, Any] = detail.get("mappings") or {}
         data = {"account_name": LEARNER, "mappings": mappings}
-        if self._told.get((server, "accountz")) != data:
+        if self._emitted.get((server, "accountz")) != data:
             self.rerouting.notify()
-        self._snap(server, "accountz", data)
+        self._emit_if_changed(server, "accountz", data)
         self._mappings[server] = {
             source: [str(target.get("subject", "")) for target in targets]
             for source, targets in mappings.items()
         }
-        self._learn()
+        self._update_stored_patterns()
 
     def _is_up(self, server: str) -> bool:
         """Return whether the named server exists and is up (not in lame duck mode)."""
         return server in self._fleet.servers and self._fleet.servers[server].state == "up"
 
-    async def _sharing(self, server: str, seen: list[str]) -> None:
+    async def _update_sharing(self, server: str, seen: list[str]) -> None:
         """Request exports and imports; on a change, notify `rerouting` and append a Snap "accounts".
 
         `seen` lists accounts that have clients, which reveals those from a user's own configuration or JWTs.
         """
-        names = [*self._fleet.accounts.tenants, *self._shared, *seen]
-        shared = await sharing(names, lambda name: self._request(server, "accountz", account=name))
+        names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen]
+        shared = await fetch_sharing(names, lambda name: self._request(server, "accountz", account=name))
         # If the reply for a lab account is missing, the server is shutting down or too busy.
-        if shared != self._shared and all(
-            name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
+        if shared != self._sharing_data and all(
+            name in shared for name in self._sharing_data.keys() & self._fleet.accounts.tenants
         ):
             self.rerouting.notify()
-            self._shared = shared if len(shared) > 1 else {}
+            self._sharing_data = shared if len(shared) > 1 else {}
             self._tape.append(
-                Snap(t=self._tape.now(), source="monitor", place=server, what="accounts", data=self._shared)
+                Snap(
+                    t=self._tape.now(),
+                    source="monitor",
+                    place=server,
+                    what="accounts",
+                    data=self._sharing_data,
+                )
             )
-            self._learn()
+            self._update_stored_patterns()
 
-    def _jetstream(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
+    def _update_streams(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
         """Record a server's streams from JSZ, append a Snap "jsz" if changed, and return the learner's,
         sorted.
         """
@@ -435,9 +449,9 @@ class Monitor:
             for account in jsz.get("account_details") or []
             for stream in account.get("stream_detail") or []
         ]
-        self._names[server] = frozenset(str(stream.get("name", "")) for _, stream in all_streams)
+        self._stream_names[server] = frozenset(str(stream.get("name", "")) for _, stream in all_streams)
         details = [stream for account, stream in all_streams if account == LEARNER]
-        self._details[server] = len(details)
+        self._stream_counts[server] = len(details)
         details.sort(key=lambda stream: str(stream.get("name", "")))
         streams = [
             {
@@ -448,22 +462,22 @@ class Monitor:
             }
             for stream in details
         ]
-        self._snap(server, "jsz", {"streams": streams})
-        self._streams[server] = {
+        self._emit_if_changed(server, "jsz", {"streams": streams})
+        self._stream_subjects[server] = {
             subject
             for _, stream in all_streams
             for subject in (stream.get("config") or {}).get("subjects") or []
         }
-        self._learn()
+        self._update_stored_patterns()
         return details
 
-    def _learn(self) -> None:
+    def _update_stored_patterns(self) -> None:
         """Recompute the subjects that streams store, directly or through a mapping or import.
 
         Messages on those must not carry a trace header.
         """
-        stored = set(self._fresh).union(*self._streams.values())
-        for account in self._shared.values():
+        stored = set(self._new_subjects).union(*self._stream_subjects.values())
+        for account in self._sharing_data.values():
             for kind, _, exported, local in account["imports"]:
                 sent, received = (exported, local) if kind == "stream" else (local, exported)
                 if any(overlaps(received, subject) for subject in stored):
@@ -475,74 +489,80 @@ class Monitor:
             if any(overlaps(_TEMPLATE.sub("*", target), subject) for target in targets for subject in stored)
         }
         patterns = tuple(sorted(stored | mapped))
-        if patterns != self._kept:
-            self._kept, self._verdicts = patterns, {}
+        if patterns != self._stored_patterns:
+            self._stored_patterns, self._traceable_cache = patterns, {}
 
-    def _captured(self, subjects: list[str]) -> None:
+    def _add_stream_subjects(self, subjects: list[str]) -> None:
         """Exclude a newly created stream's subjects from tracing. Callable on any thread."""
-        self._fresh |= frozenset(subjects)
-        self._learn()
+        self._new_subjects |= frozenset(subjects)
+        self._update_stored_patterns()
 
-    def _traceable(self, subject: str) -> bool:
+    def _is_traceable(self, subject: str) -> bool:
         """Return whether a subject may be traced: no "$" prefix, and no stream stores it (cached)."""
-        cache = self._verdicts
+        cache = self._traceable_cache
         traceable = cache.get(subject)
         if traceable is None:
-            traceable = not subject.startswith("$") and not any(matches(p, subject) for p in self._kept)
+            traceable = not subject.startswith("$") and not any(
+                matches(p, subject) for p in self._stored_patterns
+            )
             if len(cache) < 10_000:
                 cache[subject] = traceable
         return traceable
 
     # --- connections ------------------------------------------------------------------------
 
-    async def _connections(self, server: str, connections: list[dict[str, Any]]) -> None:
+    async def _update_connections(self, server: str, connections: list[dict[str, Any]]) -> None:
         """Append a server's Snap "connz" if it changed, and Conn and Sub events for its external clients."""
         # The lab's own clients may have come or gone since; put their reports on the tape first.
-        self._hub.flush()
+        self._registry.flush()
         present: set[_Cid] = set()
-        rows, remaining, omitted = [], MOST, 0
+        rows, remaining, omitted = [], MAX_SUBSCRIPTIONS, 0
         for conn in sorted(connections, key=lambda conn: int(conn["cid"])):
             cid, name = int(conn["cid"]), str(conn.get("name") or conn.get("mqtt_client", ""))
             # The server's order varies; sort so that a Snap differs only after a real change.
             subs = sorted(
-                conn.get("subscriptions_list_detail") or [], key=lambda sub: _sid(sub.get("sid", 0))
+                conn.get("subscriptions_list_detail") or [], key=lambda sub: _numeric_sid(sub.get("sid", 0))
             )
-            if not self._hub.is_managed(server, cid):
+            if not self._registry.is_managed(server, cid):
                 present.add((server, cid))
-                self._stranger(server, cid, name, conn, subs)
+                self._update_external(server, cid, name, conn, subs)
             kept = [{key: sub[key] for key in _SUB if key in sub} for sub in subs[: max(remaining, 0)]]
             remaining -= len(kept)
             omitted += len(subs) - len(kept)
             rows.append(
                 {key: conn[key] for key in _CONN if key in conn}
                 | ({"account": conn["account"]} if conn["account"] != LEARNER else {})
-                | {"client": self._hub.get_label(server, cid, name), "subscriptions": kept}
+                | {"client": self._registry.get_label(server, cid, name), "subscriptions": kept}
             )
-        self._snap(server, "connz", {"connections": rows} | ({"left_out": omitted} if omitted else {}))
-        gone = [key for key in self._strangers if key[0] == server and key not in present]
-        reasons = await self._reasons(server) if gone else {}
+        self._emit_if_changed(
+            server, "connz", {"connections": rows} | ({"left_out": omitted} if omitted else {})
+        )
+        gone = [key for key in self._externals if key[0] == server and key not in present]
+        reasons = await self._fetch_close_reasons(server) if gone else {}
         for key in gone:
-            self._gone(key, reasons.get(key[1], ""), "observed")
-        for cid in self._hub.external_cids(server):
+            self._close_external(key, reasons.get(key[1], ""), "observed")
+        for cid in self._registry.external_cids(server):
             if (server, cid) not in present:
-                self._hub.forget_external(server, cid)  # a trace named it, but it closed before this poll
+                self._registry.forget_external(
+                    server, cid
+                )  # a trace named it, but it closed before this poll
 
-    def _stranger(
+    def _update_external(
         self, server: str, cid: int, name: str, conn: dict[str, Any], subs: list[dict[str, Any]]
     ) -> None:
         """Track an external client: append a Conn if it is new, and a Sub for each subscription change."""
         key = (server, cid)
-        label = self._hub.get_label(server, cid, name)
-        client = self._strangers.get(key)
+        label = self._registry.get_label(server, cid, name)
+        client = self._externals.get(key)
         if client is not None and client.label != label:
-            self._gone(key, "", "inferred")  # the server restarted and reuses connection ids
-            label = self._hub.get_label(server, cid, name)
+            self._close_external(key, "", "inferred")  # the server restarted and reuses connection ids
+            label = self._registry.get_label(server, cid, name)
             client = None
         if client is None:
-            client = self._strangers[key] = _Stranger(label, str(conn["account"]))
+            client = self._externals[key] = _ExternalClient(label, str(conn["account"]))
             self._tape.append(
                 Conn(
-                    t=self._since(conn.get("start")),
+                    t=self._tape_time(conn.get("start")),
                     source="monitor",
                     place=server,
                     client=label,
@@ -551,7 +571,11 @@ class Monitor:
                 )
             )
         current: dict[int, tuple[str, str, int]] = {
-            _sid(sub.get("sid", 0)): (str(sub["subject"]), str(sub.get("qgroup", "")), int(sub.get("max", 0)))
+            _numeric_sid(sub.get("sid", 0)): (
+                str(sub["subject"]),
+                str(sub.get("qgroup", "")),
+                int(sub.get("max", 0)),
+            )
             for sub in subs
         }
         for sid in sorted(client.subs.keys() | current.keys()):
@@ -559,12 +583,14 @@ class Monitor:
             if old == new:
                 continue
             if new is None or (old is not None and old[:2] != new[:2]):
-                self._sub(server, label, sid, old or ("", "", 0), closed=True)
+                self._emit_sub(server, label, sid, old or ("", "", 0), closed=True)
             if new is not None:
-                self._sub(server, label, sid, new, closed=False)
+                self._emit_sub(server, label, sid, new, closed=False)
         client.subs = current
 
-    def _sub(self, server: str, label: str, sid: int, sub: tuple[str, str, int], *, closed: bool) -> None:
+    def _emit_sub(
+        self, server: str, label: str, sid: int, sub: tuple[str, str, int], *, closed: bool
+    ) -> None:
         """Append an open or closed Sub event; `sub` is (subject, queue, limit)."""
         subject, queue, limit = sub
         self._tape.append(
@@ -581,15 +607,15 @@ class Monitor:
             )
         )
 
-    def _lost(self, server: str, why: str) -> None:
+    def _close_externals(self, server: str, why: str) -> None:
         """Forget all external clients of a server, and append an inferred closed Conn for each."""
-        for key in [key for key in self._strangers if key[0] == server]:
-            self._gone(key, why, "inferred")
+        for key in [key for key in self._externals if key[0] == server]:
+            self._close_external(key, why, "inferred")
 
-    def _gone(self, key: _Cid, why: str, how: How) -> None:
+    def _close_external(self, key: _Cid, why: str, how: How) -> None:
         """Forget an external client, and append its closed Conn event."""
-        client = self._strangers.pop(key)
-        self._hub.forget_external(*key)
+        client = self._externals.pop(key)
+        self._registry.forget_external(*key)
         self._tape.append(
             Conn(
                 t=self._tape.now(),
@@ -604,29 +630,31 @@ class Monitor:
             )
         )
 
-    async def _reasons(self, server: str) -> dict[int, str]:
+    async def _fetch_close_reasons(self, server: str) -> dict[int, str]:
         """Request a server's closed connections, and return {cid: close reason}."""
-        return {int(conn["cid"]): str(conn.get("reason", "")) for conn in await self._closed(server)}
+        return {int(conn["cid"]): str(conn.get("reason", "")) for conn in await self._fetch_closed(server)}
 
-    async def _closed(self, server: str) -> list[dict[str, Any]]:
+    async def _fetch_closed(self, server: str) -> list[dict[str, Any]]:
         """Request and return a server's closed connections (CONNZ rows); empty if it does not reply."""
         # The filter by account knows open connections only (measured).
         closed = await self._request(server, "connz", state=1, auth=True, limit=10_000)
         return (closed or {}).get("connections") or []
 
-    async def _slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:
+    async def _emit_slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:
         """Append a Snap "slow" for each new slow consumer, if the server's `count` changed recently.
 
         `before` holds the connections of the previous poll, for their labels.
         """
         # The counter is only a trigger: it may rise twice for one client, and before the list includes it.
-        last = self._slow.get(server, (0, 0))
-        self._slow[server] = last[1], count
+        last = self._slow_counts.get(server, (0, 0))
+        self._slow_counts[server] = last[1], count
         if last == (count, count):
             return
-        labels = {row["cid"]: row["client"] for row in (*before, *self._told[server, "connz"]["connections"])}
-        emitted = self._cut.setdefault(server, set())
-        for conn in await self._closed(server):
+        labels = {
+            row["cid"]: row["client"] for row in (*before, *self._emitted[server, "connz"]["connections"])
+        }
+        emitted = self._emitted_slow.setdefault(server, set())
+        for conn in await self._fetch_closed(server):
             cid, stop = int(conn["cid"]), str(conn.get("stop"))
             slow = str(conn.get("reason")).startswith("Slow Consumer")
             if slow and conn.get("account") not in (SYS, LAB) and (cid, stop) not in emitted:
@@ -634,16 +662,16 @@ class Monitor:
                 row = {key: conn[key] for key in (*_CONN, "reason") if key in conn}
                 data = {"connections": [row | ({"client": labels[cid]} if cid in labels else {})]}
                 self._tape.append(
-                    Snap(t=self._since(stop), source="monitor", place=server, what="slow", data=data)
+                    Snap(t=self._tape_time(stop), source="monitor", place=server, what="slow", data=data)
                 )
 
-    def _since(self, timestamp: object) -> float:
+    def _tape_time(self, timestamp: object) -> float:
         """Convert a server timestamp to tape seconds, clamped between 0 and now; now if it is missing."""
         at, now = unix_time(timestamp), self._tape.now()
         return min(max(0.0, at - self._tape.started), now) if at else now
 
 
-def _sid(sid: object) -> int:
+def _numeric_sid(sid: object) -> int:
     """Return a subscription id as an int; a non-numeric one, as some clients use, becomes its CRC-32."""
     text = str(sid)
     return int(text) if text.isdecimal() else zlib.crc32(text.encode())

@@ -9,20 +9,20 @@ import nats.errors
 
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.sources.acks import Acks
-from natslab.sources.advisories import Advisories
+from natslab.sources.acks import AckSource
+from natslab.sources.advisories import AdvisorySource
 from natslab.sources.monitor import Monitor
-from natslab.sources.streams import Streams
+from natslab.sources.streams import StreamSource
 
-STEP = 0.02  # seconds; a consumer's state file lags by up to 0.1
+POLL_INTERVAL = 0.02  # seconds; a consumer's state file lags by up to 0.1
 
 
-async def settled(
+async def wait_until_settled(
     fleet: Fleet,
     monitor: Monitor,
-    streams: Streams,
-    acks: Acks,
-    advisories: Advisories,
+    streams: StreamSource,
+    acks: AckSource,
+    advisories: AdvisorySource,
     timeout: float,
 ) -> bool:
     """Poll and flush the sources until the tape matches every stream's and consumer's counters.
@@ -35,19 +35,19 @@ async def settled(
         if not any(server.state in ("up", "lame duck") for server in fleet.servers.values()):
             return False
         try:
-            async with asyncio.timeout(max(STEP, end - time.monotonic())):
-                await advisories.heard()  # receive the advisories sent so far
-                if not monitor.streaming:
+            async with asyncio.timeout(max(POLL_INTERVAL, end - time.monotonic())):
+                await advisories.sync()  # receive the advisories sent so far
+                if not monitor.may_have_streams:
                     return True
                 advisories.flush()
                 acks.flush()
                 replied = await monitor.poll()
         except (NatslabError, nats.errors.Error, TimeoutError, OSError):
             return False
-        acks.look()
-        streams.catch_up(patience=0.0)
-        if replied and streams.settled() and acks.settled():
+        acks.read_state_files()
+        streams.catch_up(grace=0.0)
+        if replied and streams.is_settled() and acks.is_settled():
             return True
         if time.monotonic() >= end:
             return False
-        await asyncio.sleep(STEP)
+        await asyncio.sleep(POLL_INTERVAL)

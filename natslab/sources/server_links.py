@@ -14,16 +14,16 @@ from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 # Seconds between Snaps that differ only in their counts: with and without a view open.
-EVERY, SELDOM = 1.0, 5.0
-SUBJECTS = 100  # per leafnode connection
+LIVE_INTERVAL, IDLE_INTERVAL = 1.0, 5.0
+MAX_SUBJECTS = 100  # per leafnode connection
 
-What: TypeAlias = Literal["routez", "gatewayz", "leafz"]
+ReportKind: TypeAlias = Literal["routez", "gatewayz", "leafz"]
 
-_OF: dict[str, What] = {"route": "routez", "gateway": "gatewayz", "leafnode": "leafz"}
+_REPORT_KINDS: dict[str, ReportKind] = {"route": "routez", "gateway": "gatewayz", "leafnode": "leafz"}
 _COUNTS = ("in_msgs", "out_msgs", "in_bytes", "out_bytes")
 
 
-class Between:
+class ServerLinkReports:
     """Appends a Snap "routez", "gatewayz" or "leafz" when a server's links or their counts change.
 
     Servers have their lab names; "" is one that the lab does not know.
@@ -32,42 +32,45 @@ class Between:
     def __init__(self, fleet: Fleet, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
-        self._asked: dict[str, float] = {}  # server -> when
-        self._told: dict[tuple[str, What], tuple[float, list[dict[str, Any]]]] = {}
+        self._requested_at: dict[str, float] = {}  # server -> when
+        self._emitted: dict[tuple[str, ReportKind], tuple[float, list[dict[str, Any]]]] = {}
 
-    def due(self, server: str) -> list[What]:
+    def take_due(self, server: str) -> list[ReportKind]:
         """Return the link reports to request from a server now, and note the time; [] if it is too soon."""
         now = time.monotonic()
-        if len(self._fleet.servers) < 2 or now - self._asked.get(server, 0.0) < EVERY - 0.05:
+        if len(self._fleet.servers) < 2 or now - self._requested_at.get(server, 0.0) < LIVE_INTERVAL - 0.05:
             return []
-        self._asked[server] = now
+        self._requested_at[server] = now
         types = {pair.type for pair in self._fleet.topology.pairs if server in (pair.a, pair.b)}
-        return [kind for type, kind in _OF.items() if type in types]
+        return [kind for type, kind in _REPORT_KINDS.items() if type in types]
 
-    def heard(self, server: str, kind: What, report: dict[str, Any], *, watched: bool) -> None:
+    def add_report(self, server: str, kind: ReportKind, report: dict[str, Any], *, watched: bool) -> None:
         """Append a server's link report as a Snap if links changed, or at intervals if only counts did."""
-        links = sorted(self._links(kind, report), key=lambda link: (link["to"], link.get("account", "")))
-        at, before = self._told.get((server, kind), (0.0, []))
-        now = time.monotonic()
-        counts_due = now - at >= (EVERY if watched else SELDOM) - 0.05 and _only(before, *_COUNTS) != _only(
-            links, *_COUNTS
+        links = sorted(
+            self._extract_links(kind, report), key=lambda link: (link["to"], link.get("account", ""))
         )
+        at, before = self._emitted.get((server, kind), (0.0, []))
+        now = time.monotonic()
+        counts_due = now - at >= (LIVE_INTERVAL if watched else IDLE_INTERVAL) - 0.05 and _select_keys(
+            before, *_COUNTS
+        ) != _select_keys(links, *_COUNTS)
         if (
             at
             and not counts_due
-            and _only(before, "to", "account", "subjects") == _only(links, "to", "account", "subjects")
+            and _select_keys(before, "to", "account", "subjects")
+            == _select_keys(links, "to", "account", "subjects")
         ):
             return
-        self._told[server, kind] = now, links
+        self._emitted[server, kind] = now, links
         self._tape.append(
             Snap(t=self._tape.now(), source="monitor", place=server, what=kind, data={"links": links})
         )
 
-    def _links(self, kind: What, report: dict[str, Any]) -> Iterator[dict[str, Any]]:
+    def _extract_links(self, kind: ReportKind, report: dict[str, Any]) -> Iterator[dict[str, Any]]:
         """Yield a summary dict for each route, gateway peer or leafnode connection in a report."""
         if kind == "routez":
             for route in report.get("routes") or []:
-                yield self._link("route", str(route.get("remote_name", "")), [route])
+                yield self._summarize_link("route", str(route.get("remote_name", "")), [route])
         elif kind == "gatewayz":
             gateways = [*(report.get("outbound_gateways") or {}).values()]
             gateways += [
@@ -78,16 +81,16 @@ class Between:
                 connection = gateway.get("connection") or {}
                 by_peer.setdefault(self._name(str(connection.get("name", ""))), []).append(connection)
             for name, connections in by_peer.items():
-                yield self._link("gateway", name, connections)
+                yield self._summarize_link("gateway", name, connections)
         else:
             for leaf in report.get("leafs") or []:
                 subjects = [str(subject) for subject in leaf.get("subscriptions_list") or []]
                 # Subjects with these prefixes are internal to the servers.
                 subjects = sorted({subject for subject in subjects if not subject.startswith(("$", "_"))})
-                link = self._link("leafnode", str(leaf.get("name", "")), [leaf])
-                yield link | {"account": str(leaf.get("account", "")), "subjects": subjects[:SUBJECTS]}
+                link = self._summarize_link("leafnode", str(leaf.get("name", "")), [leaf])
+                yield link | {"account": str(leaf.get("account", "")), "subjects": subjects[:MAX_SUBJECTS]}
 
-    def _link(self, type: str, to: str, connections: list[dict[str, Any]]) -> dict[str, Any]:
+    def _summarize_link(self, type: str, to: str, connections: list[dict[str, Any]]) -> dict[str, Any]:
         """Return {to, type, summed counts, lowest rtt in seconds} for the connections to one server."""
         counts = {key: sum(int(conn.get(key, 0)) for conn in connections) for key in _COUNTS}
         rtt = min((parse_duration(str(conn.get("rtt"))) or 0.0 for conn in connections), default=0.0)
@@ -99,6 +102,6 @@ class Between:
         return next((server.name for server in self._fleet.servers.values() if server.id == id), "")
 
 
-def _only(links: list[dict[str, Any]], *keys: str) -> list[dict[str, Any]]:
+def _select_keys(links: list[dict[str, Any]], *keys: str) -> list[dict[str, Any]]:
     """Return copies of the link dicts with only the given keys."""
     return [{key: link.get(key) for key in keys} for link in links]

@@ -12,27 +12,27 @@ from natslab.tape.event import Server
 from natslab.tape.tape import Tape
 
 
-class Servers:
+class ServerSource:
     """Event source that appends a Server event for each server at the start and on every state change."""
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
-        self._stop: Callable[[], None] | None = None
+        self._unregister: Callable[[], None] | None = None
 
     async def start(self) -> None:
         """Append the current state of every server, then listen for changes."""
         for server in self._fleet.servers.values():
-            self._heard(StateChange(server.name, server.state, server.version, "", time.time()))
-        self._stop = self._fleet.listen(self._heard)
+            self._emit_change(StateChange(server.name, server.state, server.version, "", time.time()))
+        self._unregister = self._fleet.listen(self._emit_change)
 
     async def stop(self) -> None:
         """Stop listening for state changes."""
-        if self._stop is not None:
-            self._stop()
-            self._stop = None
+        if self._unregister is not None:
+            self._unregister()
+            self._unregister = None
 
-    def _heard(self, change: StateChange) -> None:
+    def _emit_change(self, change: StateChange) -> None:
         """Append a Server event for a state change."""
         self._tape.append(
             Server(

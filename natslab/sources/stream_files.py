@@ -33,19 +33,19 @@ from pathlib import Path
 from typing import NamedTuple
 
 CHUNK = 1 << 20  # bytes read at once
-KEPT = 256  # bytes of a payload that are kept
-META = 4096  # for an object's meta record, which names its chunks after a long description
-SPANS = 200  # blocks whose sequence ranges are remembered
+MAX_PAYLOAD = 256  # bytes of a payload that are kept
+MAX_META_PAYLOAD = 4096  # for an object's meta record, which names its chunks after a long description
+MAX_SPANS = 200  # blocks whose sequence ranges are remembered
 VERSIONS = ("2.15.",)  # of nats-server, whose files were measured
 
 _HEAD = struct.Struct("<IQqH")
 _ERASED, _TOMB = 1 << 63, 1 << 62
 _SEQ = _TOMB - 1
-_LEAST = _HEAD.size + 8
-_LARGEST = 128 << 20  # bytes; a larger length is invalid
+_MIN_RECORD = _HEAD.size + 8
+_MAX_RECORD = 128 << 20  # bytes; a larger length is invalid
 
 
-class Raw(NamedTuple):
+class RawRecord(NamedTuple):
     """One record of a block file: its header fields, and where its undecoded bytes are in `chunk`."""
 
     seq: int
@@ -68,7 +68,7 @@ class Message(NamedTuple):
 MESSAGE, ERASED, TOMB = 0, 1, 2
 
 
-def opened(raw: Raw) -> Message:
+def decode_message(raw: RawRecord) -> Message:
     """Return the subject, truncated payload and JetStream headers of a message record."""
     chunk, start = raw.chunk, raw.offset
     length, _, _, subject_length = _HEAD.unpack_from(chunk, start)
@@ -78,23 +78,25 @@ def opened(raw: Raw) -> Message:
     headers: list[tuple[str, str]] = []
     if length >> 31:
         (block,) = struct.unpack_from("<I", chunk, pos)
-        headers = _headers(chunk[pos + 4 : pos + 4 + block])
+        headers = _parse_headers(chunk[pos + 4 : pos + 4 + block])
         pos += 4 + block
-    limit = META if subject.startswith("$O.") and subject.split(".")[2:3] == ["M"] else KEPT
+    limit = (
+        MAX_META_PAYLOAD if subject.startswith("$O.") and subject.split(".")[2:3] == ["M"] else MAX_PAYLOAD
+    )
     return Message(subject, chunk[pos : pos + min(raw.size, limit)], headers)
 
 
-def _headers(block: bytes) -> list[tuple[str, str]]:
+def _parse_headers(block: bytes) -> list[tuple[str, str]]:
     """Return the Nats-* and KV-Operation headers in a header block as (name, truncated value) pairs."""
     headers = []
     for line in block.decode(errors="replace").split("\r\n")[1:]:
         name, colon, value = line.partition(":")
         if colon and (name.startswith("Nats-") or name == "KV-Operation"):
-            headers.append((name, value.strip()[:KEPT]))
+            headers.append((name, value.strip()[:MAX_PAYLOAD]))
     return headers
 
 
-class Blocks:
+class BlockReader:
     """An incremental, read-only reader of one stream's block files.
 
     `folder` is the stream's directory, which contains meta.inf and msgs.
@@ -103,11 +105,11 @@ class Blocks:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         #: Whether the last `read` stopped at its byte limit.
-        self.more = False
+        self.has_more = False
         #: Whether the last `read` may have repeated records, e.g. because a block was rewritten.
-        self.again = False
+        self.repeated = False
         self._msgs = folder / "msgs"
-        self._anew = False  # rereading what was already read from another server's files
+        self._rereading = False  # rereading what was already read from another server's files
         self._number = 0  # of the current block
         self._inode = 0
         self._offset = 0
@@ -138,9 +140,9 @@ class Blocks:
             return ""
         return self._created
 
-    def after(self, seq: int) -> None:
+    def seek(self, seq: int) -> None:
         """Move to the start of the block that contains `seq`; earlier blocks were read elsewhere."""
-        self._anew = True
+        self._rereading = True
         for number in sorted(self._numbers(), reverse=True):
             with contextlib.suppress(OSError, struct.error), open(self._path(number), "rb") as file:
                 _, first, _, _ = _HEAD.unpack(file.read(_HEAD.size))
@@ -148,34 +150,34 @@ class Blocks:
                     self._number, self._offset, self._inode = number, 0, 0
                     return
 
-    def news(self) -> bool:
+    def has_unread(self) -> bool:
         """Return whether the block files have data that `read` has not returned yet."""
         try:
             stat = self._path(self._number).stat()
         except OSError:
-            return self._following() > 0
-        return (stat.st_ino, stat.st_size) != (self._inode, self._offset) or self._following() > 0
+            return self._next_block() > 0
+        return (stat.st_ino, stat.st_size) != (self._inode, self._offset) or self._next_block() > 0
 
-    def read(self, max_bytes: int = 4 * CHUNK) -> list[Raw]:
+    def read(self, max_bytes: int = 4 * CHUNK) -> list[RawRecord]:
         """Return the records appended since the last call, stopping after about `max_bytes` bytes.
 
         Sets `has_more` and `repeated`. Raises ValueError for a file in an unexpected format.
         """
-        self.more, self.again = False, self._anew
-        records: list[Raw] = []
+        self.has_more, self.repeated = False, self._rereading
+        records: list[RawRecord] = []
         while max_bytes > 0:
             # Check before reading the block: once a next one exists, this one no longer grows.
-            following = self._following()
+            following = self._next_block()
             if self._number:
                 before = len(records)
-                max_bytes -= self._block(max_bytes, records)
-                self._note([raw.seq for raw in records[before:] if raw.kind == MESSAGE])
+                max_bytes -= self._read_block(max_bytes, records)
+                self._record_span([raw.seq for raw in records[before:] if raw.kind == MESSAGE])
             if max_bytes > 0:
                 if not following:
-                    self._anew = False
+                    self._rereading = False
                     return records
                 self._number, self._offset, self._inode = following, 0, 0
-        self.more = True
+        self.has_more = True
         return records
 
     def removed(self) -> list[range]:
@@ -183,12 +185,12 @@ class Blocks:
         existing = set(self._numbers())
         return [span for number, span in self._spans.items() if existing and number not in existing]
 
-    def _note(self, seqs: list[int]) -> None:
+    def _record_span(self, seqs: list[int]) -> None:
         """Extend the current block's remembered sequence range to the last of `seqs`."""
         if seqs:
             span = self._spans.get(self._number)
             self._spans[self._number] = range(span.start if span else seqs[0], seqs[-1] + 1)
-        if len(self._spans) > SPANS:
+        if len(self._spans) > MAX_SPANS:
             del self._spans[next(iter(self._spans))]
 
     def _path(self, number: int) -> Path:
@@ -201,29 +203,29 @@ class Blocks:
             return [int(entry.name[:-4]) for entry in entries if entry.name.endswith(".blk")]
         return []
 
-    def _following(self) -> int:
+    def _next_block(self) -> int:
         """Return the number of the next block after the current one; 0 if there is none."""
         return min((n for n in self._numbers() if n > self._number), default=0)
 
-    def _block(self, max_bytes: int, records: list[Raw]) -> int:
+    def _read_block(self, max_bytes: int, records: list[RawRecord]) -> int:
         """Append the current block's new records to `records`; return the bytes consumed, 0 if it is gone."""
         try:
             fd = os.open(self._path(self._number), os.O_RDONLY | os.O_CLOEXEC)
         except OSError:
             return 0  # the server removes empty blocks
         try:
-            return self._on(fd, max_bytes, records)
+            return self._read_from(fd, max_bytes, records)
         finally:
             os.close(fd)
 
-    def _on(self, fd: int, max_bytes: int, records: list[Raw]) -> int:
+    def _read_from(self, fd: int, max_bytes: int, records: list[RawRecord]) -> int:
         """Append the new records of an open block to `records`, and return the bytes consumed.
 
         A rewritten block is read from its start again, and a compressed one is skipped.
         """
         stat = os.fstat(fd)
         if self._inode and (stat.st_ino != self._inode or stat.st_size < self._offset):
-            self.again, self._offset = True, 0
+            self.repeated, self._offset = True, 0
         self._inode = stat.st_ino
         start = self._offset
         want = CHUNK
@@ -232,7 +234,7 @@ class Blocks:
             if self._offset == 0 and chunk[:3] == b"cmp":
                 self._offset = stat.st_size
                 break
-            used, needs = _records(chunk, records)
+            used, needs = _parse_records(chunk, records)
             self._offset += used
             if used:
                 want = CHUNK
@@ -243,20 +245,20 @@ class Blocks:
         return self._offset - start
 
 
-def _records(chunk: bytes, records: list[Raw]) -> tuple[int, int]:
+def _parse_records(chunk: bytes, records: list[RawRecord]) -> tuple[int, int]:
     """Append the complete records at the start of `chunk` to `records`.
 
     Returns (bytes consumed, bytes that the next record needs). Raises ValueError for an invalid record.
     """
     pos, end = 0, len(chunk)
-    while pos + _LEAST <= end:
+    while pos + _MIN_RECORD <= end:
         head, number, stamp, subject_length = _HEAD.unpack_from(chunk, pos)
         length = head & 0x7FFFFFFF
-        if not _LEAST + subject_length <= length <= _LARGEST:
+        if not _MIN_RECORD + subject_length <= length <= _MAX_RECORD:
             raise ValueError(f"a record of {length} bytes")
         if pos + length > end:
             return pos, length
-        size = length - _LEAST - subject_length
+        size = length - _MIN_RECORD - subject_length
         kind = MESSAGE
         if number >= _TOMB:
             kind = TOMB if number & _TOMB else ERASED
@@ -264,6 +266,6 @@ def _records(chunk: bytes, records: list[Raw]) -> tuple[int, int]:
             size -= 4 + struct.unpack_from("<I", chunk, pos + _HEAD.size + subject_length)[0]
             if size < 0:
                 raise ValueError("headers larger than their record")
-        records.append(Raw(number & _SEQ, kind, stamp, size, length, chunk, pos))
+        records.append(RawRecord(number & _SEQ, kind, stamp, size, length, chunk, pos))
         pos += length
-    return pos, _LEAST
+    return pos, _MIN_RECORD

@@ -16,14 +16,14 @@ from typing import Any, NamedTuple
 from natslab.tape.event import How
 from natslab.tape.subject import matches
 
-KNOWN = 5_000  # messages tracked individually; older ones are only counted
+MAX_TRACKED = 5_000  # messages tracked individually; older ones are only counted
 # Reasons that a request or ack still in transit may correct.
-_UNTOLD = ("deleted", "acked", "terminated", "no interest", "consumer deleted", "")
+_TENTATIVE_REASONS = ("deleted", "acked", "terminated", "no interest", "consumer deleted", "")
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
 RECENT = 2.0  # seconds in which a request can explain a removal
 
 
-class Known(NamedTuple):
+class MessageInfo(NamedTuple):
     """What the ledger keeps of a message in order to explain its removal later."""
 
     subject: str
@@ -33,7 +33,7 @@ class Known(NamedTuple):
     marker: bool = False  # it is a delete marker
 
 
-class Gone(NamedTuple):
+class Removal(NamedTuple):
     """The removal of `number` messages from `seq` to `last`, and its reason; `seq` 0: unknown which."""
 
     seq: int
@@ -43,7 +43,7 @@ class Gone(NamedTuple):
     how: How
 
 
-class Done(NamedTuple):
+class AckInfo(NamedTuple):
     """Which consumers have acked or terminated a message, and when and how the last one did."""
 
     at: float = 0.0  # unix seconds of the last ack or term
@@ -58,8 +58,8 @@ class Purge:
     at: float  # unix seconds
     subject: str
     below: int
-    left: int  # purged messages not yet attributed to it
-    vague: bool = False  # the request's body is unknown
+    remaining: int  # purged messages not yet attributed to it
+    unknown_scope: bool = False  # the request's body is unknown
 
 
 class StreamLedger:
@@ -71,39 +71,41 @@ class StreamLedger:
     counters_only: individual removals cannot be observed; only the counters show them.
     """
 
-    def __init__(self, config: dict[str, Any], *, blind: bool = False) -> None:
+    def __init__(self, config: dict[str, Any], *, counters_only: bool = False) -> None:
         self.config = config
-        self.blind = blind
-        self.known: dict[int, Known] = {}
+        self.counters_only = counters_only
+        self.tracked: dict[int, MessageInfo] = {}
         self.messages = 0  # tracked or only counted
         self.first = 0  # lowest sequence that may still exist
         self.last = 0  # highest sequence stored
         self.bytes = 0  # of the tracked messages
-        self.acked: dict[int, Done] = {}  # only with workqueue or interest retention
+        self.acked: dict[int, AckInfo] = {}  # only with workqueue or interest retention
         self.rollup: tuple[int, str] = (0, "")  # the newest one: its sequence, its subject ("": all)
         self._subjects: dict[str, deque[int]] = {}
         self._deleted: dict[int, float] = {}
-        self._unnamed: deque[float] = deque(maxlen=100)  # times of deletions with an unknown sequence
+        self._blind_deletes: deque[float] = deque(maxlen=100)  # times of deletions with an unknown sequence
         self._purges: deque[Purge] = deque(maxlen=20)
         self._unread: dict[int, float] = {}  # removed before they were read: seq -> when noticed
-        self._puzzling = 0  # messages missing in the last report, without explanation
-        self._puzzled = 0.0  # when that count last changed
-        self._left: dict[str, float] = {}  # consumers that were deleted: name -> when, unix seconds
+        self._unexplained = 0  # messages missing in the last report, without explanation
+        self._unexplained_since = 0.0  # when that count last changed
+        self._deleted_consumers: dict[
+            str, float
+        ] = {}  # consumers that were deleted: name -> when, unix seconds
         self._lowered: dict[str, float] = {}  # limits that were lowered: name -> when that was noticed
         self._erased: dict[int, float] = {}  # removed, reason still pending: seq -> when noticed
 
     # --- evidence ----------------------------------------------------------------------------
 
-    def deleted(self, seq: int) -> None:
+    def note_delete(self, seq: int) -> None:
         """Record a request to delete message `seq` (0 if unknown), as evidence for a later removal."""
         if not seq:
-            self._unnamed.append(time.time())
+            self._blind_deletes.append(time.time())
             return
         self._deleted[seq] = time.time()
         while len(self._deleted) > 1_000:
             del self._deleted[next(iter(self._deleted))]
 
-    def purged(self, purge: Purge) -> None:
+    def note_purge(self, purge: Purge) -> None:
         """Record a purge request, as evidence for later removals."""
         self._purges.append(purge)
 
@@ -115,65 +117,67 @@ class StreamLedger:
                 self._lowered[name] = time.time()
         self.config = config
 
-    def deserted(self, consumer: str, at: float) -> None:
+    def note_consumer_deleted(self, consumer: str, at: float) -> None:
         """Record that a consumer was deleted at unix time `at`, as evidence for later removals."""
-        if at - self._left.get(consumer, 0.0) > RECENT:  # otherwise it is a duplicate notice
-            self._left[consumer] = at
-        while len(self._left) > 100:
-            del self._left[next(iter(self._left))]
+        if at - self._deleted_consumers.get(consumer, 0.0) > RECENT:  # otherwise it is a duplicate notice
+            self._deleted_consumers[consumer] = at
+        while len(self._deleted_consumers) > 100:
+            del self._deleted_consumers[next(iter(self._deleted_consumers))]
 
-    def done(self, seq: int, consumer: str, at: float, *, term: bool = False, below: bool = False) -> None:
+    def note_ack(
+        self, seq: int, consumer: str, at: float, *, term: bool = False, below: bool = False
+    ) -> None:
         """Record an ack or term of `seq` at unix time `at`; with `below`, also of all earlier messages.
 
         Does nothing unless the stream has workqueue or interest retention.
         """
         if self.config.get("retention") in ("workqueue", "interest"):
-            for n in [*(n for n in self.known if below and n < seq), seq]:
-                by = self.acked.get(n, Done()).by | {consumer}
-                self.acked[n] = Done(at, "terminated" if term else "acked", by)
-            while len(self.acked) > KNOWN:
+            for n in [*(n for n in self.tracked if below and n < seq), seq]:
+                by = self.acked.get(n, AckInfo()).by | {consumer}
+                self.acked[n] = AckInfo(at, "terminated" if term else "acked", by)
+            while len(self.acked) > MAX_TRACKED:
                 del self.acked[next(iter(self.acked))]
 
     # --- additions and removals --------------------------------------------------------------
 
-    def stored(self, seq: int, info: Known) -> list[Gone]:
+    def add_message(self, seq: int, info: MessageInfo) -> list[Removal]:
         """Track a newly stored message, and return the removals that it causes through the stream's limits.
 
         Returns [] if `seq` is already tracked.
         """
-        if seq in self.known:
+        if seq in self.tracked:
             return []
         self.first = self.first or seq
         self.last = max(self.last, seq)
         self.messages += 1
-        self.known[seq] = info
+        self.tracked[seq] = info
         self.bytes += info.length
         self._subjects.setdefault(info.subject, deque()).append(seq)
-        removals = self._limits(info)
-        if len(self.known) > KNOWN:
-            self._forget(next(iter(self.known)))
+        removals = self._enforce_limits(info)
+        if len(self.tracked) > MAX_TRACKED:
+            self._untrack(next(iter(self.tracked)))
         return removals
 
-    def counted(self, last: int, count: int) -> None:
+    def add_count(self, last: int, count: int) -> None:
         """Count `count` new messages ending at sequence `last`, without tracking them individually."""
         self.first = self.first or last - count + 1
         self.last = max(self.last, last)
         self.messages += count
 
-    def missed(self, last: int) -> None:
+    def note_missed(self, last: int) -> None:
         """Record that new sequences up to `last` were gone before they were read; `settle` reports them."""
-        first = max(self.last + 1, last - KNOWN)
+        first = max(self.last + 1, last - MAX_TRACKED)
         if last >= first:
             now = time.time()
             self._unread |= dict.fromkeys(range(first, last + 1), now)
             self.first, self.last = self.first or first, last
 
-    def erased(self, seq: int) -> None:
+    def note_erased(self, seq: int) -> None:
         """Record that message `seq` was removed, if the stream held it; `settle` reports it with a reason."""
-        if seq in self.known or (len(self.known) < self.messages and self.first <= seq):
+        if seq in self.tracked or (len(self.tracked) < self.messages and self.first <= seq):
             self._erased.setdefault(seq, time.time())
 
-    def settle(self, grace: float = 0.0) -> list[Gone]:
+    def settle(self, grace: float = 0.0) -> list[Removal]:
         """Remove the erased and missed messages from the ledger, and return them as merged removals.
 
         One with only a tentative reason is held back for up to `grace` seconds.
@@ -182,25 +186,25 @@ class StreamLedger:
         now = time.time()
         for seq, at in tuple(self._erased.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why in _UNTOLD and now - at < grace:
+            if how == "inferred" and why in _TENTATIVE_REASONS and now - at < grace:
                 continue
             del self._erased[seq]
-            self._take(seq, why)
-            removals.append(Gone(seq, seq, 1, why, how))
+            self._remove(seq, why)
+            removals.append(Removal(seq, seq, 1, why, how))
         for seq, at in tuple(self._unread.items()):
             why, how = self._reason(seq)
             if how == "inferred" and why == "deleted":
                 if now - at < grace:
                     continue
-                if 0 < _seconds(self.config.get("max_age")) <= RECENT and self._evident(seq) is None:
+                if 0 < _seconds(self.config.get("max_age")) <= RECENT and self._find_evidence(seq) is None:
                     why = "max_age"  # so short that a message can expire between two reads
             del self._unread[seq]
-            removals.append(Gone(seq, seq, 1, why, how))
-        return merged(sorted(removals))
+            removals.append(Removal(seq, seq, 1, why, how))
+        return merge_removals(sorted(removals))
 
     def reconcile(
         self, state: dict[str, Any], grace: float = 0.0, removed: Callable[[], list[range]] = list
-    ) -> list[Gone]:
+    ) -> list[Removal]:
         """Bring the ledger in line with the server's stream `state`, and return the removals that implies.
 
         Unexplained removals are returned only after `grace` seconds, since their cause may still arrive.
@@ -210,87 +214,87 @@ class StreamLedger:
         self.first = self.first or first
         newer = max(0, self.last - last)  # the files are read after the counters
         unseen = max(0, last - self.last)
-        removals: list[Gone] = []
-        for seq in [seq for seq in self.known if seq < first and seq not in self._erased]:
+        removals: list[Removal] = []
+        for seq in [seq for seq in self.tracked if seq < first and seq not in self._erased]:
             why, how = self._reason(seq, limits=True)
-            if why in _UNTOLD and self._evident(seq) is None:
+            if why in _TENTATIVE_REASONS and self._find_evidence(seq) is None:
                 self._erased[seq] = time.time()
                 continue
-            self._take(seq, why)
-            removals.append(Gone(seq, seq, 1, why, how))
+            self._remove(seq, why)
+            removals.append(Removal(seq, seq, 1, why, how))
         excess = self.messages - newer - (int(state["messages"]) - unseen) - len(self._erased)
-        if self.blind:
-            explained = self._explained(excess)
+        if self.counters_only:
+            explained = self._remove_explained(excess)
             excess, removals = excess - len(explained), removals + explained
         # Wait for the next report to confirm it: one report may predate the cause.
-        before, self._puzzling = self._puzzling, excess
+        before, self._unexplained = self._unexplained, excess
         if excess != before:
-            self._puzzled = time.time()
+            self._unexplained_since = time.time()
         if excess < 0 and before == excess and not newer and not unseen:
             self.messages -= excess  # more messages than were tracked: trust the counters
-            self._puzzling = 0
-        excess = min(excess, before) if time.time() - self._puzzled >= grace else 0
+            self._unexplained = 0
+        excess = min(excess, before) if time.time() - self._unexplained_since >= grace else 0
         if excess > 0:
-            explained = self._explained(excess, observed=True)
-            explained += self._within(removed(), excess - len(explained))
-            self._puzzling -= len(explained)
+            explained = self._remove_explained(excess, observed=True)
+            explained += self._remove_in_spans(removed(), excess - len(explained))
+            self._unexplained -= len(explained)
             excess, removals = excess - len(explained), removals + explained
-        removals = merged(sorted(removals))
+        removals = merge_removals(sorted(removals))
         if excess > 0:
-            self._puzzling -= excess
+            self._unexplained -= excess
             why, how = self._reason(0, limits=True)
-            below = min(first, min(self.known, default=first))
+            below = min(first, min(self.tracked, default=first))
             fits = below - self.first >= excess
             self.messages -= excess
-            removals.append(Gone(self.first if fits else 0, below - 1 if fits else 0, excess, why, how))
+            removals.append(Removal(self.first if fits else 0, below - 1 if fits else 0, excess, why, how))
         self.first = max(self.first, first)
         return removals
 
-    def _explained(self, limit: int, *, observed: bool = False) -> list[Gone]:
+    def _remove_explained(self, limit: int, *, observed: bool = False) -> list[Removal]:
         """Remove up to `limit` tracked messages with evidence of removal, and return those removals.
 
         With `observed`, only an observed request counts as evidence.
         """
-        removals: list[Gone] = []
-        for seq in list(self.known) if limit > 0 else ():
-            evidence = self._evident(seq) if len(removals) < limit and seq not in self._erased else None
+        removals: list[Removal] = []
+        for seq in list(self.tracked) if limit > 0 else ():
+            evidence = self._find_evidence(seq) if len(removals) < limit and seq not in self._erased else None
             if evidence is not None and (evidence[1] == "observed" or not observed):
-                self._take(seq, evidence[0])
-                removals.append(Gone(seq, seq, 1, *evidence))
+                self._remove(seq, evidence[0])
+                removals.append(Removal(seq, seq, 1, *evidence))
         return removals
 
-    def _within(self, spans: list[range], limit: int) -> list[Gone]:
+    def _remove_in_spans(self, spans: list[range], limit: int) -> list[Removal]:
         """Remove up to `limit` tracked messages within these sequence ranges, and return those removals."""
         removals = []
-        seqs = [seq for seq in self.known if seq not in self._erased and any(seq in span for span in spans)]
+        seqs = [seq for seq in self.tracked if seq not in self._erased and any(seq in span for span in spans)]
         for seq in seqs[:limit]:
             why, how = self._reason(seq, limits=True)
-            self._take(seq, why)
-            removals.append(Gone(seq, seq, 1, why, how))
+            self._remove(seq, why)
+            removals.append(Removal(seq, seq, 1, why, how))
         return removals
 
-    def settles(self, messages: int, last: int) -> bool:
+    def is_settled(self, messages: int, last: int) -> bool:
         """Return whether no removal is pending, and the ledger matches a report's count or is ahead of it."""
         return not self._erased and not self._unread and (self.last > last or self.messages == messages)
 
     # --- bookkeeping and reasons -------------------------------------------------------------
 
-    def _take(self, seq: int, why: str = "") -> None:
+    def _remove(self, seq: int, why: str = "") -> None:
         """Remove a message from the ledger and its count, and use up the request that explains `why`."""
         if why == "purged":
-            purge = next((purge for purge in self._purges if self._purge(purge, seq)), None)
+            purge = next((purge for purge in self._purges if self._purge_covers(purge, seq)), None)
             if purge is not None:
-                purge.left -= 1
-        if why == "deleted" and seq not in self._deleted and self._unnamed:
-            self._unnamed.popleft()
-        self._forget(seq)
+                purge.remaining -= 1
+        if why == "deleted" and seq not in self._deleted and self._blind_deletes:
+            self._blind_deletes.popleft()
+        self._untrack(seq)
         self.acked.pop(seq, None)
         self._deleted.pop(seq, None)
         self.messages -= 1
 
-    def _forget(self, seq: int) -> None:
+    def _untrack(self, seq: int) -> None:
         """Stop tracking a message individually, without changing the message count."""
-        info = self.known.pop(seq, None)
+        info = self.tracked.pop(seq, None)
         if info is not None:
             self.bytes -= info.length
             seqs = self._subjects.get(info.subject)
@@ -302,7 +306,7 @@ class StreamLedger:
                 if not seqs:
                     del self._subjects[info.subject]
 
-    def _limits(self, new: Known) -> list[Gone]:
+    def _enforce_limits(self, new: MessageInfo) -> list[Removal]:
         """Remove the oldest messages that exceed a limit after `new`, and return those removals."""
         if self.config.get("discard") != "old" and self.config.get("discard_new_per_subject"):
             return []
@@ -313,25 +317,25 @@ class StreamLedger:
         while 0 < per_subject < len(seqs):
             seq = seqs[0]
             self._erased.pop(seq, None)
-            self._take(seq)
-            removals.append(Gone(seq, seq, 1, self._fell("max_msgs_per_subject", new), "inferred"))
+            self._remove(seq)
+            removals.append(Removal(seq, seq, 1, self._limit_reason("max_msgs_per_subject", new), "inferred"))
         if self.config.get("discard") != "old":
             return removals
         max_msgs, max_bytes = int(self.config.get("max_msgs") or 0), int(self.config.get("max_bytes") or 0)
-        while len(self.known) == self.messages > 1:  # all are tracked
+        while len(self.tracked) == self.messages > 1:  # all are tracked
             if 0 < max_msgs < self.messages:
                 why = "max_msgs"
             elif 0 < max_bytes < self.bytes and new.length:
                 why = "max_bytes"
             else:
                 break
-            seq = next(iter(self.known))
+            seq = next(iter(self.tracked))
             self._erased.pop(seq, None)
-            self._take(seq)
-            removals.append(Gone(seq, seq, 1, self._fell(why, new), "inferred"))
+            self._remove(seq)
+            removals.append(Removal(seq, seq, 1, self._limit_reason(why, new), "inferred"))
         return removals
 
-    def _fell(self, limit: str, new: Known) -> str:
+    def _limit_reason(self, limit: str, new: MessageInfo) -> str:
         """Return "new <limit>" if the limit was just lowered after `new` was stored, else `limit`."""
         at = self._lowered.get(limit, 0.0)
         return f"new {limit}" if new.at < at and time.time() - at < RECENT else limit
@@ -341,18 +345,18 @@ class StreamLedger:
 
         `limits` allows a stream limit as the guess; `why` is "" if none fits.
         """
-        evidence = self._evident(seq)
+        evidence = self._find_evidence(seq)
         if evidence is not None:
             return evidence
         if self.config.get("retention") == "workqueue":
             return "acked", "inferred"
         if self.config.get("retention") == "interest":
-            if self._bereft(seq):
+            if self._lost_its_consumer(seq):
                 return "consumer deleted", "inferred"
             # A message that was kept had an interested consumer.
-            return ("no interest" if self.blind or seq not in self.known else "acked"), "inferred"
+            return ("no interest" if self.counters_only or seq not in self.tracked else "acked"), "inferred"
         if limits:
-            if seq not in self.known and _seconds(self.config.get("max_age")):
+            if seq not in self.tracked and _seconds(self.config.get("max_age")):
                 return "max_age", "inferred"
             stream_limits = ("max_msgs", "max_bytes") if self.config.get("discard") == "old" else ()
             for why in (*stream_limits, "max_msgs_per_subject"):
@@ -361,14 +365,16 @@ class StreamLedger:
             return "", "inferred"
         return "deleted", "inferred"
 
-    def _bereft(self, seq: int) -> bool:
+    def _lost_its_consumer(self, seq: int) -> bool:
         """Return whether an interest stream's message may have been removed with a deleted consumer."""
-        info, ack = self.known.get(seq), self.acked.get(seq, Done())
+        info, ack = self.tracked.get(seq), self.acked.get(seq, AckInfo())
         if info is None or self.config.get("retention") != "interest":
             return False
-        return any(at > max(info.at, ack.at) and name not in ack.by for name, at in self._left.items())
+        return any(
+            at > max(info.at, ack.at) and name not in ack.by for name, at in self._deleted_consumers.items()
+        )
 
-    def _over(self, info: Known) -> str:
+    def _lowered_limit_reason(self, info: MessageInfo) -> str:
         """Return "new <limit>" if a limit that was just lowered removes this message, else ""."""
         now = time.time()
         for name in [name for name, at in self._lowered.items() if info.at < at and now - at < RECENT]:
@@ -381,37 +387,39 @@ class StreamLedger:
                 return f"new {name}"
         return ""
 
-    def _purge(self, purge: Purge, seq: int) -> bool:
+    def _purge_covers(self, purge: Purge, seq: int) -> bool:
         """Return whether a recent purge may have removed message `seq`."""
-        info = self.known.get(seq)
+        info = self.tracked.get(seq)
         return (
-            purge.left > 0
+            purge.remaining > 0
             and time.time() - purge.at < RECENT
             and (not purge.below or seq < purge.below)
             and (not purge.subject or (info is not None and matches(purge.subject, info.subject)))
             and (info is None or info.at < purge.at)
         )
 
-    def _evident(self, seq: int) -> tuple[str, How] | None:
+    def _find_evidence(self, seq: int) -> tuple[str, How] | None:
         """Return (why, how) if a request, ack, expiry or the like would explain removing `seq`; else None."""
         if seq in self._deleted:
             return "deleted", "observed"
-        info = self.known.get(seq)
-        if any(self._purge(purge, seq) for purge in self._purges if not purge.vague):
+        info = self.tracked.get(seq)
+        if any(self._purge_covers(purge, seq) for purge in self._purges if not purge.unknown_scope):
             return "purged", "observed"
         if seq in self.acked:
-            return "consumer deleted" if self._bereft(seq) else self.acked[seq].why, "inferred"
-        return (self._by_itself(seq, info) if info is not None else None) or self._somehow(seq)
+            return "consumer deleted" if self._lost_its_consumer(seq) else self.acked[seq].why, "inferred"
+        return (
+            self._find_automatic_cause(seq, info) if info is not None else None
+        ) or self._find_weak_evidence(seq)
 
-    def _somehow(self, seq: int) -> tuple[str, How] | None:
+    def _find_weak_evidence(self, seq: int) -> tuple[str, How] | None:
         """Return ("purged" or "deleted", "inferred") after a recent request of unknown scope; else None."""
-        if any(self._purge(purge, seq) for purge in self._purges if purge.vague):
+        if any(self._purge_covers(purge, seq) for purge in self._purges if purge.unknown_scope):
             return "purged", "inferred"
-        if self._unnamed and time.time() - self._unnamed[0] < RECENT:
+        if self._blind_deletes and time.time() - self._blind_deletes[0] < RECENT:
             return "deleted", "inferred"
         return None
 
-    def _by_itself(self, seq: int, info: Known) -> tuple[str, How] | None:
+    def _find_automatic_cause(self, seq: int, info: MessageInfo) -> tuple[str, How] | None:
         """Return (why, "inferred") if a marker, TTL, rollup, max_age or lowered limit applies; else None."""
         now = time.time()
         if info.marker:
@@ -424,13 +432,13 @@ class StreamLedger:
         age = _seconds(self.config.get("max_age"))
         if age and now >= info.at + age:
             return "max_age", "inferred"
-        reason = self._over(info)
+        reason = self._lowered_limit_reason(info)
         return (reason, "inferred") if reason else None
 
 
-def merged(removals: Iterable[Gone]) -> list[Gone]:
+def merge_removals(removals: Iterable[Removal]) -> list[Removal]:
     """Return the removals with adjacent sequence ranges of the same reason combined."""
-    merged: list[Gone] = []
+    merged: list[Removal] = []
     for removal in removals:
         if merged and merged[-1].last + 1 == removal.seq and merged[-1][3:] == removal[3:]:
             merged[-1] = merged[-1]._replace(last=removal.last, number=merged[-1].number + removal.number)

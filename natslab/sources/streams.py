@@ -20,19 +20,27 @@ from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.ack_subject import Attempt
-from natslab.sources.leader_reports import Key, Report, Told
+from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import Monitor
-from natslab.sources.stream_files import ERASED, MESSAGE, TOMB, VERSIONS, Blocks, Raw, opened
-from natslab.sources.stream_ledger import Gone, Known, Purge, StreamLedger
+from natslab.sources.stream_files import (
+    ERASED,
+    MESSAGE,
+    TOMB,
+    VERSIONS,
+    BlockReader,
+    RawRecord,
+    decode_message,
+)
+from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger
 from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.tape.tape import Tape
 
-PACE = 0.1  # seconds between reads of the block files
-STEP = 1 << 20  # bytes read before yielding to other tasks; takes 10 ms
-SINGLES = 2_000  # messages per second and stream that are emitted singly
-DROPS = 200  # removals that are emitted singly at a time
-PATIENCE = 0.3  # seconds that a removal waits for the request that explains it
-CALM = 2.0  # seconds in which a new leader may still apply what the old one had
+POLL_INTERVAL = 0.1  # seconds between reads of the block files
+READ_SIZE = 1 << 20  # bytes read before yielding to other tasks; takes 10 ms
+MAX_STORE_RATE = 2_000  # messages per second and stream that are emitted singly
+MAX_DROPS = 200  # removals that are emitted singly at a time
+REMOVAL_GRACE = 0.3  # seconds that a removal waits for the request that explains it
+LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old one had
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
 
 _STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "num_deleted", "consumer_count")
@@ -41,45 +49,45 @@ _ORIGIN = ("name", "lag", "filter_subject", "subject_transforms", "external", "e
 _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
 
 
-class _Stream:
+class _TrackedStream:
     """The tracking state of one stream: its leader, block reader, ledger and rate allowance."""
 
-    def __init__(self, leader: str, created: str, config: dict[str, Any], blocks: Blocks | None) -> None:
-        self.place = leader  # its leader, whose files are read
-        self.moved = -math.inf  # last leader change, time.monotonic()
-        self.made = created
+    def __init__(self, leader: str, created: str, config: dict[str, Any], blocks: BlockReader | None) -> None:
+        self.leader = leader  # its leader, whose files are read
+        self.moved_at = -math.inf  # last leader change, time.monotonic()
+        self.created = created
         self.blocks = blocks  # None: its messages are known from events only
-        self.book = StreamLedger(config, blind=blocks is None)
-        self.allowance = float(SINGLES)
+        self.ledger = StreamLedger(config, counters_only=blocks is None)
+        self.allowance = float(MAX_STORE_RATE)
         self.allowed_at = time.monotonic()
-        self.began = 0  # the sequence before the first one to emit
+        self.start_seq = 0  # the sequence before the first one to emit
         self.base = -1  # without files: everything up to here was emitted
         self.ahead: set[int] = set()  # without files: emitted sequences above `base`
         self.last = 0  # last_seq of the last report
-        self.held = 0  # messages of the last report
-        self.short = 0  # reports in a row with a lower last_seq than what was read
+        self.messages = 0  # messages of the last report
+        self.short_reports = 0  # reports in a row with a lower last_seq than what was read
 
     @property
-    def agrees(self) -> bool:
+    def matches_report(self) -> bool:
         """Whether the emitted events account for everything in the stream's last report."""
-        emitted = self.base if self.blocks is None else self.book.last
-        return (emitted >= self.last or not self.last) and self.book.settles(self.held, self.last)
+        emitted = self.base if self.blocks is None else self.ledger.last
+        return (emitted >= self.last or not self.last) and self.ledger.is_settled(self.messages, self.last)
 
-    def without_files(self) -> None:
+    def stop_reading_files(self) -> None:
         """Drop the block reader, and track the stream from events and counters only."""
-        self.blocks, self.base, self.book.blind = None, self.book.last, True
+        self.blocks, self.base, self.ledger.counters_only = None, self.ledger.last, True
 
-    def singles(self, wanted: int) -> int:
+    def take_allowance(self, wanted: int) -> int:
         """Return how many of `wanted` messages may be emitted singly, and use up that allowance."""
         now = time.monotonic()
-        self.allowance = min(SINGLES, self.allowance + (now - self.allowed_at) * SINGLES)
+        self.allowance = min(MAX_STORE_RATE, self.allowance + (now - self.allowed_at) * MAX_STORE_RATE)
         self.allowed_at = now
         granted = min(wanted, int(self.allowance))
         self.allowance -= granted
         return granted
 
 
-class Streams:
+class StreamSource:
     """Event source that appends the Snaps "stream" and "consumer", and Store and Drop events.
 
     A Snap is appended when the JSZ report of the asset's leader, its `place`, changes. A file stream gets a
@@ -90,130 +98,143 @@ class Streams:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         self._monitor = monitor
         #: While this is not 0, files are not read, so that reading does not distort a benchmark.
-        self.resting = 0
-        self._told: dict[Key, dict[str, Any]] = {}  # (stream,) or (stream, consumer) -> snap
-        self._made: dict[Key, str] = {}  # creation timestamps
-        self._places: dict[Key, str] = {}  # the server that reported each snap
+        self.pause_count = 0
+        self._emitted: dict[Key, dict[str, Any]] = {}  # (stream,) or (stream, consumer) -> snap
+        self._created: dict[Key, str] = {}  # creation timestamps
+        self._leaders: dict[Key, str] = {}  # the server that reported each snap
         # A Snap older than a client's latest event proves nothing, so it is emitted again with a newer time.
-        self._snapped: dict[Key, float] = {}  # time of each snap, tape seconds
-        self._news: dict[Key, float] = {}  # consumer -> time of its last Deliver or Ack
-        self._streams: dict[str, _Stream] = {}
+        self._emitted_at: dict[Key, float] = {}  # time of each snap, tape seconds
+        self._active_at: dict[Key, float] = {}  # consumer -> time of its last Deliver or Ack
+        self._streams: dict[str, _TrackedStream] = {}
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
-        self._over: dict[str, str] = {}  # deleted streams -> when they were created
-        self._deserted: dict[Key, float] = {}  # known consumers -> time of their deletion advisory
-        self._read = 0  # tape position processed so far
-        self._stops: list[Callable[[], None]] = []
+        self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
+        self._deleted_at: dict[Key, float] = {}  # known consumers -> time of their deletion advisory
+        self._tape_position = 0  # tape position processed so far
+        self._cleanups: list[Callable[[], None]] = []
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
 
     async def start(self) -> None:
         """Listen to the monitor's reports, and start polling the block files."""
         self._stopped = False
-        self._read = self._tape.head
-        self._stops = [self._monitor.read(self._heard), self._monitor.polled.add(self._never_listed)]
-        self._task = asyncio.create_task(self._follow())
+        self._tape_position = self._tape.head
+        self._cleanups = [
+            self._monitor.add_listener(self._on_report),
+            self._monitor.polled.add(self._emit_unlisted),
+        ]
+        self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
         """Remove the monitor listeners, and stop polling."""
         self._stopped = True
-        while self._stops:
-            self._stops.pop()()
+        while self._cleanups:
+            self._cleanups.pop()()
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
             self._task = None
 
-    def delivering(self, attempt: Attempt, delivery: Delivered) -> None:
+    def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
         """Before a delivery goes on the tape, append the message's Store event if that is still missing."""
         tracked = self._streams.get(attempt.stream)
         if tracked is None:
             return
         if tracked.blocks is not None:
-            if tracked.book.last < attempt.seq:
-                self._take(attempt.stream, tracked)
+            if tracked.ledger.last < attempt.seq:
+                self._read_files(attempt.stream, tracked)
         elif tracked.base < attempt.seq and attempt.seq not in tracked.ahead:
-            self._events()
+            self._read_tape()
             if attempt.seq not in tracked.ahead and tracked.base < attempt.seq:
                 tracked.ahead.add(attempt.seq)
-                removals = tracked.book.stored(attempt.seq, Known(delivery.subject, attempt.at))
+                removals = tracked.ledger.add_message(attempt.seq, MessageInfo(delivery.subject, attempt.at))
                 self._tape.append(
                     Store(
                         t=max(0.0, attempt.at - self._tape.started),
                         source="streams",
-                        place=tracked.place,
+                        place=tracked.leader,
                         stream=attempt.stream,
                         subject=delivery.subject,
                         seq=attempt.seq,
                         size=delivery.size,
                     )
                 )
-                self._drop(attempt.stream, tracked, removals)
+                self._emit_drops(attempt.stream, tracked, removals)
 
-    def catch_up(self, patience: float = PATIENCE) -> None:
+    def catch_up(self, grace: float = REMOVAL_GRACE) -> None:
         """Read new tape events and block file records, and append the resulting Store and Drop events.
 
         A removal waits up to `grace` seconds for the request that explains it.
         """
-        if any(tracked.blocks is not None and tracked.blocks.news() for tracked in self._streams.values()):
-            self._hub.flush()  # publishes go on the tape before their results
-        self._events()
+        if any(
+            tracked.blocks is not None and tracked.blocks.has_unread() for tracked in self._streams.values()
+        ):
+            self._registry.flush()  # publishes go on the tape before their results
+        self._read_tape()
         for name, tracked in tuple(self._streams.items()):
             if tracked.blocks is not None:
-                self._take(name, tracked)
-            self._drop(name, tracked, tracked.book.settle(patience))
+                self._read_files(name, tracked)
+            self._emit_drops(name, tracked, tracked.ledger.settle(grace))
 
-    def settled(self) -> bool:
+    def is_settled(self) -> bool:
         """Return whether everything that the last report counts is on the tape.
 
         False while a stream has no leader, unless too many of its servers are down to elect one.
         """
-        leaderless = [key[0] for key in self._monitor.mute() if not self._monitor.silenced(key)]
+        leaderless = [key[0] for key in self._monitor.unreported() if not self._monitor.lacks_quorum(key)]
         led = [tracked for name, tracked in self._streams.items() if name not in leaderless]
-        return not self.behind and len(led) == len(self._streams) and all(tracked.agrees for tracked in led)
+        return (
+            not self.behind
+            and len(led) == len(self._streams)
+            and all(tracked.matches_report for tracked in led)
+        )
 
     @property
     def behind(self) -> bool:
         """Whether the last read of any stream's files stopped before their end."""
-        return any(tracked.blocks is not None and tracked.blocks.more for tracked in self._streams.values())
+        return any(
+            tracked.blocks is not None and tracked.blocks.has_more for tracked in self._streams.values()
+        )
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Call `catch_up` at each interval unless paused, until stopped."""
         while not self._stopped:
             began = time.monotonic()
-            if not self.resting:
+            if not self.pause_count:
                 self.catch_up()
             cost = time.monotonic() - began
             # Use at most half of the time, and only while there is a backlog.
-            await asyncio.sleep(cost if self.behind and not self.resting else max(PACE, 5 * cost))
+            await asyncio.sleep(
+                cost if self.behind and not self.pause_count else max(POLL_INTERVAL, 5 * cost)
+            )
 
     # --- reports -----------------------------------------------------------------------------
 
-    def _heard(self, report: Report) -> None:
+    def _on_report(self, report: MergedReport) -> None:
         """Append a Snap for each stream and consumer in a monitor report that changed or is gone."""
-        if report.there:
-            self._hub.flush()  # so that messages known to clients are not emitted as unknown
-        self._events()
-        present = {asset.key: asset for asset in report.there if not self._ended(asset)}
+        if report.present:
+            self._registry.flush()  # so that messages known to clients are not emitted as unknown
+        self._read_tape()
+        present = {asset.key: asset for asset in report.present if not self._was_deleted(asset)}
         gone = set(report.gone)
-        for key in [key for key in self._told if key in gone or self._another(present.get(key))]:
-            self._gone(key, self._since(present[key].made) if key in present else math.inf)
+        for key in [key for key in self._emitted if key in gone or self._was_recreated(present.get(key))]:
+            self._emit_gone(key, self._tape_time(present[key].created) if key in present else math.inf)
         for key, asset in present.items():
-            if len(key) > 1 and key[:1] not in self._told:
+            if len(key) > 1 and key[:1] not in self._emitted:
                 continue  # its stream was deleted while this report was made
-            data = _consumer(key[0], asset.said) if len(key) > 1 else self._open_or_on(asset, present)
-            outdated = self._news.get(key, 0.0) > self._snapped.get(key, 0.0)
-            if self._told.get(key) != data or self._places.get(key) != asset.place or outdated:
-                self._told[key], self._made[key], self._places[key] = data, asset.made, asset.place
+            data = _consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
+            outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
+            if self._emitted.get(key) != data or self._leaders.get(key) != asset.leader or outdated:
+                self._emitted[key], self._created[key], self._leaders[key] = data, asset.created, asset.leader
                 # A report that is read late must not look newer than the deliveries since it was made.
-                at = self._snapped[key] = min(self._tape.now(), asset.requested + MAX_REPORT_DELAY)
-                self._snap(asset.place, "consumer" if len(key) > 1 else "stream", data, at)
+                at = self._emitted_at[key] = min(self._tape.now(), asset.requested + MAX_REPORT_DELAY)
+                self._emit_snap(asset.leader, "consumer" if len(key) > 1 else "stream", data, at)
 
-    def _never_listed(self) -> None:
+    def _emit_unlisted(self) -> None:
         """Append a "gone" Snap for streams that stored messages but vanished before any report listed them.
 
         That happens to memory streams when their server restarts.
@@ -223,74 +244,76 @@ class Streams:
         for name in sorted(name for name in stored if name.partition("@")[0] not in listed):
             kept = (event for event in self._early if getattr(event, "stream", "") != name)
             self._early = deque(kept, self._early.maxlen)
-            self._snap("", "stream", {"name": name, "gone": True})
+            self._emit_snap("", "stream", {"name": name, "gone": True})
 
-    def _ended(self, asset: Told) -> bool:
+    def _was_deleted(self, asset: AssetReport) -> bool:
         """Return whether the reported asset is a stream that was deleted while the report was being made."""
-        return len(asset.key) == 1 and self._over.get(asset.key[0]) == asset.made
+        return len(asset.key) == 1 and self._deleted.get(asset.key[0]) == asset.created
 
-    def _another(self, asset: Told | None) -> bool:
+    def _was_recreated(self, asset: AssetReport | None) -> bool:
         """Return whether the asset has a different creation time than the known one of its name; False if
         None.
         """
-        return asset is not None and self._made[asset.key] != asset.made
+        return asset is not None and self._created[asset.key] != asset.created
 
-    def _open_or_on(self, asset: Told, present: dict[Key, Told]) -> dict[str, Any]:
+    def _update_stream(self, asset: AssetReport, present: dict[Key, AssetReport]) -> dict[str, Any]:
         """Start or update tracking a stream from its report, emit what that implies, and return its Snap
         data.
         """
-        name, data = asset.key[0], _stream(asset.key[0], asset.said)
-        tracked = self._streams.get(name) or self._open(asset.place, name, asset.made, data)
-        if tracked.place != asset.place:
-            self._move(name, tracked, asset.place, data)
+        name, data = asset.key[0], _stream_data(asset.key[0], asset.info)
+        tracked = self._streams.get(name) or self._track_stream(asset.leader, name, asset.created, data)
+        if tracked.leader != asset.leader:
+            self._change_leader(name, tracked, asset.leader, data)
         # its server restarted with an encryption key
         if tracked.blocks is not None and tracked.blocks.encrypted:
-            tracked.without_files()
-        tracked.book.configure(data["config"])
+            tracked.stop_reading_files()
+        tracked.ledger.configure(data["config"])
         data["kept"] = "events" if tracked.blocks is None else "file"
-        if "cluster" in asset.said:
+        if "cluster" in asset.info:
             # The leader counts those consumers that are on its own server (measured).
-            consumers = {key for key in (*self._told, *present) if key[0] == name and len(key) > 1}
+            consumers = {key for key in (*self._emitted, *present) if key[0] == name and len(key) > 1}
             data["state"]["consumer_count"] = max(data["state"]["consumer_count"], len(consumers))
         self._reconcile(name, tracked, data["state"])
         return data
 
-    def _gone(self, key: Key, by: float = math.inf) -> None:
+    def _emit_gone(self, key: Key, by: float = math.inf) -> None:
         """Forget a stream or consumer, and append its "gone" Snap, dated no later than tape time `by`."""
-        at = min(by, self._tape.now(), self._deserted.pop(key, math.inf))
-        del self._told[key]
-        del self._made[key]
-        place = self._places.pop(key)
-        self._snapped.pop(key, None)
-        self._news.pop(key, None)
+        at = min(by, self._tape.now(), self._deleted_at.pop(key, math.inf))
+        del self._emitted[key]
+        del self._created[key]
+        place = self._leaders.pop(key)
+        self._emitted_at.pop(key, None)
+        self._active_at.pop(key, None)
         if len(key) == 1:
             self._streams.pop(key[0], None)
-            self._snap(place, "stream", {"name": key[0], "gone": True}, at)
+            self._emit_snap(place, "stream", {"name": key[0], "gone": True}, at)
         else:
             if key[0] in self._streams:
-                self._streams[key[0]].book.deserted(key[1], time.time())
-            self._snap(place, "consumer", {"stream": key[0], "name": key[1], "gone": True}, at)
+                self._streams[key[0]].ledger.note_consumer_deleted(key[1], time.time())
+            self._emit_snap(place, "consumer", {"stream": key[0], "name": key[1], "gone": True}, at)
 
-    def _snap(self, server: str, kind: str, data: dict[str, Any], at: float | None = None) -> None:
+    def _emit_snap(self, server: str, kind: str, data: dict[str, Any], at: float | None = None) -> None:
         """Append a Snap of this kind at tape time `at`, or now."""
         t = self._tape.now() if at is None else at
         self._tape.append(Snap(t=t, source="streams", place=server, what=kind, data=data))
 
-    def _open(self, server: str, name: str, made: str, data: dict[str, Any]) -> _Stream:
+    def _track_stream(self, server: str, name: str, created: str, data: dict[str, Any]) -> _TrackedStream:
         """Start tracking a stream, apply the events that arrived before its first report, and return it."""
         config, state = data["config"], data["state"]
-        tracked = self._streams[name] = _Stream(server, made, config, self._blocks(server, config))
-        if self._since(made) < 0:
+        tracked = self._streams[name] = _TrackedStream(
+            server, created, config, self._open_blocks(server, config)
+        )
+        if self._tape_time(created) < 0:
             # The stream is older than the tape: do not emit its earlier removals.
-            tracked.began = int(state["first_seq"]) - 1
-            tracked.base = tracked.began
+            tracked.start_seq = int(state["first_seq"]) - 1
+            tracked.base = tracked.start_seq
         early, self._early = self._early, deque(maxlen=self._early.maxlen)
-        since = self._since(made)
+        since = self._tape_time(created)
         for event in early:
-            self._say(event, since)
+            self._apply_event(event, since)
         return tracked
 
-    def _blocks(self, server: str, config: dict[str, Any]) -> Blocks | None:
+    def _open_blocks(self, server: str, config: dict[str, Any]) -> BlockReader | None:
         """Return a reader for a stream's files on `server`; None if they cannot be read.
 
         That is the case for memory storage, compression, encryption and untested server versions.
@@ -301,54 +324,58 @@ class Streams:
         if config.get("storage") != "file" or compressed or not process.version.startswith(VERSIONS):
             return None
         account = self._fleet.names.to_key(LEARNER)
-        blocks = Blocks(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
+        blocks = BlockReader(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 
-    def _move(self, name: str, tracked: _Stream, server: str, data: dict[str, Any]) -> None:
+    def _change_leader(self, name: str, tracked: _TrackedStream, server: str, data: dict[str, Any]) -> None:
         """Switch a stream to its new leader, and continue reading in that server's files."""
-        tracked.place, tracked.moved = server, time.monotonic()
+        tracked.leader, tracked.moved_at = server, time.monotonic()
         if tracked.blocks is not None:
-            tracked.blocks = self._blocks(server, data["config"])
+            tracked.blocks = self._open_blocks(server, data["config"])
             if tracked.blocks is None:
-                tracked.without_files()
+                tracked.stop_reading_files()
             else:
-                tracked.blocks.after(tracked.book.last)
+                tracked.blocks.seek(tracked.ledger.last)
 
-    def _since(self, stamp: str) -> float:
+    def _tape_time(self, stamp: str) -> float:
         """Convert a server timestamp to tape seconds (negative if before the tape); 0 if it is missing."""
         return at - self._tape.started if (at := unix_time(stamp)) else 0.0
 
-    def _reconcile(self, name: str, tracked: _Stream, state: dict[str, Any]) -> None:
+    def _reconcile(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
         """Append the Store and Drop events needed for the tape to match a stream's reported `state`.
 
         Does nothing while reading its files is paused or behind.
         """
-        ledger, last = tracked.book, int(state["last_seq"])
+        ledger, last = tracked.ledger, int(state["last_seq"])
         if tracked.blocks is not None:
-            if tracked.blocks.more or self.resting:
+            if tracked.blocks.has_more or self.pause_count:
                 return  # there is a backlog; the counters are ahead of it
-            self._take(name, tracked)
+            self._read_files(name, tracked)
         if tracked.blocks is None:
-            self._missing(name, tracked, state)
+            self._emit_unreported(name, tracked, state)
         elif ledger.last < tracked.last <= last:
             # The server had these one report ago, but they are in no readable file.
-            self._count(name, tracked, tracked.last, tracked.last - max(ledger.last, tracked.began))
-        tracked.short = tracked.short + 1 if last < ledger.last and last == tracked.last else 0
-        if tracked.short > 2 and time.monotonic() - tracked.moved > CALM:
-            self._drop(name, tracked, [Gone(last + 1, ledger.last, ledger.last - last, "", "inferred")])
-            tracked.book = ledger = StreamLedger(ledger.config, blind=tracked.blocks is None)
+            self._emit_count(name, tracked, tracked.last, tracked.last - max(ledger.last, tracked.start_seq))
+        tracked.short_reports = (
+            tracked.short_reports + 1 if last < ledger.last and last == tracked.last else 0
+        )
+        if tracked.short_reports > 2 and time.monotonic() - tracked.moved_at > LEADER_GRACE:
+            self._emit_drops(
+                name, tracked, [Removal(last + 1, ledger.last, ledger.last - last, "", "inferred")]
+            )
+            tracked.ledger = ledger = StreamLedger(ledger.config, counters_only=tracked.blocks is None)
             ledger.messages, ledger.first, ledger.last = int(state["messages"]), int(state["first_seq"]), last
-            tracked.base, tracked.ahead, tracked.short = last, set(), 0
-        tracked.last, tracked.held = last, int(state["messages"])
-        self._drop(name, tracked, ledger.settle(PATIENCE))
+            tracked.base, tracked.ahead, tracked.short_reports = last, set(), 0
+        tracked.last, tracked.messages = last, int(state["messages"])
+        self._emit_drops(name, tracked, ledger.settle(REMOVAL_GRACE))
         if ledger.last or not int(state["messages"]):
-            self._drop(
+            self._emit_drops(
                 name,
                 tracked,
-                ledger.reconcile(state, PATIENCE, tracked.blocks.removed if tracked.blocks else list),
+                ledger.reconcile(state, REMOVAL_GRACE, tracked.blocks.removed if tracked.blocks else list),
             )
 
-    def _missing(self, name: str, tracked: _Stream, state: dict[str, Any]) -> None:
+    def _emit_unreported(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
         """Append bulk Stores for sequences that no client reported, up to the previous server report."""
         if tracked.base < 0:
             tracked.base = 0
@@ -358,56 +385,56 @@ class Streams:
         )
         for seq in [*emitted, tracked.last + 1]:
             if start < seq:
-                self._count(name, tracked, seq - 1, seq - start)
+                self._emit_count(name, tracked, seq - 1, seq - start)
             start = seq + 1
         tracked.base = max(tracked.base, tracked.last)
         while tracked.base + 1 in tracked.ahead:
             tracked.base += 1
         tracked.ahead = {seq for seq in tracked.ahead if seq > tracked.base}
 
-    def _count(self, name: str, tracked: _Stream, last: int, count: int) -> None:
+    def _emit_count(self, name: str, tracked: _TrackedStream, last: int, count: int) -> None:
         """Add `count` messages ending at `last` to the ledger and append one Store for them, if count > 0."""
         if count <= 0:
             return
-        tracked.book.counted(last, count)
+        tracked.ledger.add_count(last, count)
         self._tape.append(
             Store(
-                t=self._tape.now(), source="streams", place=tracked.place, stream=name, seq=last, count=count
+                t=self._tape.now(), source="streams", place=tracked.leader, stream=name, seq=last, count=count
             )
         )
 
     # --- client events and advisories ----------------------------------------------------------
 
-    def _events(self) -> None:
+    def _read_tape(self) -> None:
         """Apply the tape events since the last call: PubAcks, acks, removal requests and stream deletions."""
         head = self._tape.head
-        if head == self._read:
+        if head == self._tape_position:
             return
         events: list[Event] = []
-        for event in self._tape.between(self._read, head):
-            name = _deletes(event)
-            if (name,) in self._told and event.t > self._since(self._made[(name,)]):
+        for event in self._tape.between(self._tape_position, head):
+            name = _deleted_stream(event)
+            if (name,) in self._emitted and event.t > self._tape_time(self._created[(name,)]):
                 # Later events with this name concern a new stream.
-                self._read_on(events)
+                self._apply_events(events)
                 events = []
-                self._over[name] = self._made[(name,)]
-                for key in [key for key in self._told if key[0] == name and len(key) > 1]:
-                    self._gone(key)
-                self._gone((name,))
+                self._deleted[name] = self._created[(name,)]
+                for key in [key for key in self._emitted if key[0] == name and len(key) > 1]:
+                    self._emit_gone(key)
+                self._emit_gone((name,))
             if isinstance(event, Deliver | Ack):
                 key = event.stream, event.consumer
-                if key in self._told:
-                    self._news[key] = max(self._news.get(key, 0.0), event.t)
+                if key in self._emitted:
+                    self._active_at[key] = max(self._active_at.get(key, 0.0), event.t)
             events.append(event)
-        self._read = head
-        self._read_on(events)
+        self._tape_position = head
+        self._apply_events(events)
 
-    def _read_on(self, events: list[Event]) -> None:
+    def _apply_events(self, events: list[Event]) -> None:
         """Apply clients' Stores in sequence order, then acks and removal advisories, to the ledgers."""
         # PubAcks to different clients may arrive out of order.
         stores = [e for e in events if isinstance(e, Store) and e.client and e.seq and not e.duplicate]
         for store in sorted(stores, key=lambda e: e.seq):
-            self._say(store)
+            self._apply_event(store)
         for event in events:
             acked = (
                 isinstance(event, Ack)
@@ -415,15 +442,15 @@ class Streams:
                 and not (event.removed or event.ignored)
             )
             advisory = isinstance(event, Snap) and event.what == "advisory"
-            if acked or (advisory and (_removes(event) or _deserts(event))):
-                self._say(event)
+            if acked or (advisory and (_removal_stream(event) or _deleted_consumer_stream(event))):
+                self._apply_event(event)
 
-    def _say(self, event: Event, since: float = -math.inf) -> None:
+    def _apply_event(self, event: Event, since: float = -math.inf) -> None:
         """Apply an event to its stream's ledger, or keep it for later if that stream is not tracked yet.
 
         Events before `since`, the stream's creation in tape seconds, are ignored.
         """
-        name = _removes(event) or _deserts(event) or getattr(event, "stream", "")
+        name = _removal_stream(event) or _deleted_consumer_stream(event) or getattr(event, "stream", "")
         tracked = self._streams.get(name)
         if tracked is None:
             self._early.append(event)
@@ -431,35 +458,37 @@ class Streams:
             return  # it concerns an earlier stream with this name
         elif isinstance(event, Store):
             if tracked.blocks is None:
-                self._told_by_client(tracked, event)
+                self._apply_pub_ack(tracked, event)
         elif isinstance(event, Ack):
-            config = self._told.get((name, event.consumer), {}).get("config") or {}
+            config = self._emitted.get((name, event.consumer), {}).get("config") or {}
             term = event.verb == "term"
             below = not term and config.get("ack_policy") == "all"
-            tracked.book.done(event.seq, event.consumer, self._tape.started + event.t, term=term, below=below)
-        elif isinstance(event, Snap) and _deserts(event):
+            tracked.ledger.note_ack(
+                event.seq, event.consumer, self._tape.started + event.t, term=term, below=below
+            )
+        elif isinstance(event, Snap) and _deleted_consumer_stream(event):
             key = name, str(event.data["consumer"])
-            if key in self._told and event.t > self._since(self._made[key]):
-                self._deserted[key] = event.t
-            tracked.book.deserted(str(event.data["consumer"]), self._tape.started + event.t)
+            if key in self._emitted and event.t > self._tape_time(self._created[key]):
+                self._deleted_at[key] = event.t
+            tracked.ledger.note_consumer_deleted(str(event.data["consumer"]), self._tape.started + event.t)
         elif isinstance(event, Snap):
-            self._removal(tracked, event)
+            self._apply_removal_audit(tracked, event)
 
-    def _told_by_client(self, tracked: _Stream, store: Store) -> None:
+    def _apply_pub_ack(self, tracked: _TrackedStream, store: Store) -> None:
         """Add a client's Store to the ledger unless it is known, and append any resulting Drops."""
         first = store.seq - store.count + 1
         if store.seq <= tracked.base or store.seq in tracked.ahead:
             return
         tracked.ahead.update(range(first, store.seq + 1))
         if store.count > 1:
-            tracked.book.counted(store.seq, store.count)
+            tracked.ledger.add_count(store.seq, store.count)
             return
         headers = dict(store.headers)
-        info = _known(store.subject, self._tape.started + store.t, 0, headers)
-        self._roll(tracked, store.seq, store.subject, headers)
-        self._drop(store.stream, tracked, tracked.book.stored(store.seq, info))
+        info = _message_info(store.subject, self._tape.started + store.t, 0, headers)
+        self._note_rollup(tracked, store.seq, store.subject, headers)
+        self._emit_drops(store.stream, tracked, tracked.ledger.add_message(store.seq, info))
 
-    def _removal(self, tracked: _Stream, event: Snap) -> None:
+    def _apply_removal_audit(self, tracked: _TrackedStream, event: Snap) -> None:
         """Record an audited purge or message delete request in the stream's ledger."""
         body = event.data["request"]
         request = body if isinstance(body, dict) else {}
@@ -470,60 +499,60 @@ class Streams:
             unknown_scope = body != "" and not isinstance(
                 body, dict
             )  # only an empty request is for everything
-            tracked.book.purged(Purge(at, str(request.get("filter") or ""), seq, purged, unknown_scope))
+            tracked.ledger.note_purge(Purge(at, str(request.get("filter") or ""), seq, purged, unknown_scope))
         else:
-            tracked.book.deleted(seq)
+            tracked.ledger.note_delete(seq)
             if tracked.blocks is None and seq:
-                tracked.book.erased(seq)
+                tracked.ledger.note_erased(seq)
 
     # --- files -------------------------------------------------------------------------------
 
-    def _take(self, name: str, tracked: _Stream) -> None:
+    def _read_files(self, name: str, tracked: _TrackedStream) -> None:
         """Read a stream's new block records, update its ledger, and append Store and Drop events.
 
         A file in an unexpected format switches the stream to events and counters only.
         """
         blocks = tracked.blocks
-        if blocks is None or blocks.created() != tracked.made:
+        if blocks is None or blocks.created() != tracked.created:
             return  # the stream was recreated; the next report will show that
         try:
-            records = blocks.read(STEP)
+            records = blocks.read(READ_SIZE)
         except ValueError:
-            tracked.without_files()
+            tracked.stop_reading_files()
             return
         if not records:
             return
-        top = max(tracked.book.last, tracked.began)
+        top = max(tracked.ledger.last, tracked.start_seq)
         new = [raw for raw in records if raw.kind == MESSAGE and raw.seq > top]
-        singles = tracked.singles(len(new))
+        singles = tracked.take_allowance(len(new))
         if len(new) > singles:
-            self._bulk(name, tracked, new[: len(new) - singles])
-        done = max(tracked.book.last, tracked.began)
-        removals: list[Gone] = []
+            self._emit_bulk(name, tracked, new[: len(new) - singles])
+        done = max(tracked.ledger.last, tracked.start_seq)
+        removals: list[Removal] = []
         for raw in records:
             if raw.seq > done:
-                if not tracked.began:
+                if not tracked.start_seq:
                     # Skipped sequences were removed before they could be read.
-                    tracked.book.missed(raw.seq if raw.kind == TOMB else raw.seq - 1)
+                    tracked.ledger.note_missed(raw.seq if raw.kind == TOMB else raw.seq - 1)
                 if raw.kind == MESSAGE:
-                    self._drop(name, tracked, removals)
-                    removals = self._one(name, tracked, raw)
+                    self._emit_drops(name, tracked, removals)
+                    removals = self._emit_message(name, tracked, raw)
                 elif raw.kind == ERASED:
-                    tracked.book.missed(raw.seq)
-            if raw.kind == TOMB and (not blocks.again or raw.seq in tracked.book.known):
-                tracked.book.erased(raw.seq)
-        self._drop(name, tracked, removals)
+                    tracked.ledger.note_missed(raw.seq)
+            if raw.kind == TOMB and (not blocks.repeated or raw.seq in tracked.ledger.tracked):
+                tracked.ledger.note_erased(raw.seq)
+        self._emit_drops(name, tracked, removals)
 
-    def _one(self, name: str, tracked: _Stream, raw: Raw) -> list[Gone]:
+    def _emit_message(self, name: str, tracked: _TrackedStream, raw: RawRecord) -> list[Removal]:
         """Append a Store for one record, add it to the ledger, and return the removals that it causes."""
-        message = opened(raw)
+        message = decode_message(raw)
         headers = dict(message.headers)
         at = raw.at / 1e9
         self._tape.append(
             Store(
                 t=max(0.0, at - self._tape.started),
                 source="streams",
-                place=tracked.place,
+                place=tracked.leader,
                 stream=name,
                 subject=message.subject,
                 seq=raw.seq,
@@ -532,54 +561,56 @@ class Streams:
                 headers=message.headers,
             )
         )
-        removals = tracked.book.stored(raw.seq, _known(message.subject, at, raw.length, headers))
-        self._roll(tracked, raw.seq, message.subject, headers)
+        removals = tracked.ledger.add_message(
+            raw.seq, _message_info(message.subject, at, raw.length, headers)
+        )
+        self._note_rollup(tracked, raw.seq, message.subject, headers)
         return removals
 
-    def _bulk(self, name: str, tracked: _Stream, new: list[Raw]) -> None:
+    def _emit_bulk(self, name: str, tracked: _TrackedStream, new: list[RawRecord]) -> None:
         """Add records to the ledger, and append one Store for all of them and any Drops that they cause."""
-        removals: list[Gone] = []
-        if int(tracked.book.config.get("max_msgs_per_subject") or 0) > 0:
+        removals: list[Removal] = []
+        if int(tracked.ledger.config.get("max_msgs_per_subject") or 0) > 0:
             # Track each message, to know which one it replaces.
             for raw in new:
-                message = opened(raw)
-                info = _known(message.subject, raw.at / 1e9, raw.length, dict(message.headers))
-                removals += tracked.book.stored(raw.seq, info)
+                message = decode_message(raw)
+                info = _message_info(message.subject, raw.at / 1e9, raw.length, dict(message.headers))
+                removals += tracked.ledger.add_message(raw.seq, info)
         else:
-            tracked.book.counted(new[-1].seq, len(new))
+            tracked.ledger.add_count(new[-1].seq, len(new))
         self._tape.append(
             Store(
                 t=max(0.0, new[-1].at / 1e9 - self._tape.started),
                 source="streams",
-                place=tracked.place,
+                place=tracked.leader,
                 stream=name,
                 seq=new[-1].seq,
                 count=len(new),
                 size=sum(raw.size for raw in new),
             )
         )
-        self._drop(name, tracked, removals)
+        self._emit_drops(name, tracked, removals)
 
-    def _roll(self, tracked: _Stream, seq: int, subject: str, headers: dict[str, str]) -> None:
+    def _note_rollup(self, tracked: _TrackedStream, seq: int, subject: str, headers: dict[str, str]) -> None:
         """Record the message as the stream's latest rollup, if it has a Nats-Rollup header."""
         rollup = headers.get("Nats-Rollup")
         if rollup:
-            tracked.book.rollup = (seq, subject if rollup == "sub" else "")
+            tracked.ledger.rollup = (seq, subject if rollup == "sub" else "")
 
-    def _drop(self, name: str, tracked: _Stream, removals: list[Gone]) -> None:
+    def _emit_drops(self, name: str, tracked: _TrackedStream, removals: list[Removal]) -> None:
         """Append a Drop for each removal; above MAX_DROPS, one for each reason with only the count."""
-        if len(removals) > DROPS:
+        if len(removals) > MAX_DROPS:
             # Emit only a count for each reason.
             sums: dict[tuple[Any, ...], int] = {}
             for removal in removals:
                 sums[removal[3:]] = sums.get(removal[3:], 0) + removal.number
-            removals = [Gone(0, 0, number, *key) for key, number in sums.items()]
+            removals = [Removal(0, 0, number, *key) for key, number in sums.items()]
         for removal in removals:
             self._tape.append(
                 Drop(
                     t=self._tape.now(),
                     source="streams",
-                    place=tracked.place,
+                    place=tracked.leader,
                     how=removal.how,
                     why=removal.why,
                     stream=name,
@@ -590,14 +621,14 @@ class Streams:
             )
 
 
-def _removes(event: Event) -> str:
+def _removal_stream(event: Event) -> str:
     """Return the stream name if the event audits a purge or message delete request, else ""."""
     data = event.data if isinstance(event, Snap) else {}
     match = _REMOVAL.fullmatch(str(data.get("subject", "")))
     return match[1] if match is not None and "request" in data else ""
 
 
-def _deletes(event: Event) -> str:
+def _deleted_stream(event: Event) -> str:
     """Return the stream name if the event is a stream deletion advisory, else ""."""
     if not (isinstance(event, Snap) and event.what == "advisory"):
         return ""
@@ -606,20 +637,20 @@ def _deletes(event: Event) -> str:
     return str(data.get("stream", "")) if deleted else ""
 
 
-def _deserts(event: Event) -> str:
+def _deleted_consumer_stream(event: Event) -> str:
     """Return the stream name if the event is a consumer deletion advisory, else ""."""
     data = event.data if isinstance(event, Snap) else {}
     deleted = str(data.get("type", "")).endswith("consumer_action") and data.get("action") == "delete"
     return str(data.get("stream", "")) if deleted and data.get("consumer") else ""
 
 
-def _known(subject: str, at: float, length: int, headers: dict[str, str]) -> Known:
+def _message_info(subject: str, at: float, length: int, headers: dict[str, str]) -> MessageInfo:
     """Return the ledger's MessageInfo for a message, with the TTL and marker flag from its headers."""
     ttl = max(0.0, parse_ttl(headers.get("Nats-TTL", "")))
-    return Known(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
+    return MessageInfo(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
 
 
-def _stream(name: str, info: dict[str, Any]) -> dict[str, Any]:
+def _stream_data(name: str, info: dict[str, Any]) -> dict[str, Any]:
     """Return the data of a Snap "stream" from a JSZ stream report, without fields that always change."""
     config, state = info.get("config") or {}, info.get("state") or {}
     data: dict[str, Any] = {
@@ -635,7 +666,7 @@ def _stream(name: str, info: dict[str, Any]) -> dict[str, Any]:
     return data
 
 
-def _consumer(stream: str, info: dict[str, Any]) -> dict[str, Any]:
+def _consumer_data(stream: str, info: dict[str, Any]) -> dict[str, Any]:
     """Return the data of a Snap "consumer" from a JSZ consumer report: its config, counters and flags."""
     data: dict[str, Any] = {"stream": stream, "name": info["name"], "config": info.get("config") or {}}
     for key in ("delivered", "ack_floor"):

@@ -70,45 +70,45 @@ class Report(msgspec.Struct):
         return next(iter(self.request.header.get("Nats-Trace-Hop", ())), "")
 
 
-class Names(NamedTuple):
+class NameResolvers(NamedTuple):
     """Functions that map the clients and accounts in a trace report to their names on the tape."""
 
     client: Callable[[str, int, str], str]  # server, cid, connection name -> label
     account: Callable[[str], str]
 
 
-class Journey:
+class MessageTrace:
     """The state of one message's trace, built up from the reports of the servers that it visited."""
 
     def __init__(self) -> None:
         self.began = time.monotonic()
         self.waiting: dict[str, Report] = {}  # parts whose cause was not seen yet, by hop
         self.expected = {""}  # hops announced, the root included, and not seen
-        self.told: set[str] = set()  # hops seen
-        self.torn = False  # a report is missing, so others are emitted as they arrive
-        self.promised = 1  # how many reports there must be
-        self.seen = 0
+        self.seen_hops: set[str] = set()  # hops seen
+        self.timed_out = False  # a report is missing, so others are emitted as they arrive
+        self.expected_reports = 1  # how many reports there must be
+        self.seen_reports = 0
         self.client = ""
         self.first = self.last = 0.0
         self.reached = 0
         self.stored = False
         self.refused = False
-        self.border = False  # entered another account, where the trace may end
+        self.left_account = False  # entered another account, where the trace may end
 
     @property
     def complete(self) -> bool:
         """Whether every server that had the message has reported."""
-        return not self.expected and self.seen >= self.promised
+        return not self.expected and self.seen_reports >= self.expected_reports
 
-    def read(self, message: str, report: Report, zero: float, names: Names) -> Iterator[Hop]:
+    def add_report(self, message: str, report: Report, zero: float, names: NameResolvers) -> Iterator[Hop]:
         """Apply a report to the trace, and yield a Hop for each of its steps.
 
         `message` is the message's id, and `zero` the tape's start in unix seconds on the server's clock.
         """
-        self.seen += 1
+        self.seen_reports += 1
         self.expected.discard(report.hop)
-        self.told.add(report.hop)
-        self.promised += report.hops
+        self.seen_hops.add(report.hop)
+        self.expected_reports += report.hops
         place, subject = report.server.name, ""
         for step in report.events:
             kind = _STEPS.get(step.type)
@@ -126,14 +126,14 @@ class Journey:
                     self.client = name
                 self.refused |= bool(step.error)
             elif kind == "egress":
-                if step.hop and step.hop not in self.told:
+                if step.hop and step.hop not in self.seen_hops:
                     self.expected.add(step.hop)
                 if via not in _LINKS and not step.error:
                     self.reached += 1
             elif kind == "store":
                 self.stored |= not step.error and not step.nointerest
             elif kind in ("export", "import"):
-                self.border = True
+                self.left_account = True
             yield Hop(
                 t=at - zero,
                 source="trace",
@@ -155,14 +155,14 @@ class Journey:
             if kind == "map":
                 subject = step.to
 
-    def end(self, message: str, zero: float) -> End | None:
+    def make_end(self, message: str, zero: float) -> End | None:
         """Return the trace's End event: refused, delivered or nobody; None if another account hides it."""
         outcome: Literal["delivered", "nobody", "refused"] = "nobody"
         if self.refused:
             outcome = "refused"
         elif self.reached or self.stored:
             outcome = "delivered"
-        elif self.border:
+        elif self.left_account:
             return None  # the other account's steps were not reported
         return End(
             t=self.last - zero,

@@ -194,7 +194,7 @@ def test_who_may_not_see_the_streams_cannot_say_that_all_is_well(tmp_path):
 
 
 def test_the_second_round_comes_early_and_unasked(shop, monkeypatch):
-    monkeypatch.setattr("natslab.sources.survey.source.SECOND", 0.2)
+    monkeypatch.setattr("natslab.sources.survey.source.SECOND_POLL_DELAY", 0.2)
     run(troubles.no_limits(shop))
     there = shop.attach(every=3600)
-    until(lambda: any(entry.before for entry in there.survey.round.streams.values()), 10)
+    until(lambda: any(entry.before for entry in there.survey.latest.streams.values()), 10)

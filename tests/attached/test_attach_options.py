@@ -89,7 +89,7 @@ def test_metrics_once_and_as_rules(shop, snapshot):
 
 
 def test_the_doctor_suggests_a_sample_and_takes_it(shop, monkeypatch):
-    monkeypatch.setattr("natslab.sources.diagnosis.clients.LATELY", 0.001)
+    monkeypatch.setattr("natslab.sources.diagnosis.clients.MIN_SPAN", 0.001)
     run(troubles.never_answered(shop))
 
     async def click():
@@ -118,7 +118,7 @@ def test_a_meta_group_without_a_leader(deployment, snapshot):
 
 
 def test_the_next_step_for_a_server_uses_the_system_context(deployment, monkeypatch):
-    monkeypatch.setattr("natslab.sources.diagnosis.servers.RESTART", 0.2)
+    monkeypatch.setattr("natslab.sources.diagnosis.servers.RESTART_GRACE", 0.2)
     deployment.start("e1", deployment.cluster("e1", "e2"))
     for name, user in (("prod", "app"), ("prod-sys", "admin")):
         go(f"context add {name} --server {deployment.url(user)}")

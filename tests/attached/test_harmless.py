@@ -214,7 +214,7 @@ def test_pages_add_up_to_all_subscriptions_behind_a_leafnode(deployment, user, s
 
     def subscriptions():
         attached.look()
-        return sum(len(entry.subscriptions) for entry in attached.survey.round.connections.values())
+        return sum(len(entry.subscriptions) for entry in attached.survey.latest.connections.values())
 
     until(lambda: subscriptions() == 60 * 60)
     assert attached.survey.overview.complete
@@ -229,7 +229,7 @@ def test_what_fits_into_no_page_is_left_out_and_named(deployment):
     run(many_consumers(deployment, "edge", 400))
     attached = deployment.attach(on="hub")
     overview = attached.look()
-    counts = [len(entry.subscriptions) for entry in attached.survey.round.connections.values()]
+    counts = [len(entry.subscriptions) for entry in attached.survey.latest.connections.values()]
     assert sorted(counts) == [0, 1, 3, 3, 3, 3]
     assert overview.counts["streams"] == 1 and not overview.complete
     assert len([gap for gap in overview.gaps if "edge" in gap]) == 2
@@ -258,7 +258,7 @@ def test_accounts_beyond_the_first_page_of_jsz(deployment):
     go(f"stream add LAST --subjects last --defaults -s {deployment.url()}")
     attached = deployment.attach()
     assert attached.look().counts["streams"] == 1
-    assert len(attached.survey.round.accounts) == 1031
+    assert len(attached.survey.latest.accounts) == 1031
     assert len(go("server request jetstream --accounts")[0].facts["account_details"]) == 1031
 
 
@@ -338,7 +338,9 @@ def test_a_push_consumer_in_another_domain_is_protected(deployment, system):
     go(f"consumer add ORDERS billing --target to.billing --ack none --deliver all --defaults {at_edge}")
     go(f"pub orders tea --count 3 -J {at_edge}")
     attached = deployment.attach("app", system, on="hub")
-    until(lambda: attached.look() and any(e.get("domains") for e in attached.survey.round.leafnodes.values()))
+    until(
+        lambda: attached.look() and any(e.get("domains") for e in attached.survey.latest.leafnodes.values())
+    )
     at_hub = f"-s {deployment.url('app', 'hub').replace('127.0.0.1', 'localhost')}"
     for command in ("sub to.billing", f"sub to.billing {at_hub}", "natslab sample to.billing"):
         with pytest.raises(CommandError, match="billing"):
@@ -406,6 +408,6 @@ def test_the_guard_reads_consumers_through_a_leafnode_with_a_lower_limit(deploym
     deployment.start("edge", deployment.leaf("middle", only_shop), jetstream="domain: edge")
     run(many_consumers(deployment, "edge", 100))
     attached = deployment.attach("app", None, on="hub")
-    until(lambda: "edge" in attached.survey.round.servers or not attached.look())
+    until(lambda: "edge" in attached.survey.latest.servers or not attached.look())
     go("sub news")
     assert_no_link_closed(deployment)

@@ -78,14 +78,14 @@ def test_one_batch_and_a_consumer_that_a_watcher_left_behind(shop):
 
 
 def test_a_lame_duck_has_its_time(tmp_path, monkeypatch):
-    monkeypatch.setattr(servers, "RESTART", 0.0)
+    monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 2, jetstream=False) as shop:
         run(shop.connect("web", "e2", allow_reconnect=False))
         there = shop.attach()
         until(lambda: len(there.look().servers) == 2)
         shop.processes["e2"].send_signal(signal.SIGUSR2)
         assert until(lambda: found(there)) == [("server down", "note")]
-        monkeypatch.setattr(servers, "LAME_DUCK", 0.0)
+        monkeypatch.setattr(servers, "LAME_DUCK_GRACE", 0.0)
         assert found(there) == [("server down", "trouble")]
 
 
@@ -93,6 +93,6 @@ def test_frequent_rounds_do_not_shrink_the_window():
     last = None
     for at in range(0, 100, 2):
         entry = Entry("e1", at, {})
-        entry.follows(last)
+        entry.link_previous(last)
         assert min(at, WINDOW) <= entry.span <= 2 * WINDOW
         last = entry

@@ -132,10 +132,10 @@ def test_a_slow_consumer_is_named_once(shop):
 
 
 def test_too_many_subscriptions_are_counted(shop):
-    client(shop, "hoarder", *(f"item.{n}" for n in range(clients.EACH + 7)))
+    client(shop, "hoarder", *(f"item.{n}" for n in range(clients.MAX_SUBS_PER_CLIENT + 7)))
     there = shop.attach()
     there.look()
-    assert len(told(there, Sub)) == clients.EACH
+    assert len(told(there, Sub)) == clients.MAX_SUBS_PER_CLIENT
     assert re.search(r">[^<]*\b7 \D*subscriptions", there.view("routing").svg())
     all_hold(there)
 
@@ -175,16 +175,18 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
 
 
 def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
-    monkeypatch.setattr(traces, "PACE", 0.01)
-    monkeypatch.setattr(traces, "GATHER", 1.5)  # the flood has to begin within the first message's sample
+    monkeypatch.setattr(traces, "MAX_EVENT_RATE", 0.01)
+    monkeypatch.setattr(
+        traces, "GATHER_TIME", 1.5
+    )  # the flood has to begin within the first message's sample
     web, there = client(shop, "web"), shop.attach("app", traces="ops.trace")
     there.look()
     stats = there.survey.account.client.stats
     before = stats["in_msgs"]
     send(web, "ops.trace", 1, b"\xff no report")
     send(web, "orders.new", 2000, headers=SAMPLED)
-    until(lambda: len(told(there, Pub)) == traces.MESSAGES)
-    assert stats["in_msgs"] - before <= traces.REPORTS + 1  # plus one monitoring reply
+    until(lambda: len(told(there, Pub)) == traces.MAX_MESSAGES)
+    assert stats["in_msgs"] - before <= traces.MAX_REPORTS + 1  # plus one monitoring reply
 
 
 @pytest.mark.parametrize(

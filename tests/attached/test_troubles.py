@@ -25,10 +25,10 @@ LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins",
 
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):
-    monkeypatch.setattr(connections, "APART", 0.1)
-    monkeypatch.setattr(limits, "RATE", 0.5)
+    monkeypatch.setattr(connections, "READING_INTERVAL", 0.1)
+    monkeypatch.setattr(limits, "MIN_RATE_SPAN", 0.5)
     monkeypatch.setattr(limits, "BURST", 0.0)
-    monkeypatch.setattr(replication, "SKEW", 0.3)
+    monkeypatch.setattr(replication, "MAX_SKEW", 0.3)
 
 
 def found(there):
@@ -100,11 +100,11 @@ def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch,
         until(lambda: run(make(client, "SAFE", num_replicas=3)))
         until(lambda: run(make(client, "LONE", placement=Placement(tags=["e3"]))))
         there = shop.attach()
-        monkeypatch.setattr(servers, "RESTART", 60.0)
+        monkeypatch.setattr(servers, "RESTART_GRACE", 60.0)
         shop.kill("e3")
         assert not found(there)
         assert there.view("overview").describe() == snapshot
-        monkeypatch.setattr(servers, "RESTART", 3.0)
+        monkeypatch.setattr(servers, "RESTART_GRACE", 3.0)
 
         def only_finding(attached):
             """The finding about e3, once it names the lost stream and counts the other one."""
@@ -143,7 +143,7 @@ def test_a_mirror_behind_a_slow_line():
 
 
 def test_a_replica_behind_a_slow_line(monkeypatch):
-    monkeypatch.setattr(replication, "LAG", 20)
+    monkeypatch.setattr(replication, "MAX_LAG", 20)
     monkeypatch.setattr(replication, "CATCH_UP", 0.5)
 
     async def write():
@@ -192,7 +192,7 @@ def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):
 
 
 def test_a_meta_group_without_a_majority(tmp_path, monkeypatch):
-    monkeypatch.setattr(servers, "RESTART", 0.0)
+    monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 3) as shop:
         for name in shop.ports:
             shop.kill(name)

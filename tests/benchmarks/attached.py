@@ -22,8 +22,8 @@ import nats
 
 import natslab
 from natslab import loop
-from natslab.sources.survey.collector import CONFIG
-from natslab.sources.survey.source import EVERY
+from natslab.sources.survey.collector import CONFIG_TTL
+from natslab.sources.survey.source import POLL_INTERVAL
 from natslab.tape.journal import line_of
 from natslab.views._contract import names
 from tests.benchmarks.measure import Row, at_most, child, middle
@@ -80,7 +80,7 @@ def _round(there, pids: list[int], whole: bool) -> float:
     """Return the servers' CPU seconds for one poll, minus what they use when idle for the same time."""
     began, before = time.monotonic(), _cpu(pids)
     for _ in range(BATCH):
-        loop.run(there.survey.poll(whole=whole))
+        loop.run(there.survey.poll(full=whole))
     time.sleep(-(time.monotonic() - began) % 1)  # heartbeats come every second
     took, after = time.monotonic() - began, _cpu(pids)
     time.sleep(took)
@@ -113,7 +113,7 @@ def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -
 
     def growth() -> int:
         head = there.tape.head
-        loop.run(there.survey.poll(whole=False))
+        loop.run(there.survey.poll(full=False))
         return sum(len(line_of(event)) for event in there.tape.between(head, there.tape.head))
 
     found["idle"] = min(growth(), growth())
@@ -153,7 +153,7 @@ def run(streams: int = STREAMS) -> list[Row]:
         at_most("attached: tape of a round in which all changed", got["busy"] / 1e6, 1.5, "MB"),
         at_most(
             "attached: processor time of all servers together",
-            100 * (plain / EVERY + (whole - plain) / CONFIG),
+            100 * (plain / POLL_INTERVAL + (whole - plain) / CONFIG_TTL),
             0.2,
             "% of a core",
             note=f"{1000 * plain:.0f} ms a round, {1000 * whole:.0f} ms with configuration",

@@ -26,8 +26,8 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import cluster
 from natslab.servers.process.supervisor import supervisor
 from natslab.sources.monitor import Monitor
-from natslab.sources.raft.codec import Append, Vote, decode, peer_id
-from natslab.sources.raft.source import RaftWire
+from natslab.sources.raft.codec import Append, VoteRequest, decode, peer_id
+from natslab.sources.raft.source import RaftSource
 from natslab.tape.event import Leader, Raft
 from natslab.tape.tape import Tape
 from tests.benchmarks import browserless
@@ -52,7 +52,7 @@ class Watched:
         self.fleet = loop().run(Fleet.start(cluster(SERVERS, wires=wires)))
         self.tape = Tape()
         hub = ClientRegistry(trace=False)
-        self.raft = RaftWire(self.fleet, hub, self.tape, Monitor(self.fleet, hub, self.tape))
+        self.raft = RaftSource(self.fleet, hub, self.tape, Monitor(self.fleet, hub, self.tape))
         self.watch = watch
         #: The time of each increase in the tape's message count, with the new count.
         self.told: dict[_Way, list[tuple[float, int]]] = defaultdict(list)
@@ -99,7 +99,7 @@ async def _heard(lab: Watched, at: dict[_Way, list[float]]) -> list[Client]:
         async def hear(msg: Any, server: str = server) -> None:
             now = time.time()
             said = decode(msg.subject, msg.data)
-            if isinstance(said, Vote):
+            if isinstance(said, VoteRequest):
                 way = (msg.subject.split(".", 2)[2], "vote", names[said.candidate], server)
             elif isinstance(said, Append) and msg.subject.startswith("$NRG.AE."):
                 way = (msg.subject.split(".", 2)[2], "append", names[said.leader], server)
@@ -142,10 +142,10 @@ async def _evidence(lab: Watched) -> tuple[dict[_Way, list[float]], list[bool], 
     group = next(way[0] for way in at if way[0].startswith("S-"))
     ordered, took = [], []
     for _ in range(KILLS):
-        old = lab.raft.talk.groups[group].leader
+        old = lab.raft.tracker.groups[group].leader
         head, when = lab.tape.head, time.monotonic()
         loop().run(lab.fleet.servers[old].kill())
-        while lab.raft.talk.groups[group].leader in (old, ""):
+        while lab.raft.tracker.groups[group].leader in (old, ""):
             await asyncio.sleep(0.01)
         took.append(time.monotonic() - when)
         events = [e for e in lab.tape.between(head, lab.tape.head) if getattr(e, "group", "") == group]

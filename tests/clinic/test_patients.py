@@ -21,7 +21,7 @@ SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)
 
 @pytest.fixture(autouse=True)
 def ward(monkeypatch):
-    monkeypatch.setattr(servers, "RESTART", 0.0)
+    monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     monkeypatch.setattr(patients, "_MIN_EXAM_TIME", 0.6)
     yield
     if current_session().lab:

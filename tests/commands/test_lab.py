@@ -288,7 +288,7 @@ def test_the_doctor_without_a_lab_shows_only_the_machine() -> None:
 
 
 def test_the_doctor_takes_a_sample_in_the_lab(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("natslab.sources.survey.sample.COUNT", 2)
+    monkeypatch.setattr("natslab.sources.survey.sample.DEFAULT_COUNT", 2)
     go("sub orders.new")
     doctor = Later(lambda: go("natslab doctor --sample"))
     until(lambda: go("pub orders.nwe x") and lab.survey.overview.findings)

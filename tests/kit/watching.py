@@ -11,14 +11,14 @@ from natslab.clients.client import Client
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, single
-from natslab.sources.acks import Acks
-from natslab.sources.advisories import Advisories
-from natslab.sources.clients import Clients
+from natslab.sources.acks import AckSource
+from natslab.sources.advisories import AdvisorySource
+from natslab.sources.clients import ClientSource
 from natslab.sources.monitor import Monitor
-from natslab.sources.quiescence import settled
-from natslab.sources.servers import Servers
-from natslab.sources.streams import Streams
-from natslab.sources.trace import Traces
+from natslab.sources.quiescence import wait_until_settled
+from natslab.sources.servers import ServerSource
+from natslab.sources.streams import StreamSource
+from natslab.sources.trace import TraceSource
 from natslab.tape import event
 from natslab.tape.tape import Tape
 
@@ -30,26 +30,28 @@ class Watched:
     fleet: Fleet
     hub: ClientRegistry
     tape: Tape
-    clients: Clients
-    traces: Traces
+    clients: ClientSource
+    traces: TraceSource
     monitor: Monitor
-    streams: Streams
-    acks: Acks
-    advisories: Advisories
+    streams: StreamSource
+    acks: AckSource
+    advisories: AdvisorySource
 
     async def connect(self, name: str, server: str | None = None, **options: Any) -> Client:
         return await self.hub.connect(name, self.fleet.login(name=server), **options)
 
     async def settle(self) -> bool:
         await self.hub.sync()
-        complete = await self.traces.settled()
+        complete = await self.traces.wait_until_settled()
         self.clients.flush()
         return complete
 
     async def jetstream(self, timeout: float = 3.0) -> bool:
         """Wait until the tape matches the server's streams and consumers. Return False on timeout."""
         await self.settle()
-        return await settled(self.fleet, self.monitor, self.streams, self.acks, self.advisories, timeout)
+        return await wait_until_settled(
+            self.fleet, self.monitor, self.streams, self.acks, self.advisories, timeout
+        )
 
     def all(self, kind: type[E], **fields: object) -> list[E]:
         """Return the events of that type with these field values, in order."""
@@ -74,12 +76,16 @@ async def watching(
     """Start `topology`, or one server with `options` as for `single`. Call this on natslab's loop."""
     fleet = await Fleet.start(topology or single(**options))
     tape, hub = Tape(), ClientRegistry(trace=sources)
-    servers, clients, traces = Servers(fleet, hub, tape), Clients(fleet, hub, tape), Traces(fleet, hub, tape)
+    servers, clients, traces = (
+        ServerSource(fleet, hub, tape),
+        ClientSource(fleet, hub, tape),
+        TraceSource(fleet, hub, tape),
+    )
     monitor = Monitor(fleet, hub, tape)
-    acks = Acks(fleet, hub, tape, monitor)
-    advisories = Advisories(fleet, hub, tape, acks, monitor)
-    streams = Streams(fleet, hub, tape, monitor)
-    clients.delivering = (streams.delivering, acks.delivering)
+    acks = AckSource(fleet, hub, tape, monitor)
+    advisories = AdvisorySource(fleet, hub, tape, acks, monitor)
+    streams = StreamSource(fleet, hub, tape, monitor)
+    clients.delivery_hooks = (streams.before_delivery, acks.before_delivery)
     parts: list[Any] = [servers, clients, traces, acks, advisories, streams, monitor]
     started = []
     try:

@@ -277,7 +277,7 @@ def test_the_connections_of_leafnodes_are_no_clients(hub: PanelSession) -> None:
             ),
         )
         assert not joined["clients"]["total"]
-        for name, report in lab.monitor.heard.items():
+        for name, report in lab.monitor.reports.items():
             assert {one["kind"] for one in report.connections} <= {"Client"}, name
         counts = {row["name"]: row["connections"] for row in state["servers"]["rows"]}
         assert counts == {"hub": 1, "edge1": 0}

@@ -8,8 +8,8 @@ from nats.js.api import StreamSource
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
 from natslab.sources.metrics import exporter, surveyor
-from natslab.sources.metrics.reports import Report, of_attached
-from natslab.sources.metrics.samples import Sample, exposition, grouped
+from natslab.sources.metrics.reports import Report, poll_attached
+from natslab.sources.metrics.samples import Sample, format_exposition, group_samples
 from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import Foreign, go, until
 
@@ -42,8 +42,8 @@ def test_sources_of_one_origin_have_a_series_each(tmp_path):
 
 def test_a_repeated_series_is_exported_once():
     labels = [{"a": "1"}, {"a": "1", "b": ""}, {"a": "2"}, {"a": "1"}]
-    scrape = grouped(Sample("m", own, value) for value, own in enumerate(labels))
-    assert exposition(scrape).splitlines()[1:] == ['m{a="1"} 0', 'm{a="2"} 2']
+    scrape = group_samples(Sample("m", own, value) for value, own in enumerate(labels))
+    assert format_exposition(scrape).splitlines()[1:] == ['m{a="1"} 0', 'm{a="2"} 2']
 
 
 def test_accounts_beyond_the_first_page_are_exported(tmp_path):
@@ -69,7 +69,7 @@ def test_a_large_report_behind_a_leafnode_is_cut_and_flagged(tmp_path):
         async with await nats.connect(server.url("admin")) as client:
             observer = Observer(client)
             await observer.start()
-            return await of_attached(observer)
+            return await poll_attached(observer)
 
     address = f"127.0.0.1:{free_port()}"
     for name in ("hub", "edge"):
@@ -84,7 +84,7 @@ def test_a_large_report_behind_a_leafnode_is_cut_and_flagged(tmp_path):
     with hub, edge:
         run(create(edge))
         until(lambda: len(go(f"server request variables --server {hub.url('admin')}")) == 2)
-        scrape = grouped(surveyor.samples(run(poll(hub))))
+        scrape = group_samples(surveyor.samples(run(poll(hub))))
         assert "Leafnode connection closed" not in hub.log() + edge.log()
     assert [sample.labels for sample in scrape["natslab_jsz_partial"]] == [{"server_name": "edge"}]
     assert [sample.value for sample in scrape["nats_stream_consumer_count"]] == [150]
@@ -92,6 +92,6 @@ def test_a_large_report_behind_a_leafnode_is_cut_and_flagged(tmp_path):
 
 def test_a_server_whose_jsz_is_missing_has_no_jetstream_series():
     report = Report({"server_name": "e1", "connections": 3}, {}, {})
-    lines = exposition(grouped(exporter.samples(report))).splitlines()
+    lines = format_exposition(group_samples(exporter.samples(report))).splitlines()
     assert 'gnatsd_varz_connections{server_id="e1"} 3' in lines
     assert not [line for line in lines if "jetstream" in line]

@@ -18,7 +18,7 @@ from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster
 from natslab.sources.monitor import Monitor
-from natslab.sources.raft.source import RaftWire
+from natslab.sources.raft.source import RaftSource
 from natslab.tape import event
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from natslab.tape.tape import Tape
@@ -33,7 +33,7 @@ class Raftlab:
     hub: ClientRegistry
     tape: Tape
     monitor: Monitor
-    raft: RaftWire
+    raft: RaftSource
     clients: dict[str, Client] = field(default_factory=dict)
 
     async def client(self, name: str = "app") -> Client:
@@ -87,7 +87,7 @@ class Raftlab:
         ]
 
     def leader(self, group: str) -> str:
-        known = self.raft.talk.groups.get(group)
+        known = self.raft.tracker.groups.get(group)
         return known.leader if known else ""
 
     async def until(self, true: Callable[[], Any], seconds: float = 20.0) -> None:
@@ -133,7 +133,7 @@ async def rafting(topology: Topology | None = None, *, watch: bool = True) -> As
     fleet = await Fleet.start(topology or cluster(3))
     tape, hub = Tape(), ClientRegistry(trace=False)
     monitor = Monitor(fleet, hub, tape)
-    raft = RaftWire(fleet, hub, tape, monitor)
+    raft = RaftSource(fleet, hub, tape, monitor)
     try:
         if watch:
             await raft.start()

@@ -12,8 +12,8 @@ from nats.js.api import ConsumerConfig, StorageType
 
 from natslab.loop import run
 from natslab.sources.ack_subject import parse
-from natslab.sources.acks import answer
-from natslab.sources.consumer_file import State, decode
+from natslab.sources.acks import parse_ack_body
+from natslab.sources.consumer_file import ConsumerState, decode
 from natslab.tape.event import Ack, Deliver, Snap, Store
 from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
@@ -90,7 +90,7 @@ def test_every_answer_by_whom(storage: StorageType) -> None:
 
 
 def test_a_sampled_ack_has_the_delay_that_the_server_measured(monkeypatch) -> None:
-    monkeypatch.setattr("natslab.sources.acks.YOUNG", 1.0)  # how long an ack waits for its sample
+    monkeypatch.setattr("natslab.sources.acks.SAMPLE_WAIT", 1.0)  # how long an ack waits for its sample
 
     async def go() -> None:
         async with watching() as w:
@@ -353,14 +353,23 @@ def test_a_consumer_that_is_too_fast() -> None:
 
 
 def test_bodies_of_acks() -> None:
-    assert answer(b"") == answer(b"+ACK") == answer(b'+NXT {"batch":5}') == {"verb": "ack"}
-    assert answer(b"-NAK") == {"verb": "nak", "delay": 0.0}
-    assert answer(b'-NAK {"delay": 1500000000}') == {"verb": "nak", "delay": 1.5}
-    assert answer(b"-NAK 1m30s") == {"verb": "nak", "delay": 90.0}
-    assert answer(b'-NAK {"delay": [') == answer(b'-NAK {"delay": {}}') == {"verb": "nak", "delay": 0.0}
-    assert answer(b"+WPI") == {"verb": "wpi"}
-    assert answer(b"+TERM so what") == {"verb": "term", "reason": "so what"}
-    assert answer(b"hello") is None
+    assert (
+        parse_ack_body(b"")
+        == parse_ack_body(b"+ACK")
+        == parse_ack_body(b'+NXT {"batch":5}')
+        == {"verb": "ack"}
+    )
+    assert parse_ack_body(b"-NAK") == {"verb": "nak", "delay": 0.0}
+    assert parse_ack_body(b'-NAK {"delay": 1500000000}') == {"verb": "nak", "delay": 1.5}
+    assert parse_ack_body(b"-NAK 1m30s") == {"verb": "nak", "delay": 90.0}
+    assert (
+        parse_ack_body(b'-NAK {"delay": [')
+        == parse_ack_body(b'-NAK {"delay": {}}')
+        == {"verb": "nak", "delay": 0.0}
+    )
+    assert parse_ack_body(b"+WPI") == {"verb": "wpi"}
+    assert parse_ack_body(b"+TERM so what") == {"verb": "term", "reason": "so what"}
+    assert parse_ack_body(b"hello") is None
 
 
 def test_reply_subjects() -> None:
@@ -373,9 +382,9 @@ def test_reply_subjects() -> None:
 
 
 def test_state_files() -> None:
-    assert decode(bytes([22, 2, 0, 0, 3, 3, 0, 0])) == State((0, 0), (3, 3), {}, {})
+    assert decode(bytes([22, 2, 0, 0, 3, 3, 0, 0])) == ConsumerState((0, 0), (3, 3), {}, {})
     whole = bytes([22, 2, 1, 1, 5, 4, 1, 20, 2, 3, 4, 1, 2, 7])
-    assert decode(whole) == State((1, 1), (5, 4), {3: (4, 8)}, {3: 7})
+    assert decode(whole) == ConsumerState((1, 1), (5, 4), {3: (4, 8)}, {3: 7})
     for end in range(len(whole)):
         with pytest.raises(ValueError, match="state"):
             decode(whole[:end])

@@ -2,30 +2,30 @@
 
 import pytest
 
-from natslab.sources.attempts import Attempts
-from natslab.sources.consumer_file import State, StateFile
+from natslab.sources.attempts import AttemptTracker
+from natslab.sources.consumer_file import ConsumerState, StateFile
 
 NS = 1_000_000_000
 
 
 def delivered(*seqs, **config):
     """First deliveries at time 0, by a consumer that waits 10 s."""
-    attempts = Attempts()
+    attempts = AttemptTracker()
     for seq in seqs:
-        attempts.deliver(seq, seq, 1, 0.0, "w1")
+        attempts.add_delivery(seq, seq, 1, 0.0, "w1")
     attempts.configure({"ack_wait": 10 * NS, **config})
     return attempts
 
 
 def due(attempts, now):
-    return [attempt.seq for attempt in attempts.due(now)]
+    return [attempt.seq for attempt in attempts.pop_due(now)]
 
 
 def test_each_attempt_is_due_once_after_its_backoff():
     attempts = delivered(1, backoff=[NS, 5 * NS])
     assert [due(attempts, now) for now in (0.9, 1, 1)] == [[], [1], []]
-    attempts.deliver(1, 2, 2, 2.0, "w1")
-    attempts.deliver(1, 2, 2, 4.0, "")  # reported again by another source
+    attempts.add_delivery(1, 2, 2, 2.0, "w1")
+    attempts.add_delivery(1, 2, 2, 4.0, "")  # reported again by another source
     assert [due(attempts, now) for now in (6.9, 7)] == [[], [1]]
 
 
@@ -45,52 +45,52 @@ def test_without_acks_nothing_is_due():
 def test_an_answer_ends_or_restarts_the_wait(verbs, still_open, due_at_15):
     attempts = delivered(1, 2, 3)
     for verb in verbs.split():
-        attempts.answer(2, verb, 5.0)
-        attempts.answer(9, verb, 5.0)  # never delivered
+        attempts.apply_ack(2, verb, 5.0)
+        attempts.apply_ack(9, verb, 5.0)  # never delivered
     assert (list(attempts.open), due(attempts, 10), due(attempts, 15)) == (still_open, [1, 3], due_at_15)
 
 
 @pytest.mark.parametrize(("verb", "still_open"), [("ack", [3]), ("term", [3]), ("nak", [1, 2, 3])])
 def test_with_ack_policy_all_earlier_attempts_end_too(verb, still_open):
     attempts = delivered(1, 2, 3)
-    attempts.answer(2, verb, 5.0, below=True)
+    attempts.apply_ack(2, verb, 5.0, below=True)
     assert list(attempts.open) == still_open
 
 
 def test_a_lost_ack_reopens_its_attempt_and_only_the_newest_are_remembered(monkeypatch):
-    monkeypatch.setattr("natslab.sources.attempts.SEEN", 2)
+    monkeypatch.setattr("natslab.sources.attempts.MAX_REMEMBERED", 2)
     attempts = delivered(1, 2, 3)
-    attempts.answer(3, "ack", 1.0, below=True)
-    assert [attempts.seen(cseq) for cseq in (1, 2, 3)] == [False, True, True]
-    assert (attempts.lost([1, 3]), due(attempts, 10)) == ([3], [3])
+    attempts.apply_ack(3, "ack", 1.0, below=True)
+    assert [attempts.has_seen(cseq) for cseq in (1, 2, 3)] == [False, True, True]
+    assert (attempts.reopen_lost([1, 3]), due(attempts, 10)) == ([3], [3])
 
 
 def test_a_restarted_server_counts_from_when_the_message_was_stored():
     attempts = delivered(1, 2)
-    attempts.restarted(2.0, {1: -20.0})
+    attempts.reschedule_after_restart(2.0, {1: -20.0})
     assert [due(attempts, now) for now in (1.9, 2, 10)] == [[], [1], [2]]
 
 
 def test_a_state_file_is_read_once_it_is_whole(tmp_path):
     file, whole = StateFile(tmp_path), bytes([22, 2, 0, 0, 3, 3, 0, 0])
-    assert file.changed() is None
+    assert file.read_if_changed() is None
     for content in (whole[:-1], whole + b"\0"):
         file.path.write_bytes(content)
-        assert file.changed() is None
+        assert file.read_if_changed() is None
     file.path.write_bytes(whole)
-    assert [file.changed(), file.changed()] == [State((0, 0), (3, 3), {}, {}), None]
-    file.again()
-    assert file.changed() is not None
+    assert [file.read_if_changed(), file.read_if_changed()] == [ConsumerState((0, 0), (3, 3), {}, {}), None]
+    file.invalidate()
+    assert file.read_if_changed() is not None
     file.path.write_bytes(b"\x16\x03")
     with pytest.raises(ValueError, match="format"):
-        file.changed()
+        file.read_if_changed()
 
 
 @pytest.mark.parametrize(("policy", "expired"), [("all", [4]), ("explicit", [1, 2, 4])])
 def test_an_ack_before_the_first_report_of_the_consumer(policy, expired) -> None:
-    attempts = Attempts()
+    attempts = AttemptTracker()
     for seq in (1, 2, 3, 4):
-        attempts.deliver(seq, seq, 1, 0.0, "a")
-    attempts.answer(3, "ack", 0.1)
+        attempts.add_delivery(seq, seq, 1, 0.0, "a")
+    attempts.apply_ack(3, "ack", 0.1)
     attempts.configure({"ack_policy": policy, "ack_wait": 10**9})
-    assert [attempt.seq for attempt in attempts.due(2.0)] == expired
+    assert [attempt.seq for attempt in attempts.pop_due(2.0)] == expired

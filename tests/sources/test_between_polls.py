@@ -44,7 +44,7 @@ def test_a_message_is_read_from_its_file_before_its_delivery_is_listed():
         async with watching() as w, another_program(w) as js:
             sub = await start(w, 0)
             await stop_polling(w)
-            w.streams.resting += 1
+            w.streams.pause_count += 1
             await put(js, "s.1")
             await sub.fetch(1)
             await w.settle()
@@ -55,13 +55,13 @@ def test_a_message_is_read_from_its_file_before_its_delivery_is_listed():
 
 
 def test_a_flood_says_which_messages_it_replaced(monkeypatch):
-    monkeypatch.setattr(streams, "SINGLES", 1)
+    monkeypatch.setattr(streams, "MAX_STORE_RATE", 1)
 
     async def go():
         async with watching() as w, another_program(w) as js:
             await make(js, max_msgs_per_subject=1)
             await stop_polling(w)
-            w.streams.resting += 1
+            w.streams.pause_count += 1
             await put(js, "s.kept", "s.a", "s.a", "s.b", "s.last")
             w.streams.catch_up()
             assert [(drop.seq, drop.why) for drop in w.all(Drop)] == [(2, "max_msgs_per_subject")]
@@ -98,7 +98,7 @@ def test_unchanged_counters_are_repeated_after_an_answer():
 
 
 def test_long_lists_in_a_state_file_are_cut(monkeypatch):
-    monkeypatch.setattr(acks, "MOST", 2)
+    monkeypatch.setattr(acks, "MAX_ENTRIES", 2)
 
     async def go():
         async with watching() as w:
@@ -114,8 +114,8 @@ def test_long_lists_in_a_state_file_are_cut(monkeypatch):
 
 
 def test_only_so_many_deliveries_to_other_programs_are_inferred_at_once(monkeypatch):
-    monkeypatch.setattr(acks, "GUESSES", 1)
-    monkeypatch.setattr(acks, "PACE", 3600)
+    monkeypatch.setattr(acks, "MAX_INFERRED", 1)
+    monkeypatch.setattr(acks, "POLL_INTERVAL", 3600)
 
     async def go():
         async with watching() as w, another_program(w) as js:

@@ -7,7 +7,7 @@ from nats.js.api import DiscardPolicy, StreamConfig
 from nats.js.errors import APIError, NoStreamResponseError
 
 from natslab.loop import run
-from natslab.sources.clients import Clients
+from natslab.sources.clients import ClientSource
 from natslab.tape.event import Conn, Drop, End, Event, Many, Pub, Recv, Server, Store, Sub
 from tests.kit.watching import watching
 
@@ -150,7 +150,7 @@ def test_losing_and_finding_the_server_again() -> None:
 def test_stopped_sources_append_nothing_and_lose_nothing() -> None:
     async def go() -> None:
         async with watching(sources=False) as w:
-            source = Clients(w.fleet, w.hub, w.tape)
+            source = ClientSource(w.fleet, w.hub, w.tape)
             await source.start()
             a = await w.connect("a")
             await a.publish("x")

@@ -422,7 +422,7 @@ def test_what_they_say_of_their_connections(lab: Lab, wait_for: WaitFor) -> None
 
 def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_for: WaitFor) -> None:
     ask_it, polled = lab.fleet.query, threading.Event()
-    monkeypatch.setattr("natslab.sources.monitor.PATIENCE", 600)
+    monkeypatch.setattr("natslab.sources.monitor.TIMEOUT", 600)
 
     async def slow(server: str, what: str, **body: Any) -> dict[str, Any]:
         while server == "n2" and not polled.is_set():
@@ -431,7 +431,7 @@ def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_fo
 
     monkeypatch.setattr(lab.fleet, "query", slow)
     reports: list[Any] = []
-    stop = lab._monitor.read(reports.append)
+    stop = lab._monitor.add_listener(reports.append)
     try:
         run(lab._monitor.poll())
         wait_for(lambda: reports)

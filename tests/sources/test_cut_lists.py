@@ -8,18 +8,18 @@ import pytest
 
 from natslab.playback.player import Player
 from natslab.sources import acks
-from natslab.sources.consumer_file import State as File
+from natslab.sources.consumer_file import ConsumerState as File
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 
 @pytest.mark.parametrize(("pending", "again"), [(30, 20), (5, 20), (30, 5), (5, 5)])
 def test_both_counts_are_exact(monkeypatch: pytest.MonkeyPatch, pending: int, again: int) -> None:
-    monkeypatch.setattr(acks, "MOST", 10)
+    monkeypatch.setattr(acks, "MAX_ENTRIES", 10)
     tape = Tape()
     fleet = SimpleNamespace(watcher=None)
-    source = acks.Acks(fleet, None, tape, None)  # type: ignore[arg-type]
-    one = acks._Consumer(0.0)
+    source = acks.AckSource(fleet, None, tape, None)  # type: ignore[arg-type]
+    one = acks._TrackedConsumer(0.0)
     top = 100
     one.state = File(
         (0, 0),
@@ -33,7 +33,7 @@ def test_both_counts_are_exact(monkeypatch: pytest.MonkeyPatch, pending: int, ag
             data={"name": "ORDERS", "state": {"first_seq": 1, "last_seq": top, "messages": top}},
         )
     )
-    source._pending(("ORDERS", "billing"), one, None)
+    source._emit_pending(("ORDERS", "billing"), one, None)
     snap = tape.between(tape.head - 1, tape.head)[0]
     assert isinstance(snap, Snap)
     assert len(snap.data["pending"]) + snap.data.get("left_out", 0) == pending

@@ -6,8 +6,8 @@ from datetime import datetime
 from typing import Any
 
 from natslab.loop import run
-from natslab.sources.cluster_subscription import Ear
-from natslab.sources.leader_reports import DOUBT, Answer, Domains, Merger, Report
+from natslab.sources.cluster_subscription import SubjectListener
+from natslab.sources.leader_reports import DELETION_GRACE, DomainMerger, JszReply, MergedReport, ReportMerger
 
 T = "2026-01-01T00:00:{:02d}.123456789Z"
 ALL = ("n1", "n2", "n3")
@@ -36,105 +36,105 @@ def stream(
     return said | ({"consumer_detail": consumers} if consumers else {})
 
 
-def answers(**said: list[dict[str, Any]]) -> dict[str, Answer]:
-    return {name: Answer(streams, clustered=True) for name, streams in said.items()}
+def answers(**said: list[dict[str, Any]]) -> dict[str, JszReply]:
+    return {name: JszReply(streams, clustered=True) for name, streams in said.items()}
 
 
-def places(report: Report) -> dict[str, str]:
-    return {"/".join(told.key): told.place for told in report.there}
+def places(report: MergedReport) -> dict[str, str]:
+    return {"/".join(told.key): told.leader for told in report.present}
 
 
-def everywhere(leader: str, **options: Any) -> dict[str, Answer]:
+def everywhere(leader: str, **options: Any) -> dict[str, JszReply]:
     return answers(**{name: [stream(name, leader, **options)] for name in ALL})
 
 
 def test_the_leader_is_believed() -> None:
-    m = Merger()
+    m = ReportMerger()
     report = m.merge(answers(n1=[stream("n1", last=9)], n2=[stream("n2", last=7)], n3=[]))
-    assert places(report) == {"S": "n1"} and report.there[0].said["state"]["last_seq"] == 9
-    assert m.leader(("S",)) == "n1" and m.peers(("S",)) == set(ALL) and m.mute() == []
+    assert places(report) == {"S": "n1"} and report.present[0].info["state"]["last_seq"] == 9
+    assert m.leader(("S",)) == "n1" and m.peers(("S",)) == set(ALL) and m.unreported() == []
 
 
 def test_of_two_that_lead_the_later_one() -> None:
     """An isolated leader does not know that it was replaced."""
-    m = Merger()
+    m = ReportMerger()
     m.merge(everywhere("n1"))
     both = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", since=20)], n3=[stream("n3", "n2")])
     assert places(m.merge(both)) == {"S": "n2"}
     # Even when the newer leader does not reply.
     assert places(m.merge(answers(n1=[stream("n1", "n1")]))) == {}
-    assert m.mute() == [("S",)]
+    assert m.unreported() == [("S",)]
     # Once the newer leader reports that it stepped down, the other one is used.
     assert places(m.merge(answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n1")]))) == {"S": "n1"}
 
 
 def test_nobody_leads() -> None:
-    m = Merger()
-    assert m.merge(answers(n1=[stream("n1", "")], n2=[stream("n2", "")])) == Report([], [])
+    m = ReportMerger()
+    assert m.merge(answers(n1=[stream("n1", "")], n2=[stream("n2", "")])) == MergedReport([], [])
     m.merge(everywhere("n1"))
-    assert m.merge(everywhere("")) == Report([], [])
-    assert m.mute() == [("S",)]
+    assert m.merge(everywhere("")) == MergedReport([], [])
+    assert m.unreported() == [("S",)]
 
 
 def test_a_server_that_is_down_takes_nothing_with_it() -> None:
-    m = Merger()
+    m = ReportMerger()
     m.merge(answers(n1=[], n2=[stream("n2", "n2", peers=("n2",))], n3=[]))
     for _ in range(5):
         assert m.merge(answers(n1=[], n3=[])).gone == []
-    assert m.mute() == [("S",)]
+    assert m.unreported() == [("S",)]
     # The server has restarted, and does not know yet that it is in a cluster.
     bare = stream("n2", "n2", peers=("n2",))
     del bare["cluster"]
-    assert m.merge(answers(n1=[], n2=[bare], n3=[])) == Report([], [])
+    assert m.merge(answers(n1=[], n2=[bare], n3=[])) == MergedReport([], [])
     assert places(m.merge(answers(n2=[stream("n2", "n2", peers=("n2",))]))) == {"S": "n2"}
     assert m.merge(answers(n2=[])).gone == [("S",)]
 
 
 def test_a_server_that_has_just_started_does_not_lead_alone() -> None:
     """A starting server briefly claims to be the sole leader of a three-replica stream (measured)."""
-    m = Merger()
+    m = ReportMerger()
     m.merge(everywhere("n1"))
     early = stream("n3", "n3")
     early["cluster"] = {"name": "C1", "leader": "n3"}
     assert places(m.merge(answers(n1=[stream("n1")], n3=[early]))) == {"S": "n1"}
-    assert places(Merger().merge(answers(n3=[early]))) == {}
+    assert places(ReportMerger().merge(answers(n3=[early]))) == {}
     # A consumer inherits the stream's replica count, unless it is ephemeral.
     inherits = {"stream_name": "S", "name": "C", "created": T.format(2), "cluster": early["cluster"]}
     one = {**inherits, "config": {"durable_name": "C"}}
-    assert places(Merger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {}
+    assert places(ReportMerger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {}
     one = {**inherits, "config": {"name": "C"}}
-    assert places(Merger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {"S/C": "n3"}
+    assert places(ReportMerger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {"S/C": "n3"}
 
 
 def test_what_is_deleted_is_gone_although_one_does_not_know_it() -> None:
-    m = Merger()
+    m = ReportMerger()
     m.merge(everywhere("n1"), NOW)
     assert m.merge(everywhere("n2", since=20), NOW + 1).gone == []
     cut_off = answers(n1=[stream("n1", "n1")], n2=[], n3=[])
     assert m.merge(cut_off, NOW + 2).gone == []  # the replies may be from different moments
-    assert m.merge(cut_off, NOW + 2 + DOUBT).gone == [("S",)]
-    assert m.merge(cut_off, NOW + 4) == Report([], [])
+    assert m.merge(cut_off, NOW + 2 + DELETION_GRACE).gone == [("S",)]
+    assert m.merge(cut_off, NOW + 4) == MergedReport([], [])
     again = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", since=30, made=25)], n3=[])
     report = m.merge(again, NOW + 5)
-    assert places(report) == {"S": "n2"} and report.there[0].made == T.format(25)
+    assert places(report) == {"S": "n2"} and report.present[0].created == T.format(25)
 
 
 def test_all_that_had_it_have_it_no_more() -> None:
-    m = Merger()
+    m = ReportMerger()
     m.merge(answers(n1=[stream("n1")], n2=[], n3=[]))
     assert m.merge(answers(n1=[], n2=[], n3=[])).gone == [("S",)]
 
 
 def test_a_new_one_of_the_same_name() -> None:
-    m = Merger()
+    m = ReportMerger()
     m.merge(everywhere("n1"))
     mixed = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", made=30, since=30)])
-    assert [(told.place, told.made) for told in m.merge(mixed).there] == [("n2", T.format(30))]
-    assert m.merge(answers(n1=[stream("n1", "n1")])) == Report([], [])
+    assert [(told.leader, told.created) for told in m.merge(mixed).present] == [("n2", T.format(30))]
+    assert m.merge(answers(n1=[stream("n1", "n1")])) == MergedReport([], [])
 
 
 def test_replicas_come_and_go() -> None:
-    m = Merger()
+    m = ReportMerger()
     one = stream("n1", "n1", peers=("n1",))
     assert m.merge(answers(n1=[one], n2=[], n3=[])).gone == []
     m.merge(everywhere("n1"))  # three replicas
@@ -148,12 +148,12 @@ def test_replicas_come_and_go() -> None:
 
 def test_one_replica_becomes_three() -> None:
     for leader in ("n1", "n2"):
-        m = Merger()
+        m = ReportMerger()
         alone = answers(n1=[stream("n1", peers=("n1",))], n2=[], n3=[])
         assert places(m.merge(alone, NOW - 30)) == {"S": "n1"}
         assert places(m.merge(everywhere(leader, since=40), NOW)) == {"S": leader}, "in its own words"
         # Even when the original server no longer replies.
-        m = Merger()
+        m = ReportMerger()
         m.merge(alone, NOW - 30)
         assert places(m.merge(answers(n2=[stream("n2", "n2", since=40)]), NOW)) == {"S": "n2"}
 
@@ -162,7 +162,7 @@ def test_consumers_have_leaders_of_their_own() -> None:
     def c(at: str, leader: str, **options: Any) -> dict[str, Any]:
         return stream(at, leader, name="C", **options)
 
-    m = Merger()
+    m = ReportMerger()
     only = c("n2", "n2", peers=("n2",)) | {"name": "E"}
     said = answers(
         n1=[stream("n1", consumers=[c("n1", "n3")])],
@@ -171,18 +171,18 @@ def test_consumers_have_leaders_of_their_own() -> None:
     )
     report = m.merge(said)
     assert places(report) == {"S": "n1", "S/C": "n3", "S/E": "n2"}
-    assert {told.key: told.stream["cluster"]["leader"] for told in report.there}[("S", "E")] == "n1"
+    assert {told.key: told.stream["cluster"]["leader"] for told in report.present}[("S", "E")] == "n1"
     # A stream's consumers are deleted with it, even one whose server does not reply.
     assert m.merge(answers(n1=[], n3=[]), NOW).gone == []
-    assert set(m.merge(answers(n1=[], n3=[]), NOW + DOUBT).gone) == {("S",), ("S", "C"), ("S", "E")}
+    assert set(m.merge(answers(n1=[], n3=[]), NOW + DELETION_GRACE).gone) == {("S",), ("S", "C"), ("S", "E")}
 
 
 def test_a_server_alone_needs_no_leader() -> None:
-    m = Merger()
+    m = ReportMerger()
     said = {"name": "S", "created": T.format(1), "state": {}}
-    assert places(m.merge({"n1": Answer([said])})) == {"S": "n1"}
+    assert places(m.merge({"n1": JszReply([said])})) == {"S": "n1"}
     assert m.merge({}).gone == []
-    assert m.merge({"n1": Answer([])}).gone == [("S",)]
+    assert m.merge({"n1": JszReply([])}).gone == [("S",)]
 
 
 class _Client:
@@ -207,7 +207,7 @@ def test_what_several_hear_is_told_once() -> None:
         async def heard(msg: Any) -> None:
             told.append(msg.data)
 
-        ear, clients = Ear("x", heard), [_Client() for _ in range(3)]
+        ear, clients = SubjectListener("x", heard), [_Client() for _ in range(3)]
         for name, client in zip(ALL, clients, strict=True):
             await ear.open(name, client)  # type: ignore[arg-type]
         one, two, three = clients
@@ -228,17 +228,17 @@ def test_what_several_hear_is_told_once() -> None:
 
 
 def test_streams_of_two_domains_may_have_one_name() -> None:
-    d = Domains({"hub": "hub", "edge1": "edge1"}.__getitem__)
+    d = DomainMerger({"hub": "hub", "edge1": "edge1"}.__getitem__)
     one = {"name": "S", "created": T.format(1), "state": {}}
     two = {"name": "S", "created": T.format(2), "consumer_detail": [{"name": "C", "created": T.format(3)}]}
-    report = d.merge({"hub": Answer([one]), "edge1": Answer([two])})
+    report = d.merge({"hub": JszReply([one]), "edge1": JszReply([two])})
     assert places(report) == {"S": "hub", "S@edge1": "edge1", "S@edge1/C": "edge1"}
-    assert d.told_as("edge1", "S") == "S@edge1" and d.told_as("hub", "S") == "S"
-    assert d.leader(("S@edge1", "C")) == "edge1" and d.mute() == []
-    assert d.merge({"hub": Answer([])}).gone == [("S",)] and d.mute() == []
-    assert places(d.merge({"hub": Answer([]), "edge1": Answer([two])})) == {
+    assert d.reported_name("edge1", "S") == "S@edge1" and d.reported_name("hub", "S") == "S"
+    assert d.leader(("S@edge1", "C")) == "edge1" and d.unreported() == []
+    assert d.merge({"hub": JszReply([])}).gone == [("S",)] and d.unreported() == []
+    assert places(d.merge({"hub": JszReply([]), "edge1": JszReply([two])})) == {
         "S@edge1": "edge1",
         "S@edge1/C": "edge1",
     }
-    assert set(d.merge({"edge1": Answer([])}).gone) == {("S@edge1",), ("S@edge1", "C")}
-    assert places(d.merge({"edge1": Answer([two])})) == {"S": "edge1", "S/C": "edge1"}
+    assert set(d.merge({"edge1": JszReply([])}).gone) == {("S@edge1",), ("S@edge1", "C")}
+    assert places(d.merge({"edge1": JszReply([two])})) == {"S": "edge1", "S/C": "edge1"}

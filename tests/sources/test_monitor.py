@@ -169,7 +169,7 @@ def test_a_server_that_is_down_or_frozen_is_survived(capfd: pytest.CaptureFixtur
             await server.freeze()
             await w.monitor.poll()  # an earlier poll may still be waiting for replies
             with pytest.MonkeyPatch.context() as patch:
-                patch.setattr("natslab.sources.monitor.PATIENCE", 600)
+                patch.setattr("natslab.sources.monitor.TIMEOUT", 600)
                 assert not await w.monitor.poll()
             assert w.all(Conn, source="monitor", state="closed") == []  # its state is unknown
             await server.thaw()
@@ -200,7 +200,7 @@ async def _quiet(_: Exception) -> None:
 
 
 def test_an_open_view_makes_it_quicker(monkeypatch) -> None:
-    monkeypatch.setattr("natslab.sources.monitor.SLOW", 3600)
+    monkeypatch.setattr("natslab.sources.monitor.IDLE_INTERVAL", 3600)
 
     async def go() -> None:
         async with watching() as w:

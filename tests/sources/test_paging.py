@@ -34,7 +34,7 @@ def survey(tmp_path_factory):
         deployment.start("edge", deployment.leaf("hub") + "max_payload: 8192", jetstream="domain: edge")
         run(fill(deployment))
         attached = deployment.attach("app", "admin", on="hub")
-        until(lambda: attached.look() and len(attached.survey.round.varz) == 2)
+        until(lambda: attached.look() and len(attached.survey.latest.varz) == 2)
         yield attached.survey
         assert "Maximum Message Payload Exceeded" not in deployment.log("hub")
 
@@ -43,7 +43,7 @@ def request(survey, report, body):
     """Return the data of each reply, and the pager's notes about what it omitted."""
 
     async def page():
-        pager = await survey.system.pager(report, survey.round.varz)
+        pager = await survey.system.pager(report, survey.latest.varz)
         return [reply["data"] for reply in await pager.request(report, body)], pager.omitted
 
     return run(page())

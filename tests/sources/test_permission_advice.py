@@ -7,7 +7,7 @@ from natslab.errors import LabError
 from natslab.loop import run
 from natslab.sources.permissions import least
 from natslab.sources.permissions.users import User
-from natslab.sources.permissions.violations import changed, explain_logged
+from natslab.sources.permissions.violations import explain_logged, fix_permissions
 from natslab.tape.permissions import Permissions, Right, Rules
 from tests.kit.wording import mentions, stable
 
@@ -38,13 +38,13 @@ def test_the_advice_for_a_violation(operation, subject, permissions, kind, snaps
     assert (advice.kind if advice.kind in ("inbox", "answer") else "") == kind
     assert [advice.rule, advice.change, advice.avoid, advice.line] == snapshot
     if permissions and kind != "answer":
-        assert changed(permissions, advice).allows(advice.wanted)
+        assert fix_permissions(permissions, advice).allows(advice.wanted)
 
 
 @pytest.mark.parametrize(("before", "after"), [(0, 1), (3, 3)])
 def test_allowing_replies_keeps_what_was_allowed(before, after):
     permissions = Permissions(Rules(deny=("_INBOX.>",)), responses=before)
-    widened = changed(permissions, violation("Publish", INBOX, Permissions(NEWS)))
+    widened = fix_permissions(permissions, violation("Publish", INBOX, Permissions(NEWS)))
     assert widened.responses == after
     assert before or widened.allows(Right("publish", "orders"))
 
@@ -54,7 +54,7 @@ def test_least_privilege_notes_what_its_command_cannot_express(snapshot):
     usage.record_subscription("prices", "", "_INBOX")
     usage.record_subscription(INBOX, "", "_INBOX")
     usage.max_responses, usage.complete = 2, False
-    needs = run(least.needs("pricer", usage))
+    needs = run(least.derive_needs("pricer", usage))
     assert needs.permissions.responses == 2 and mentions(needs.notes[0], "_INBOX_pricer")
     assert needs.notes == snapshot
 
@@ -65,6 +65,6 @@ def test_too_many_permissions_are_not_tried(snapshot):
         for second in "abcdefghij":
             usage.record_publish(first + second)
     with pytest.raises(LabError) as caught:
-        run(least.needs("chatty", usage))
+        run(least.derive_needs("chatty", usage))
     assert mentions(caught.value, "chatty", 110)
     assert stable(caught.value) == snapshot

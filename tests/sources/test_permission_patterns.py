@@ -1,14 +1,14 @@
 """Random tokens in subjects become wildcards in suggested permissions."""
 
-from natslab.sources.permissions.patterns import inbox_of, lasting
+from natslab.sources.permissions.patterns import generalize, inbox_pattern
 
 FEW_CAPITALS = "b4sehnwTtxdkwiabohVrlp"  # about one NUID in 7,000 has this few capitals and digits
 
 
 def test_inbox_id_that_looks_like_a_word_becomes_a_wildcard():
-    assert inbox_of(f"_INBOX.{FEW_CAPITALS}.*") == "_INBOX.>"
-    assert lasting(f"_INBOX_joe.{FEW_CAPITALS}.{FEW_CAPITALS}1a2b") == "_INBOX_joe.*.*"
+    assert inbox_pattern(f"_INBOX.{FEW_CAPITALS}.*") == "_INBOX.>"
+    assert generalize(f"_INBOX_joe.{FEW_CAPITALS}.{FEW_CAPITALS}1a2b") == "_INBOX_joe.*.*"
 
 
 def test_long_word_outside_an_inbox_is_kept():
-    assert lasting("orders.customerAddressChanged") == "orders.customerAddressChanged"
+    assert generalize("orders.customerAddressChanged") == "orders.customerAddressChanged"

@@ -13,8 +13,8 @@ from natslab.clients.client import Client
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.config import syntax
-from natslab.sources.permissions.trial import trials
-from natslab.sources.permissions.violations import refused
+from natslab.sources.permissions.trial import open_trials
+from natslab.sources.permissions.violations import parse_violation
 from natslab.tape.permissions import OPERATIONS, Operation, Permissions, Right, Rules
 from tests.kit.wording import mentions, stable
 
@@ -44,13 +44,13 @@ def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> 
     cases += changed
 
     async def compare() -> None:
-        async with trials([may for may, _ in cases]) as made:
+        async with open_trials([may for may, _ in cases]) as made:
             for (may, rights), trial in zip(cases, made, strict=True):
                 assert Permissions.read(syntax.parse(may.config())["permissions"]) == may
                 for one in rights:
-                    said = await trial.refusal(one)
+                    said = await trial.first_refusal(one)
                     assert may.allows(one) == (not said) == (not may.rule(one)), (may, one)
-                    assert not said or refused(said) == one
+                    assert not said or parse_violation(said) == one
 
     run(compare())
 

@@ -98,7 +98,7 @@ def _group(group: str, kind: str, stream: str, peers: list[str], by: str) -> dic
 async def killed(lab: Raftlab, group: str) -> None:
     """Kill the leader, check the election that follows, and restart the old leader as a follower."""
     old = lab.leader(group)
-    head, term = lab.tape.head, lab.raft.talk.groups[group].term
+    head, term = lab.tape.head, lab.raft.tracker.groups[group].term
     await lab.fleet.servers[old].kill()
     when = lab.tape.now()
     await lab.until(lambda: lab.leader(group) not in (old, ""))
@@ -160,7 +160,7 @@ def test_a_step_down(wires: bool) -> None:
 
 
 def test_servers_of_another_version_are_only_asked(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(raft, "known", lambda version: False)
+    monkeypatch.setattr(raft, "is_supported", lambda version: False)
 
     async def go() -> None:
         async with rafting() as lab:
@@ -238,7 +238,7 @@ def test_reports_are_told_when_they_change() -> None:
             await lab.until(lambda: lab.all(Snap, head, what="group"))
             (gone,) = lab.all(Snap, head, what="group")
             assert gone.data == {"group": group, "gone": True}
-            assert group not in lab.raft.talk.groups
+            assert group not in lab.raft.tracker.groups
 
     run(go())
 
@@ -306,7 +306,7 @@ def test_at_speed_every_message_is_counted() -> None:
             await others.flush()
             await others.flush()
             # An answer is unknown if its request crossed before the source began to listen.
-            head, unknown = lab.tape.head, lab.raft.talk.unknown
+            head, unknown = lab.tape.head, lab.raft.tracker.unknown
             js = await lab.js()
             for _ in range(3):
                 await asyncio.gather(*(js.publish("S.x", b"." * 100) for _ in range(500)))
@@ -324,8 +324,8 @@ def test_at_speed_every_message_is_counted() -> None:
 
             # A publish needs only one follower, so the other may still be behind.
             await lab.until(lambda: counts() == [len(heard)] * 4)
-            assert sum(e.count for e in lab.all(Raft)) == lab.raft.talk.told
-            assert lab.raft.talk.unknown == unknown
+            assert sum(e.count for e in lab.all(Raft)) == lab.raft.tracker.emitted
+            assert lab.raft.tracker.unknown == unknown
             await agree(lab, group)
 
     run(go())
@@ -405,13 +405,13 @@ def test_who_looks_may_not_speak() -> None:
             group = await lab.stream()
             await lab.rest()
             system = await lab.fleet.system_client("n1")
-            head, before = lab.tape.head, lab.raft.talk.groups[group].term
+            head, before = lab.tape.head, lab.raft.tracker.groups[group].term
             for _ in range(3):
                 await system.publish(f"$NRG.V.{group}", b"\xff" * 24 + b"fjFyEjc1", reply="$NRG.R.x")
             await system.flush()
             await asyncio.sleep(0.3)
             assert lab.all(Raft, head, group=group, what="vote") == []
-            assert lab.raft.talk.groups[group].term == before
+            assert lab.raft.tracker.groups[group].term == before
 
     run(go())
 
@@ -492,7 +492,7 @@ def test_two_clusters_have_one_meta_group() -> None:
                     assert 4 <= len(lab.all(Raft, head, group="_meta_", a=a, b=b)) <= 6
             answered(lab.all(Raft))
             assert all(e.rpc for e in lab.all(Raft, head, what="appended"))
-            assert lab.raft.talk.unknown == 0
+            assert lab.raft.tracker.unknown == 0
 
     run(go())
 

@@ -8,18 +8,18 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.sources.raft.codec import (
-    MOST,
+    MAX_OPS,
     Append,
-    Appended,
+    AppendResponse,
     Proposal,
-    Vote,
-    Voted,
+    VoteRequest,
+    VoteResponse,
     decode,
-    known,
+    is_supported,
     peer_id,
-    plain,
+    strip_gateway_prefix,
 )
-from natslab.sources.raft.raftz import seconds
+from natslab.sources.raft.raftz import parse_seconds
 from tests.kit.seeded import seeded
 
 N1, N2, N3 = "fjFyEjc1", "44jzkV9D", "BXScrY9i"
@@ -41,16 +41,21 @@ def test_the_ids_follow_from_the_names() -> None:
 
 
 def test_versions() -> None:
-    assert known("2.15.1") and known("2.15.0-RC.1") and known("2.15")
-    assert not known("2.14.3") and not known("2.150.1") and not known("3.15.0") and not known("")
+    assert is_supported("2.15.1") and is_supported("2.15.0-RC.1") and is_supported("2.15")
+    assert (
+        not is_supported("2.14.3")
+        and not is_supported("2.150.1")
+        and not is_supported("3.15.0")
+        and not is_supported("")
+    )
 
 
 def test_votes() -> None:
     asked = struct.pack("<QQQ8s", 3, 2, 11, N1.encode())
-    assert decode(f"$NRG.V.{GROUP}", asked) == Vote(3, 2, 11, N1)
+    assert decode(f"$NRG.V.{GROUP}", asked) == VoteRequest(3, 2, 11, N1)
     for bits, granted, empty in ((0, False, False), (1, True, False), (2, False, True), (3, True, True)):
         answer = struct.pack("<Q8sB", 3, N2.encode(), bits)
-        assert decode("$NRG.R.x", answer) == Voted(3, N2, granted, empty)
+        assert decode("$NRG.R.x", answer) == VoteResponse(3, N2, granted, empty)
 
 
 def test_appends() -> None:
@@ -65,14 +70,16 @@ def test_appends() -> None:
     assert decode(AE, append(rest=b"")) == heartbeat  # without the trailing varint
     assert decode(AE, append(rest=b"\x80\x01")) == heartbeat
     many = decode(AE, append(*[entry(0, b"\x08")] * 300))
-    assert isinstance(many, Append) and (many.entries, many.ops) == (300, ("ack",) * MOST)
+    assert isinstance(many, Append) and (many.entries, many.ops) == (300, ("ack",) * MAX_OPS)
     new = decode(AE, append(entry(0, b"\xc8"), entry(9, b""), entry(0, b"")))
     assert isinstance(new, Append) and new.ops == ("op 200", "type 9", "empty")
 
 
 def test_answers_to_appends() -> None:
     for ok in (True, False):
-        assert decode("$NRG.R.x", struct.pack("<QQ8sB", 7, 42, N2.encode(), ok)) == Appended(7, 42, N2, ok)
+        assert decode("$NRG.R.x", struct.pack("<QQ8sB", 7, 42, N2.encode(), ok)) == AppendResponse(
+            7, 42, N2, ok
+        )
 
 
 def test_proposals() -> None:
@@ -85,10 +92,10 @@ HEARD: list[tuple[str, str, Any]] = [
     (
         f"$NRG.V.{GROUP}",
         "020000000000000001000000000000000a0000000000000034346a7a6b563944",
-        Vote(2, 1, 10, N2),
+        VoteRequest(2, 1, 10, N2),
     ),
-    ("$NRG.R.khcw0fB8", "010000000000000034346a7a6b56394403", Voted(1, N2, True, True)),
-    ("$NRG.R.khcw0fB8", "0100000000000000666a4679456a633101", Voted(1, N1, True, False)),
+    ("$NRG.R.khcw0fB8", "010000000000000034346a7a6b56394403", VoteResponse(1, N2, True, True)),
+    ("$NRG.R.khcw0fB8", "0100000000000000666a4679456a633101", VoteResponse(1, N1, True, False)),
     (
         AE,
         "425853637259396901000000000000000000000000000000000000000000000000000000000000000100230000000203000000"
@@ -126,7 +133,7 @@ HEARD: list[tuple[str, str, Any]] = [
         "03000000666a4679456a6331425853637259396934346a7a6b563944000000",
         Append(N2, 2, 9, 1, 10, 1, ("peers",), (N1, N3, N2)),
     ),
-    ("$NRG.R.ZxoQJdAY", "01000000000000000700000000000000425853637259396901", Appended(1, 7, N3, True)),
+    ("$NRG.R.ZxoQJdAY", "01000000000000000700000000000000425853637259396901", AppendResponse(1, 7, N3, True)),
 ]
 
 
@@ -136,7 +143,7 @@ def test_what_a_server_sent(subject: str, data: str, says: object) -> None:
     assert decode(subject, raw) == says
     assert decode(subject, memoryview(bytearray(raw))) == says
     assert decode("_GR_.hBNVuO.3PNM5X." + subject, raw) is None
-    assert decode(plain("_GR_.hBNVuO.3PNM5X." + subject), raw) == says
+    assert decode(strip_gateway_prefix("_GR_.hBNVuO.3PNM5X." + subject), raw) == says
 
 
 def test_a_piece_is_nothing() -> None:
@@ -195,13 +202,13 @@ def test_any_append(term: int, index: int, entries: list[tuple[int, bytes]], lie
     if count == len(entries):
         assert isinstance(says, Append)
         assert (says.term, says.prev_index, says.entries) == (term, index, len(entries))
-        assert len(says.ops) == min(MOST, len(entries))
+        assert len(says.ops) == min(MAX_OPS, len(entries))
 
 
 def test_a_subject_of_a_gateway() -> None:
-    assert plain("$NRG.R.x") == "$NRG.R.x"
-    assert plain("_GR_.a.b.$NRG.R.x") == "$NRG.R.x"
-    assert plain("_GR_.a") == "_GR_.a"
+    assert strip_gateway_prefix("$NRG.R.x") == "$NRG.R.x"
+    assert strip_gateway_prefix("_GR_.a.b.$NRG.R.x") == "$NRG.R.x"
+    assert strip_gateway_prefix("_GR_.a") == "_GR_.a"
 
 
 def test_what_follows_the_entries_of_an_append_is_one_number_or_nothing():
@@ -219,4 +226,4 @@ def test_an_append_needs_a_leader_but_no_readable_list_of_peers():
     ("text", "expected"), [("1m2.5s", 62.5), ("641.6ms", 0.642), ("soon", None), (None, None)]
 )
 def test_durations_in_a_servers_report(text, expected):
-    assert seconds(text) == expected
+    assert parse_seconds(text) == expected

@@ -6,7 +6,7 @@ from typing import Any
 
 from natslab.sources.raft import conversation
 from natslab.sources.raft.codec import peer_id
-from natslab.sources.raft.conversation import Talk
+from natslab.sources.raft.conversation import RaftTracker
 from natslab.tape.event import Leader, Quorum, Raft
 
 IDS = {peer_id(f"n{i}"): f"n{i}" for i in range(1, 6)}
@@ -18,13 +18,13 @@ class Wire:
 
     def __init__(self, patience: float = 0.0) -> None:
         self.events: list[Any] = []
-        self.talk = Talk(self.events.append, lambda id: IDS.get(id, id), patience)
+        self.talk = RaftTracker(self.events.append, lambda id: IDS.get(id, id), patience)
         self.t = 0.0
         self.lost = ""
         self.sure = True
 
     def send(self, src: str, dst: str, subject: str, reply: str, data: bytes) -> None:
-        self.talk.hear(src, dst, subject, reply, data, self.t, lost=self.lost, sure=self.sure)
+        self.talk.receive(src, dst, subject, reply, data, self.t, lost=self.lost, routed=self.sure)
 
     def vote(self, a: str, b: str, term: int, last: int = 0, group: str = G) -> None:
         data = struct.pack("<QQQ8s", term, term - 1, last, peer_id(a).encode())
@@ -112,7 +112,7 @@ def test_an_election_and_a_message() -> None:
     assert (raft[-1].index, raft[-1].ok) == (2, True)
     group = w.talk.groups[G]
     assert (group.leader, group.term, group.commit, group.peers) == ("n1", 1, 1, {"n1", "n2", "n3"})
-    assert w.talk.told == 10 and w.talk.unknown == 0
+    assert w.talk.emitted == 10 and w.talk.unknown == 0
 
 
 def test_a_new_leader_once() -> None:
@@ -269,7 +269,7 @@ def test_any_order_of_arrival_is_told_in_order() -> None:
                     getattr(w, kind)(a, dst, *more)
         w.talk.flush(1.0)
         raft = [e for e in w.events if isinstance(e, Raft)]
-        assert len(raft) == 64 == w.talk.told
+        assert len(raft) == 64 == w.talk.emitted
         for i, e in enumerate(raft):
             if e.what in ("voted", "appended"):
                 assert any((e.rpc, e.b, e.a) == (r.rpc, r.a, r.b) for r in raft[:i]), (seed, i)
@@ -300,7 +300,7 @@ def test_at_speed_it_is_merged_and_exact() -> None:
             assert e.index <= told
         else:
             assert told == 1_001
-    assert w.talk.told == 4_001
+    assert w.talk.emitted == 4_001
 
 
 def test_what_carries_entries_is_not_merged_into_what_carries_none() -> None:
@@ -334,7 +334,7 @@ def test_a_slow_pace_is_told_singly_again() -> None:
 
 def test_heartbeats_of_many_groups_are_merged() -> None:
     w = Wire()
-    groups = [f"S-R3F-{i:08}" for i in range(conversation.MANY + 5)]
+    groups = [f"S-R3F-{i:08}" for i in range(conversation.MANY_GROUPS + 5)]
     for second in range(20):
         w.t = float(second)
         for group in (*groups, "_meta_"):
@@ -356,13 +356,13 @@ def test_heartbeats_of_many_groups_are_merged() -> None:
 
 def test_reports_say_who_leads() -> None:
     w = Wire()
-    w.talk.claimed(G, "n1", 3, 1.0)
-    w.talk.claimed(G, "n1", 3, 2.0)
-    w.talk.claimed(G, "n2", 4, 3.0)
-    w.talk.claimed(G, "n1", 3, 4.0)  # isolated, and still claims to lead
-    w.talk.leaderless(G, 4, 10.0)
-    w.talk.leaderless(G, 5, 11.0)
-    w.talk.claimed(G, "n2", 6, 12.0)
+    w.talk.report_leader(G, "n1", 3, 1.0)
+    w.talk.report_leader(G, "n1", 3, 2.0)
+    w.talk.report_leader(G, "n2", 4, 3.0)
+    w.talk.report_leader(G, "n1", 3, 4.0)  # isolated, and still claims to lead
+    w.talk.report_leaderless(G, 4, 10.0)
+    w.talk.report_leaderless(G, 5, 11.0)
+    w.talk.report_leader(G, "n2", 6, 12.0)
     assert w.said() == ["leader n1 3", "leader n2 4", "leader - 4", "leader n2 6"]
     assert all(e.how == "inferred" for e in w.events)
 
@@ -371,14 +371,14 @@ def test_a_quorum_that_is_lost() -> None:
     w = Wire()
     w.talk.group(G).peers = frozenset(("n1", "n2", "n3"))
     w.append("n1", "n2", 3, 5, commit=5)
-    w.talk.quorum(G, True, 12.0, "observed", "n1")
-    w.talk.quorum(G, True, 13.0, "observed", "n1")
+    w.talk.report_quorum(G, True, 12.0, "observed", "n1")
+    w.talk.report_quorum(G, True, 13.0, "observed", "n1")
     w.t = 14.0
     w.append("n1", "n2", 3, 5, commit=5)
     assert w.said()[2:] == ["quorum lost", "append n1>n2"]
     w.append("n1", "n2", 3, 6, commit=6)
     assert w.said()[4:] == ["append n1>n2", "quorum"]
-    w.talk.quorum(G, True, 30.0, "observed", "n1")
+    w.talk.report_quorum(G, True, 30.0, "observed", "n1")
     w.t = 31.0
     w.append("n1", "n2", 3, 6, commit=6)
     w.appended("n2", "n1", 3, 6)
@@ -386,7 +386,7 @@ def test_a_quorum_that_is_lost() -> None:
     # An isolated leader reports a lost quorum, while the others follow a new leader.
     w.append("n2", "n3", 4, 6, commit=6)
     w.appended("n3", "n2", 4, 6)
-    w.talk.quorum(G, True, 32.0, "observed", "n1")
+    w.talk.report_quorum(G, True, 32.0, "observed", "n1")
     assert w.said()[-1] == "appended n3>n2"
 
 
@@ -394,21 +394,21 @@ def test_a_group_that_goes() -> None:
     w = Wire()
     w.append("n1", "n2", 3, 5)
     w.talk.forget(G)
-    assert not w.talk.groups and not w.talk._ways
+    assert not w.talk.groups and not w.talk._channels
 
 
 def test_who_was_parted_is_answered_no_more() -> None:
     w = Wire()
     w.append("n1", "n2", 1, 5)
     w.append("n1", "n3", 1, 5)
-    w.talk.parted("n2", "n1")
+    w.talk.drop_requests("n2", "n1")
     w.append("n1", "n2", 1, 9, n=1)
     w.appended("n2", "n1", 1, 5, ok=False)
     w.appended("n3", "n1", 1, 5)
     asked = {e.rpc: e for e in w.events if isinstance(e, Raft) and e.what == "append"}
     no, yes = w.events[-2:]
     assert asked[no.rpc].index == 9 and asked[yes.rpc].b == "n3"
-    w.talk.parted("n1")
+    w.talk.drop_requests("n1")
     w.appended("n3", "n1", 1, 5)
     assert w.events[-1].rpc == ""
 
@@ -425,7 +425,7 @@ def test_foreign_bytes_are_counted() -> None:
 
 def test_a_proposal_is_told_only_on_its_way_to_the_leader():
     wire = Wire()
-    wire.talk.claimed(G, "n1", 2, 0.0)
+    wire.talk.report_leader(G, "n1", 2, 0.0)
     for receiver in ("n1", "n3"):
         wire.send("n2", receiver, f"$NRG.RP.{G}", "", peer_id("n3").encode())
     wire.send("n2", "n1", f"$NRG.AE.{G}", "", b"not an append")
@@ -435,15 +435,15 @@ def test_a_proposal_is_told_only_on_its_way_to_the_leader():
 
 def test_a_leader_of_an_earlier_term_is_believed_once_the_later_term_is_silent():
     wire = Wire()
-    wire.talk.claimed(G, "n1", 5, 0.0)
-    wire.talk.claimed(G, "n2", 1, 1.0)
+    wire.talk.report_leader(G, "n1", 5, 0.0)
+    wire.talk.report_leader(G, "n2", 1, 1.0)
     assert wire.said() == ["leader n1 5"]
-    wire.talk.claimed(G, "n2", 1, 1000.0)
+    wire.talk.report_leader(G, "n2", 1, 1000.0)
     assert wire.said() == ["leader n1 5", "leader n2 1"]
 
 
 def test_an_append_of_an_earlier_term_commits_nothing():
     wire = Wire()
-    wire.talk.claimed(G, "n1", 5, 0.0)
+    wire.talk.report_leader(G, "n1", 5, 0.0)
     wire.append("n2", "n3", 4, 9, commit=9)
     assert (wire.talk.groups[G].leader, wire.talk.groups[G].commit) == ("n1", 0)

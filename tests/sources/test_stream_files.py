@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.sources.stream_files import CHUNK, ERASED, MESSAGE, TOMB, Blocks, opened
+from natslab.sources.stream_files import CHUNK, ERASED, MESSAGE, TOMB, BlockReader, decode_message
 
 
 def record(seq: int, kind: int = MESSAGE, payload: bytes = b"x") -> bytes:
@@ -19,15 +19,15 @@ def record(seq: int, kind: int = MESSAGE, payload: bytes = b"x") -> bytes:
     return head + subject + body + bytes(8)
 
 
-def stream(folder: Path, *blocks: bytes) -> Blocks:
+def stream(folder: Path, *blocks: bytes) -> BlockReader:
     msgs = folder / "msgs"
     msgs.mkdir(exist_ok=True)
     for number, block in enumerate(blocks, 1):
         (msgs / f"{number}.blk").write_bytes(block)
-    return Blocks(folder)
+    return BlockReader(folder)
 
 
-def kinds(blocks: Blocks) -> list[tuple[int, int]]:
+def kinds(blocks: BlockReader) -> list[tuple[int, int]]:
     return [(raw.seq, raw.kind) for raw in blocks.read()]
 
 
@@ -36,31 +36,31 @@ def test_on_where_the_others_were_read_up_to(tmp_path: Path) -> None:
     two = b"".join(record(seq) for seq in (4, 5, 6))
     three = record(2, TOMB) + record(7) + record(8)
     blocks = stream(tmp_path, one, two, three)
-    blocks.after(5)
+    blocks.seek(5)
     # Block 3 begins with a tombstone, which does not reveal the block's first sequence.
-    assert kinds(blocks) == [(4, 0), (5, 0), (6, 0), (2, TOMB), (7, 0), (8, 0)] and blocks.again
-    assert kinds(blocks) == [] and not blocks.again
+    assert kinds(blocks) == [(4, 0), (5, 0), (6, 0), (2, TOMB), (7, 0), (8, 0)] and blocks.repeated
+    assert kinds(blocks) == [] and not blocks.repeated
     with open(tmp_path / "msgs" / "3.blk", "ab") as file:
         file.write(record(9))
-    assert kinds(blocks) == [(9, 0)] and not blocks.again
+    assert kinds(blocks) == [(9, 0)] and not blocks.repeated
 
 
 def test_from_the_beginning_where_nothing_was_read(tmp_path: Path) -> None:
     blocks = stream(tmp_path, record(1) + record(2))
-    blocks.after(0)
+    blocks.seek(0)
     assert kinds(blocks) == [(1, 0), (2, 0)]
 
 
 def test_what_was_erased_shows_where_a_block_begins(tmp_path: Path) -> None:
     blocks = stream(tmp_path, record(1), record(2, ERASED) + record(3), record(4))
-    blocks.after(3)
+    blocks.seek(3)
     assert kinds(blocks) == [(2, ERASED), (3, 0), (4, 0)]
 
 
 def test_nothing_is_there_yet(tmp_path: Path) -> None:
     blocks = stream(tmp_path)
-    blocks.after(7)
-    assert kinds(blocks) == [] and not blocks.news()
+    blocks.seek(7)
+    assert kinds(blocks) == [] and not blocks.has_unread()
     stream(tmp_path, b"", record(8))
     assert kinds(blocks) == [(8, 0)]
 
@@ -70,20 +70,20 @@ def test_a_record_that_is_half_written_is_read_later(tmp_path):
     assert kinds(blocks) == [(1, 0)]
     with open(tmp_path / "msgs" / "1.blk", "ab") as file:
         file.write(b"\0")
-    assert blocks.news() and kinds(blocks) == [(2, 0)]
+    assert blocks.has_unread() and kinds(blocks) == [(2, 0)]
 
 
 def test_large_records_are_read_whole_and_in_steps(tmp_path):
     blocks = stream(tmp_path, record(1, payload=bytes(2 * CHUNK)) + record(2))
-    assert [(raw.seq, raw.size) for raw in blocks.read(100)] == [(1, 2 * CHUNK)] and blocks.more
-    assert kinds(blocks) == [(2, 0)] and not blocks.more
+    assert [(raw.seq, raw.size) for raw in blocks.read(100)] == [(1, 2 * CHUNK)] and blocks.has_more
+    assert kinds(blocks) == [(2, 0)] and not blocks.has_more
 
 
 def test_a_block_that_was_rewritten_is_read_again(tmp_path):
     blocks = stream(tmp_path, record(1) + record(2))
     kinds(blocks)
     stream(tmp_path, record(2))
-    assert kinds(blocks) == [(2, 0)] and blocks.again
+    assert kinds(blocks) == [(2, 0)] and blocks.repeated
 
 
 def test_a_compressed_block_is_skipped(tmp_path):
@@ -91,7 +91,7 @@ def test_a_compressed_block_is_skipped(tmp_path):
 
 
 def test_removed_blocks_are_remembered_by_their_sequences(tmp_path, monkeypatch):
-    monkeypatch.setattr("natslab.sources.stream_files.SPANS", 2)
+    monkeypatch.setattr("natslab.sources.stream_files.MAX_SPANS", 2)
     blocks = stream(tmp_path, record(1), record(2) + record(3), record(4))
     kinds(blocks)
     for number in (1, 2):
@@ -106,7 +106,7 @@ def with_headers(block, claimed=None):
 
 def test_only_the_headers_that_a_stream_heeds_are_kept(tmp_path):
     (raw,) = stream(tmp_path, with_headers(b"NATS/1.0\r\nNats-TTL: 5s\r\nSecret: x\r\n\r\n")).read()
-    assert opened(raw) == ("s", b"hi", [("Nats-TTL", "5s")])
+    assert decode_message(raw) == ("s", b"hi", [("Nats-TTL", "5s")])
 
 
 @pytest.mark.parametrize("block", [bytes(100), with_headers(b"", claimed=99)], ids=["length", "headers"])

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from natslab.sources import stream_ledger
-from natslab.sources.stream_ledger import Gone, Known, Purge, StreamLedger
+from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger
 
 NS = 1_000_000_000
 HOUR = 3600.0
@@ -20,9 +20,9 @@ def _requests_stay_recent(monkeypatch):
 
 def ledger(subjects="aaa", *, blind=False, age=10.0, **config):
     """A stream with one message of 10 bytes for each letter in `subjects`, stored `age` seconds ago."""
-    book = StreamLedger({"discard": "old", **config}, blind=blind)
+    book = StreamLedger({"discard": "old", **config}, counters_only=blind)
     for seq, subject in enumerate(subjects, 1):
-        book.stored(seq, Known(subject, time.time() - age, 10))
+        book.add_message(seq, MessageInfo(subject, time.time() - age, 10))
     return book
 
 
@@ -36,17 +36,17 @@ def reasons(gone):
 
 def why_erased(book, *seqs):
     for seq in seqs:
-        book.erased(seq)
+        book.note_erased(seq)
     return reasons(book.settle())
 
 
 def test_what_somebody_deleted_is_told_where_no_file_said_that_it_went() -> None:
     book = ledger(retention="workqueue")
-    book.deleted(2)
+    book.note_delete(2)
     assert book.reconcile(report(2, 1, 3)) == []  # the file may still record it
-    assert book.reconcile(report(2, 1, 3)) == [Gone(2, 2, 1, "deleted", "observed")]
+    assert book.reconcile(report(2, 1, 3)) == [Removal(2, 2, 1, "deleted", "observed")]
     assert book.reconcile(report(2, 1, 3)) == []
-    assert book.settles(2, 3)
+    assert book.is_settled(2, 3)
 
 
 @pytest.mark.parametrize(
@@ -62,9 +62,9 @@ def test_what_somebody_deleted_is_told_where_no_file_said_that_it_went() -> None
 )
 def test_a_new_message_pushes_one_out(config, expected):
     book = ledger("baa", **config)
-    new = Known("a", time.time(), 10)
-    assert reasons(book.stored(4, new)) == expected
-    assert book.stored(4, new) == []
+    new = MessageInfo("a", time.time(), 10)
+    assert reasons(book.add_message(4, new)) == expected
+    assert book.add_message(4, new) == []
     assert (book.messages, book.bytes) == (4 - len(expected), 40 - 10 * len(expected))
 
 
@@ -72,14 +72,14 @@ def test_a_subject_forgets_the_right_message():
     book = ledger("aaa", max_msgs_per_subject=3)
     for seq in (1, 3):
         assert why_erased(book, seq) == {seq: "deleted"}
-        assert reasons(book.stored(seq + 10, Known("a", time.time()))) == {}
-    assert reasons(book.stored(20, Known("a", time.time()))) == {2: "max_msgs_per_subject"}
+        assert reasons(book.add_message(seq + 10, MessageInfo("a", time.time()))) == {}
+    assert reasons(book.add_message(20, MessageInfo("a", time.time()))) == {2: "max_msgs_per_subject"}
 
 
 def test_old_messages_are_only_counted(monkeypatch):
-    monkeypatch.setattr(stream_ledger, "KNOWN", 2)
+    monkeypatch.setattr(stream_ledger, "MAX_TRACKED", 2)
     book = ledger("abc")
-    assert (list(book.known), book.messages, book.bytes) == ([2, 3], 3, 20)
+    assert (list(book.tracked), book.messages, book.bytes) == ([2, 3], 3, 20)
 
 
 @pytest.mark.parametrize("limit", ["max_msgs", "max_bytes", "max_msgs_per_subject"])
@@ -92,17 +92,17 @@ def test_a_lowered_limit_is_told_apart_from_a_new_message(limit):
 @pytest.mark.parametrize(
     ("known", "config", "why"),
     [
-        (Known("a", 0.0, marker=True), {}, "marker"),
-        (Known("a", 0.0, ttl=1), {}, "ttl"),
-        (Known("a", 0.0), {"max_age": NS}, "max_age"),
-        (Known("a", 0.0), {"retention": "workqueue"}, "acked"),
-        (Known("a", 0.0), {"retention": "interest"}, "acked"),
-        (Known("a", 0.0), {}, "deleted"),
+        (MessageInfo("a", 0.0, marker=True), {}, "marker"),
+        (MessageInfo("a", 0.0, ttl=1), {}, "ttl"),
+        (MessageInfo("a", 0.0), {"max_age": NS}, "max_age"),
+        (MessageInfo("a", 0.0), {"retention": "workqueue"}, "acked"),
+        (MessageInfo("a", 0.0), {"retention": "interest"}, "acked"),
+        (MessageInfo("a", 0.0), {}, "deleted"),
     ],
 )
 def test_why_an_erased_message_left(known, config, why):
     book = StreamLedger(config)
-    book.stored(1, known)
+    book.add_message(1, known)
     assert why_erased(book, 1, 9) == {1: why}
 
 
@@ -114,44 +114,47 @@ def test_a_rollup_removes_its_subject():
 
 def test_an_unexplained_removal_waits_for_its_request():
     book = ledger()
-    book.erased(2)
-    book.missed(5)
-    assert book.settle(HOUR) == [] and not book.settles(2, 5)
-    book.purged(Purge(time.time(), "", 0, 3))
-    assert book.settle(HOUR) == [Gone(2, 2, 1, "purged", "observed"), Gone(4, 5, 2, "purged", "observed")]
+    book.note_erased(2)
+    book.note_missed(5)
+    assert book.settle(HOUR) == [] and not book.is_settled(2, 5)
+    book.note_purge(Purge(time.time(), "", 0, 3))
+    assert book.settle(HOUR) == [
+        Removal(2, 2, 1, "purged", "observed"),
+        Removal(4, 5, 2, "purged", "observed"),
+    ]
 
 
 def test_a_purge_explains_no_more_than_it_removed():
     book = ledger("abab")
-    book.purged(Purge(time.time(), "b", 0, 1))
+    book.note_purge(Purge(time.time(), "b", 0, 1))
     assert why_erased(book, 1, 2, 4) == {1: "deleted", 2: "purged", 4: "deleted"}
 
 
 def test_requests_whose_body_was_not_seen_explain_removals():
     book = ledger(retention="workqueue")
-    book.deleted(0)
+    book.note_delete(0)
     assert why_erased(book, 1, 2) == {1: "deleted", 2: "acked"}
-    book.purged(Purge(time.time(), "", 0, 1, vague=True))
-    book.erased(3)
-    assert book.settle() == [Gone(3, 3, 1, "purged", "inferred")]
+    book.note_purge(Purge(time.time(), "", 0, 1, unknown_scope=True))
+    book.note_erased(3)
+    assert book.settle() == [Removal(3, 3, 1, "purged", "inferred")]
 
 
 def test_answers_and_deleted_consumers_explain_removals():
     book = ledger("aaaa", retention="interest")
-    book.done(1, "a", time.time() - 5, term=True)
+    book.note_ack(1, "a", time.time() - 5, term=True)
     assert why_erased(book, 1) == {1: "terminated"}
-    book.done(3, "b", time.time() - 5, below=True)
-    book.deserted("b", time.time())
+    book.note_ack(3, "b", time.time() - 5, below=True)
+    book.note_consumer_deleted("b", time.time())
     assert why_erased(book, 2, 4) == {2: "acked", 4: "consumer deleted"}
-    book.deserted("c", time.time())
+    book.note_consumer_deleted("c", time.time())
     assert why_erased(book, 3) == {3: "consumer deleted"}
-    book.missed(5)
+    book.note_missed(5)
     assert reasons(book.settle()) == {5: "no interest"}
 
 
 def test_acks_remove_nothing_from_a_limits_stream():
     book = ledger()
-    book.done(1, "a", time.time())
+    book.note_ack(1, "a", time.time())
     assert why_erased(book, 1) == {1: "deleted"}
 
 
@@ -164,7 +167,7 @@ def test_the_first_sequence_shows_what_a_limit_removed():
 
 def test_without_files_the_counters_confirm_an_ack_at_once():
     book = ledger(blind=True, retention="workqueue")
-    book.done(2, "a", time.time())
+    book.note_ack(2, "a", time.time())
     assert reasons(book.reconcile(report(2, 1, 3), HOUR)) == {2: "acked"}
 
 
@@ -176,16 +179,16 @@ def test_removed_blocks_show_which_messages_left():
 
 def test_counted_messages_leave_once_two_reports_agree():
     book = StreamLedger({"max_age": NS})
-    book.counted(100, 100)
+    book.add_count(100, 100)
     assert book.reconcile(report(60, 1, 100)) == []
     assert book.reconcile(report(60, 1, 100), HOUR) == []
-    assert book.reconcile(report(60, 41, 100)) == [Gone(1, 40, 40, "max_age", "inferred")]
+    assert book.reconcile(report(60, 41, 100)) == [Removal(1, 40, 40, "max_age", "inferred")]
     assert book.reconcile(report(50, 41, 100)) == []
-    assert book.reconcile(report(50, 41, 100)) == [Gone(0, 0, 10, "max_age", "inferred")]
+    assert book.reconcile(report(50, 41, 100)) == [Removal(0, 0, 10, "max_age", "inferred")]
 
 
 def test_the_counters_win_when_they_count_more():
     book = ledger()
     for _ in range(2):
         assert book.reconcile(report(5, 1, 3)) == []
-    assert book.settles(5, 3)
+    assert book.is_settled(5, 3)

@@ -12,7 +12,7 @@ import pytest
 from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 
 from natslab.loop import run
-from natslab.sources.stream_files import MESSAGE, Blocks, opened
+from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
 from natslab.tape.event import Deliver, Drop, Snap, Store
 from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
@@ -292,7 +292,7 @@ def test_a_stream_that_went_before_it_was_listed() -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
-            async with w.monitor._one:  # no report comes in between
+            async with w.monitor._lock:  # no report comes in between
                 await make(js, storage=StorageType.MEMORY)
                 await put(js, "s.1")
                 await until(lambda: present(w) == {1})
@@ -387,7 +387,7 @@ def test_memory_is_known_by_what_clients_tell_and_the_counters() -> None:
             assert (unknown[-1].seq, sum(one.count for one in unknown)) == (5, 3)
             assert {one.subject for one in unknown} == {""}
             # A delivery reveals the subject and size of its message.
-            async with w.monitor._one:  # two reports in between would count it as unknown
+            async with w.monitor._lock:  # two reports in between would count it as unknown
                 await alone.jetstream().publish("s.7", b"strange")
                 consumer = await js.pull_subscribe("s.7", "C")
                 await consumer.fetch(1)
@@ -419,7 +419,7 @@ def test_nothing_new_appends_nothing() -> None:
                 head = w.tape.head
                 for _ in range(20):
                     await w.monitor.poll()
-                w.acks.look()
+                w.acks.read_state_files()
                 w.streams.catch_up()
             assert w.tape.head == head, w.tape.between(head, w.tape.head)
 
@@ -444,10 +444,10 @@ def test_the_files_are_only_read(tmp_path: Path) -> None:
                 }
 
             before = print_()
-            blocks = Blocks(folder)
+            blocks = BlockReader(folder)
             found = blocks.read()
-            assert len([r for r in found if r.kind == MESSAGE]) == 49 and not blocks.news()
-            assert opened(found[0]).subject == "s.0"
+            assert len([r for r in found if r.kind == MESSAGE]) == 49 and not blocks.has_unread()
+            assert decode_message(found[0]).subject == "s.0"
             assert blocks.read() == [] and blocks.created()
             assert print_() == before
 
@@ -458,6 +458,6 @@ def test_a_file_of_another_format_is_not_believed(tmp_path: Path) -> None:
     (tmp_path / "msgs").mkdir()
     (tmp_path / "msgs" / "1.blk").write_bytes(b"\xff\xff\xff\x7f" * 16)
     with pytest.raises(ValueError, match="record"):
-        Blocks(tmp_path).read()
+        BlockReader(tmp_path).read()
     (tmp_path / "meta.key").write_bytes(b"")
-    assert not Blocks(tmp_path).readable
+    assert not BlockReader(tmp_path).readable

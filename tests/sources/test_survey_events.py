@@ -22,7 +22,7 @@ def tape():
 def emitted(tape, source, reports):
     """Pass one more snapshot to the source, and return the events that it emits."""
     head = tape.head
-    source.heard(reports)
+    source.on_poll(reports)
     return tape.between(head, tape.head)
 
 
@@ -53,7 +53,7 @@ def app(cid, *subjects, **fields):
 
 
 def test_clients_come_and_go(tape):
-    source = clients.Clients(tape)
+    source = clients.ClientEvents(tape)
 
     def changes(*connections, **fields):
         return only(emitted(tape, source, connected(*connections, **fields)), Conn, "client", "state", "why")
@@ -72,8 +72,8 @@ def test_clients_come_and_go(tape):
 
 
 def test_subscriptions_and_their_counters(tape, monkeypatch):
-    monkeypatch.setattr(clients, "EACH", 2)
-    source = clients.Clients(tape)
+    monkeypatch.setattr(clients, "MAX_SUBS_PER_CLIENT", 2)
+    source = clients.ClientEvents(tape)
     subjects = ["$SRV.PING.calc.7", "$SRV.STATS.calc.7", "_INBOX.a.*", "orders", "prices"]
     other = app(2, "$SRV.STATS.calc.8", account="OTHER")
     events = emitted(tape, source, connected(app(1, *subjects), other))
@@ -86,7 +86,7 @@ def test_subscriptions_and_their_counters(tape, monkeypatch):
 
 
 def test_clients_that_fall_behind_and_are_cut_off(tape):
-    source = clients.Clients(tape)
+    source = clients.ClientEvents(tape)
     behind = connected(app(1, "orders", "_INBOX.a.*", pending_bytes=10**6), app(2, pending_bytes=10))
     row = {"cid": 1, "pending_bytes": 10**6, "client": "app", "subscriptions": [{"subject": "orders"}]}
     assert snaps(emitted(tape, source, behind), "connz") == [{"connections": [row]}]
@@ -99,7 +99,7 @@ def test_clients_that_fall_behind_and_are_cut_off(tape):
 
 
 def test_servers_and_links_come_and_go(tape):
-    source = servers.Servers(tape)
+    source = servers.ServerEvents(tape)
     names = {name: {"cluster": "C1"} for name in ("n1", "n2")}
     links = [ServerLink("n1", "leafnode", "shop1"), ServerLink("n1", "gateway", "")]
     whole = shop(servers=names, varz={name: {"remotes": 1} for name in names}, links=links)
@@ -120,7 +120,7 @@ def test_links_are_inferred_without_their_own_reports(tape):
         varz={"e1": gateway, "w1": gateway},
         leafnodes={("e1", 5): entry(server="e1", name="edge")},
     )
-    links = only(emitted(tape, servers.Servers(tape), reports), Link, "a", "b", "type")
+    links = only(emitted(tape, servers.ServerEvents(tape), reports), Link, "a", "b", "type")
     assert links == [("e1", "w1", "gateway"), ("edge", "e1", "leafnode")]
 
 
@@ -143,7 +143,7 @@ def counted(orders=None, billing=None, **fields):
 
 
 def test_counters_are_emitted_when_they_change(tape):
-    source = counters.Counters(tape)
+    source = counters.CounterEvents(tape)
     peers = [{"name": "n2", "current": False, "lag": 7, "active": 1}]
     orders = stream(state__consumer_count=1, cluster__replicas=peers)
     events = emitted(tape, source, counted(orders, consumer(num_pending=3)))
@@ -171,8 +171,8 @@ def test_counters_are_emitted_when_they_change(tape):
     ids=["deleted", "incomplete", "server down", "missing"],
 )
 def test_an_unreported_stream_is_gone_only_when_that_is_certain(tape, doubt, gone):
-    source = counters.Counters(tape)
-    source.heard(counted(stream()))
+    source = counters.CounterEvents(tape)
+    source.on_poll(counted(stream()))
     (orders,) = snaps(
         emitted(tape, source, counted(consumers={BILLING: consumer()} if gone else {}, **doubt)), STREAM
     )
@@ -181,12 +181,12 @@ def test_an_unreported_stream_is_gone_only_when_that_is_certain(tape, doubt, gon
 
 def test_a_round_has_the_servers_time_and_the_meta_leader(tape):
     meta = [entry(server=name, domain="", cluster__leader="n2") for name in ("n1", "n2")]
-    (scrape,) = snaps(emitted(tape, counters.Counters(tape), counted(meta=meta)), SCRAPE)
+    (scrape,) = snaps(emitted(tape, counters.CounterEvents(tape), counted(meta=meta)), SCRAPE)
     assert scrape["at"] == pytest.approx(NOW, abs=60) and scrape["meta"][0]["leader"] == "n2"
 
 
 def test_services_are_emitted_when_they_change_but_not_when_the_connection_is_lost(tape):
-    source = services.Services(tape)
+    source = services.ServiceEvents(tape)
     running = shop(
         services={"7": entry(name="calc", id="7", endpoints=[{"subject": "add", "data": "private"}])}
     )
@@ -236,10 +236,10 @@ def test_a_sample_keeps_only_whole_traces_of_real_subjects(tape, sampled, expect
         trace("whole", onward="1"),
         trace("whole", "n2", "1"),
     ]
-    traces.Traces(tape, clients.Clients(tape)).tell([b"no JSON", *reports], sampled=sampled)
+    traces.TraceEvents(tape, clients.ClientEvents(tape)).add_reports([b"no JSON", *reports], sampled=sampled)
     assert [subject for (subject,) in only(tape.between(0, tape.head), Pub, "subject")] == expected
 
 
 def test_a_trace_of_unknown_steps_is_ignored(tape):
-    traces.Traces(tape, clients.Clients(tape)).tell([trace("a", kind="future")])
+    traces.TraceEvents(tape, clients.ClientEvents(tape)).add_reports([trace("a", kind="future")])
     assert tape.head == 0

@@ -193,7 +193,7 @@ def test_no_end_is_invented() -> None:
             began = time.monotonic()
             await a.publish("x")
             await a._flush_pending()
-            assert await w.traces.settled(600) is False
+            assert await w.traces.wait_until_settled(600) is False
             assert 0.5 < time.monotonic() - began < 60  # a trace is awaited for one second
             assert len(w.all(Pub)) == 1 and w.all(Hop) == w.all(End) == []
             await w.fleet.servers["n1"].thaw()
@@ -201,7 +201,7 @@ def test_no_end_is_invented() -> None:
             while not w.all(End):  # the trace arrives late, and is then recorded
                 assert time.monotonic() < deadline
                 await asyncio.sleep(0.01)
-            assert await w.traces.settled() is True
+            assert await w.traces.wait_until_settled() is True
 
     run(go())
 

@@ -50,7 +50,7 @@ def test_an_advisory_tells_of_a_term_that_no_client_sent():
 
 
 def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
-    monkeypatch.setattr("natslab.sources.acks.SINGLES", 2)
+    monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 2)
     monkeypatch.setattr("natslab.sources.acks.WINDOW", 3600)
 
     async def go():
@@ -69,8 +69,8 @@ def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
 
 
 def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
-    monkeypatch.setattr(streams, "SINGLES", 1)
-    monkeypatch.setattr(streams, "DROPS", 5)
+    monkeypatch.setattr(streams, "MAX_STORE_RATE", 1)
+    monkeypatch.setattr(streams, "MAX_DROPS", 5)
 
     async def go():
         async with watching() as w:
@@ -78,10 +78,10 @@ def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
             js = client.jetstream()
             await make(js, max_msgs_per_subject=1)
             assert await w.jetstream()
-            w.streams.resting += 1  # so that the flood is read at once
+            w.streams.pause_count += 1  # so that the flood is read at once
             await client.publish_many("s.a", b"x", 49)
             await put(js, "s.a")
-            w.streams.resting -= 1
+            w.streams.pause_count -= 1
             assert await w.jetstream()
             drops = w.all(Drop)
             assert sum(drop.count for drop in drops) == 49 and len(drops) <= 2
@@ -107,7 +107,7 @@ def test_a_fast_publisher_to_a_memory_stream_is_counted_once(monkeypatch):
 
 
 def test_messages_that_a_crash_took_off_the_disk_are_dropped(monkeypatch):
-    monkeypatch.setattr(streams, "CALM", 0)
+    monkeypatch.setattr(streams, "LEADER_GRACE", 0)
 
     async def go():
         async with watching() as w:
@@ -134,7 +134,7 @@ def test_messages_that_a_crash_took_off_the_disk_are_dropped(monkeypatch):
 
 
 def test_a_fast_consumer_is_followed_again_when_it_calms_down(monkeypatch):
-    monkeypatch.setattr("natslab.sources.acks.SINGLES", 2)
+    monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 2)
     monkeypatch.setattr("natslab.sources.acks.WINDOW", 3600)
 
     async def ack_next(sub, count):
@@ -150,11 +150,11 @@ def test_a_fast_consumer_is_followed_again_when_it_calms_down(monkeypatch):
             await ack_next(fast, 6)
             await until(lambda: w.all(Snap, what="pending") and newest(w, "pending").get("singly") is False)
             await ack_next(slow, 1)
-            monkeypatch.setattr("natslab.sources.acks.SINGLES", 10**9)
+            monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 10**9)
             async with asyncio.timeout(10):
                 while "singly" in newest(w, "pending"):
                     await w.jetstream()
-            await w.advisories.heard()  # the new subscription is in place
+            await w.advisories.sync()  # the new subscription is in place
             await ack_next(fast, 1)
             await ack_next(slow, 1)
             assert await w.jetstream()
@@ -191,7 +191,7 @@ def test_only_api_requests_that_changed_something_are_on_the_tape():
 
 
 def test_a_flood_of_advisories_is_capped(monkeypatch):
-    monkeypatch.setattr("natslab.sources.advisories.MOST", 2)
+    monkeypatch.setattr("natslab.sources.advisories.MAX_PER_SECOND", 2)
 
     async def go():
         async with watching() as w:

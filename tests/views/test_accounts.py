@@ -55,7 +55,7 @@ def test_what_crosses_and_what_stays(up: str) -> None:
 
 
 def test_a_message_is_explained_by_the_exports_of_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(trace, "DELAY", 0.5)  # as on a machine where a reload takes less than this
+    monkeypatch.setattr(trace, "BATCH_DELAY", 0.5)  # as on a machine where a reload takes less than this
     lab = tenants("up")
     go("pub orders.new x --user ann")
     share()

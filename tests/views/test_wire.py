@@ -49,7 +49,7 @@ def test_what_a_tap_reads(options: Any, expected: Any) -> None:
 
 @pytest.mark.live_pictures
 def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("natslab.sources.tap.source.FRAMES", FRAMES)
+    monkeypatch.setattr("natslab.sources.tap.source.MAX_FRAMES", FRAMES)
     with Lab.up() as lab:
         names = [f"{'W' * 60}{n}" for n in range(4)]
         lab.tap("ann", *names)

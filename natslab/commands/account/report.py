@@ -93,7 +93,7 @@ _FULL_COLUMNS = {
 async def report_statistics(context: Context, full: bool) -> Report:
     """Show what this account does on each server."""
     servers = _AccountServers(context)
-    replies = await servers.ask("STATZ", {"include_unused": True})
+    replies = await servers.request("STATZ", {"include_unused": True})
     by_server = [(reply, (reply.facts.get("account_statz") or [{}])[0]) for reply in replies]
     columns = _STABLE_COLUMNS | (_FULL_COLUMNS if full else {})
     rows = [

@@ -57,7 +57,7 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
     servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()
-    varz = await servers.ask("VARZ")
+    varz = await servers.request("VARZ")
     body: dict[str, Any]
     if flags["server_endpoints"]:
         for endpoint, kind in capture.SERVER_ARTIFACTS.items():
@@ -118,7 +118,7 @@ async def _request_optional(
 ) -> Sequence[ServerReply]:
     """Request a monitoring endpoint from the servers and return the replies, or [] on a ClientError."""
     try:
-        return await servers.ask(endpoint, body)
+        return await servers.request(endpoint, body)
     except ClientError:
         return []
 

@@ -390,7 +390,7 @@ class Context:
         if self.is_external:
             client = await self._connect_external(name, **options)
             if self.attached is not None and self._same_login:
-                client.permit = self.attached.survey.observers[-1].permit
+                client.permit = self.attached.survey.observers[-1].require_publish
             return client
         self.require_running()
         lab = self.lab

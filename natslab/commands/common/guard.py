@@ -16,7 +16,7 @@ from natslab.tape.subject import overlaps
 # The survey is imported where it is used: most commands run without an attached NATS, and start faster.
 if TYPE_CHECKING:
     from natslab.attached import Attached
-    from natslab.sources.diagnosis.reports import Round
+    from natslab.sources.diagnosis.reports import PollResult
 
 #: Every command that is recorded on the tape counts as a change, so new commands are guarded by default.
 #: These change something only with one of the listed flags.
@@ -68,21 +68,21 @@ async def _interference_reason(context: Context, attached: Attached) -> str:
     subjects = values.get("subjects") or ()
     if values.get("stream") or (context.path == "nats subscribe" and any(map(values.get, STREAM_FLAGS))):
         reports, account = await _fetch_reports(context, attached, all_domains=False)
-        return interference.with_retention(reports, account, values.get("stream"), subjects)
+        return interference.retention_risk(reports, account, values.get("stream"), subjects)
     if not subjects:
         return ""
     reports, account = await _fetch_reports(context, attached, all_domains=True)
-    return interference.with_push_consumers(reports, account, subjects)
+    return interference.push_consumer_risk(reports, account, subjects)
 
 
 async def _fetch_reports(
     context: Context, attached: Attached, *, all_domains: bool
-) -> tuple[Round, str | None]:
+) -> tuple[PollResult, str | None]:
     """Return fresh reports that cover the command's account, and that account if it is known.
 
     With `all_domains` they have the consumers of every JetStream domain that the account reaches.
     """
-    from natslab.sources.diagnosis.reports import Round
+    from natslab.sources.diagnosis.reports import PollResult
     from natslab.sources.survey import domains, jetstream
     from natslab.sources.survey.observer import Observer
 
@@ -90,11 +90,11 @@ async def _fetch_reports(
     sees_all = survey.system is not None and survey.system.may(jetstream.JSZ)
     same_domain = context.common.get("js_domain") == attached.flags.get("js_domain")
     if context.has_attached_login and (sees_all or not context.common.get("js_domain") or same_domain):
-        reports = await survey.fresh_round()
+        reports = await survey.poll_reports()
         return await survey.with_all_consumers(reports) if all_domains else reports, survey.observers[
             -1
         ].account
-    reports = await survey.fresh_round() if sees_all else Round()
+    reports = await survey.poll_reports() if sees_all else PollResult()
     if sees_all and not (all_domains and reports.leafnodes):
         return reports, None
     client = await context.connect("natslab guard")
@@ -103,13 +103,15 @@ async def _fetch_reports(
         await observer.start(system=False)
         if not sees_all:
             reports.domain = context.common.get("js_domain") or observer.info.get("domain", "")
-            await jetstream.from_api(observer, context.make_api(client).prefix, reports, Round(), whole=True)
+            await jetstream.collect_from_api(
+                observer, context.make_api(client).prefix, reports, PollResult(), full=True
+            )
         if all_domains:
-            reachable = domains.reachable(survey.round, observer.account)
+            reachable = domains.reachable_domains(survey.latest, observer.account)
             reports = await domains.with_all_consumers(observer, reports, reachable)
         return reports, None
     except ClientError:  # this user may not request its own account info
-        return reports if sees_all else Round(complete=not client._server_info.get("jetstream")), None
+        return reports if sees_all else PollResult(complete=not client._server_info.get("jetstream")), None
     finally:
         await client.close()
 
@@ -125,7 +127,7 @@ async def _reaches_attached(context: Context, attached: Attached) -> bool:
 
     If the address is not a known one, this connects to it briefly to identify the server.
     """
-    from natslab.sources.diagnosis.servers import absent
+    from natslab.sources.diagnosis.servers import find_absent_servers
 
     observers = attached.survey.observers
     advertised = observers[-1].info.get("connect_urls") or []
@@ -143,11 +145,14 @@ async def _reaches_attached(context: Context, attached: Attached) -> bool:
     if info["server_id"] in {*(s["id"] for s in servers), *(o.info.get("server_id") for o in observers)}:
         return True
     # A server that is cut off, or a leafnode with a system account of its own, answers no roll call.
-    reports, name, cluster = attached.survey.round, info.get("server_name"), info.get("cluster")
+    reports, name, cluster = attached.survey.latest, info.get("server_name"), info.get("cluster")
     if name in {link.peer for link in reports.links} - reports.servers.keys():
         return True
     if any(observer.system and roll for observer, roll in zip(observers, rolls, strict=True)):
-        return name in absent(reports) and (cluster or "") == absent(reports)[name].cluster
+        return (
+            name in find_absent_servers(reports)
+            and (cluster or "") == find_absent_servers(reports)[name].cluster
+        )
     clusters = {observer.info.get("cluster") for observer in observers} | {s.get("cluster") for s in servers}
     names = {name for observer in observers for name in (*observer.servers, observer.info.get("server_name"))}
     return cluster in clusters - {None} or (not servers and name in names)

@@ -94,11 +94,11 @@ async def _violation_error(context: Context, client: BaseClient, text: str) -> C
 
     Also records the violation in the lab, and closes the client if its inbox subscription was denied.
     """
-    from natslab.sources.permissions.users import User, of_client
+    from natslab.sources.permissions.users import User, client_user
     from natslab.sources.permissions.violations import explain
 
     lab = context.session.lab
-    user = of_client(client, lab.fleet if lab else None)
+    user = client_user(client, lab.fleet if lab else None)
     if user.permissions is None and context.attached is None:
         user = User(user.name, await _fetch_permissions(context))
     violation = explain(text, client, user)

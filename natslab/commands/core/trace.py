@@ -75,7 +75,7 @@ async def trace_message(
         if not listener.is_closed:
             await sub.unsubscribe()
     if context.attached is not None:
-        context.attached.traces.tell(json.dumps(event).encode() for event in events)
+        context.attached.traces.add_reports(json.dumps(event).encode() for event in events)
     traced = Traced(subject, parse_hops(context.account_names.translate_reply(events)), deliver)
     if not _is_complete(events):
         traced.notes.append("a server on the way did not report in time.")

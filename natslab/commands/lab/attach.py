@@ -33,7 +33,7 @@ from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
 from natslab.sources.survey import interference
 from natslab.sources.survey.observer import Observer
-from natslab.sources.survey.source import EVERY, Survey
+from natslab.sources.survey.source import POLL_INTERVAL, Survey
 from natslab.tape.tape import Tape
 
 READ_ONLY_HELP = f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}"
@@ -93,7 +93,7 @@ def attach(
     target: str | None = None,
     *,
     name: str | None = None,
-    every: float = EVERY,
+    every: float = POLL_INTERVAL,
     traces: str | None = None,
     **flags: Any,
 ) -> Attached:
@@ -127,8 +127,8 @@ def attach(
         with contextlib.ExitStack() as undo:
             undo.push(attached)
             if attached.survey.account is not None:
-                reports = run(attached.survey.with_all_consumers(run(attached.survey.fresh_round())))
-                if reason := interference.with_push_consumers(reports, reports.account, [traces]):
+                reports = run(attached.survey.with_all_consumers(run(attached.survey.poll_reports())))
+                if reason := interference.push_consumer_risk(reports, reports.account, [traces]):
                     raise CommandError(f"Traces cannot be sampled: {reason}.", "Name the dest of msg_trace.")
             run(attached.traces.listen(attached.survey.account, traces))
             undo.pop_all()
@@ -264,9 +264,9 @@ async def _start_observer(context: Context, undo: contextlib.AsyncExitStack) -> 
         observer = Observer(client)
         async with asyncio.timeout(max(context.timeout, 5.0)):
             await observer.start()
-            await observer.hear_lame_ducks()
+            await observer.watch_lame_ducks()
         assert isinstance(client, ExternalClient)
-        client.permit = observer.permit
+        client.permit = observer.require_publish
     except Exception as e:
         if isinstance(client, ExternalClient) and client.refusal:  # e.g. expired just after it was accepted
             raise client.refusal from None

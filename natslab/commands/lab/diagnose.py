@@ -28,7 +28,7 @@ from natslab.sources.diagnosis.coverage import TRENDS
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.survey import sample as sampling
 from natslab.sources.survey.observer import Observer
-from natslab.sources.survey.source import EVERY, SECOND, Survey
+from natslab.sources.survey.source import POLL_INTERVAL, SECOND_POLL_DELAY, Survey
 from natslab.tape.overview import Finding, Overview
 from natslab.views.overview.state import ROWS
 from natslab.views.overview.words import COLUMNS, coverage, headline, row
@@ -143,20 +143,20 @@ def doctor(
     # healthy NATS.
     by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
     if target or any(flags.values()) or by_environment:
-        with connect_external(target, None, EVERY, flags) as attached:
+        with connect_external(target, None, POLL_INTERVAL, flags) as attached:
             if sample:
                 attached.sample()
-            overview = _watch_with_progress(attached.survey, SECOND if wait is None else wait)
+            overview = _watch_with_progress(attached.survey, SECOND_POLL_DELAY if wait is None else wait)
             for finding in overview.findings:
                 finding.line = _add_target_flags(finding.line, attached, flags["system"])
-            return Diagnosis(overview, [], attached.survey.round.watched)
+            return Diagnosis(overview, [], attached.survey.latest.observed_for)
     if sample:
-        _take_sample(context, (), sampling.COUNT, sampling.SECONDS)
+        _take_sample(context, (), sampling.DEFAULT_COUNT, sampling.DEFAULT_SECONDS)
     checks = [] if context.session.remote else machine.check_requirements()
     survey = context.session.target().survey if context.session.remote or context.session.lab else None
     if survey is None:
         return Diagnosis(None, checks)
-    return Diagnosis(_watch_with_progress(survey, wait or 0), checks, survey.round.watched)
+    return Diagnosis(_watch_with_progress(survey, wait or 0), checks, survey.latest.observed_for)
 
 
 def _add_target_flags(line: str, attached: Attached, system: str | None) -> str:
@@ -198,21 +198,23 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
     """
     on_progress("for more reports, to see what changes")
     remaining = wait
-    await survey.poll(older=1.0 if wait else 0.0)
+    await survey.poll(max_age=1.0 if wait else 0.0)
     while remaining > 0:
-        await asyncio.sleep(min(remaining, SECOND))
+        await asyncio.sleep(min(remaining, SECOND_POLL_DELAY))
         await survey.poll()
-        remaining -= SECOND
-    if wait and survey.verdict.pending:
+        remaining -= SECOND_POLL_DELAY
+    if wait and survey.engine.pending:
         on_progress("whether a suspicion lasts")
-        await asyncio.sleep(survey.verdict.pending)
+        await asyncio.sleep(survey.engine.pending)
         await survey.poll()
     return survey.overview
 
 
 @NATSLAB.verb("sample", example="%natslab sample 'orders.>' --wait 2s", records="")
 @click.argument("subjects", nargs=-1)
-@flag("--count", type=COUNT, default=sampling.COUNT, show_default=True, help="at most so many messages")
+@flag(
+    "--count", type=COUNT, default=sampling.DEFAULT_COUNT, show_default=True, help="at most so many messages"
+)
 @flag("--wait", type=DURATION, default="10s", show_default=True, help="at most so long")
 def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
     """Listen briefly, and find subjects that nobody hears, near misses, and clients that get no answer.
@@ -235,7 +237,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
         else f"Nothing was published on {patterns}."
     )
     entries = [
-        {"subject": s, "messages": n, "heard": s not in taken.unheard}
+        {"subject": s, "messages": n, "heard": s not in taken.unsubscribed}
         for s, n in sorted(taken.counts.items())
     ]
     return Rows(

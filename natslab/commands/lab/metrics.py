@@ -17,7 +17,7 @@ from natslab.commands.common.results import Text
 from natslab.commands.lab.attach import TARGET_FLAGS, connect_external
 from natslab.errors import CommandError
 from natslab.loop import run
-from natslab.sources.survey.source import EVERY
+from natslab.sources.survey.source import POLL_INTERVAL
 
 
 @NATSLAB.verb("metrics", example="%natslab metrics", records="")
@@ -50,11 +50,11 @@ def metrics(
 
     With an address, and in a terminal, it shows the metrics once; with --dir it serves until interrupted.
     """
-    from natslab.sources.metrics.rules import RULES, rule_file
+    from natslab.sources.metrics.rules import RULES, format_rule_file
 
     active = context.session.target().served if context.session.lab or context.session.remote else None
     if rules:
-        return Text(rule_file(active.rules.values() if active else RULES).rstrip())
+        return Text(format_rule_file(active.rules.values() if active else RULES).rstrip())
     if stop:
         if active:
             active.close()
@@ -62,7 +62,7 @@ def metrics(
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
-        with connect_external(target, None, EVERY, flags) as attached:
+        with connect_external(target, None, POLL_INTERVAL, flags) as attached:
             served = attached.metrics(speed=speed, port=port)
             if folder is not None:
                 served.write(folder)

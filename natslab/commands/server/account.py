@@ -127,14 +127,16 @@ async def _request_account(servers: Servers, account: str) -> list[ServerReply]:
     replies = await servers.request_raw("ACCOUNTZ", {"account": account})
     matches = [a for a in replies if a.facts.get("account_detail")]
     if not matches:
-        names = {str(name) for a in await servers.ask("ACCOUNTZ") for name in a.facts.get("accounts") or []}
+        names = {
+            str(name) for a in await servers.request("ACCOUNTZ") for name in a.facts.get("accounts") or []
+        }
         raise CommandError(f"There is no account {one_line(account, 40)}.", available_hint(sorted(names)))
     return matches
 
 
 async def _stream_names(servers: Servers, account: str) -> list[str]:
     """Ask all servers for the account's streams and return their sorted, distinct names."""
-    replies = await servers.ask("JSZ", {"accounts": True, "streams": True})
+    replies = await servers.request("JSZ", {"accounts": True, "streams": True})
     return sorted(
         {
             str(stream["name"])

@@ -139,7 +139,7 @@ async def _request_paged(
     roll_call = await _collect_replies(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
     servers = [reply.server for reply in roll_call if reply.id]
     watcher = context.attached.survey.system if context.attached else None
-    varz: dict[str, Json] = context.attached.survey.round.varz if context.attached else {}
+    varz: dict[str, Json] = context.attached.survey.latest.varz if context.attached else {}
     several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
     if scope == "SERVER" and several_clusters and (watcher is None or watcher.may(f"{subject}.VARZ")):
         replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])

@@ -208,7 +208,7 @@ async def check_server(
     """Look at one server."""
     check = Check(name, "server", options)
     try:
-        replies = await Servers(context, host=name).ask("VARZ")
+        replies = await Servers(context, host=name).request("VARZ")
     except (ClientError, CommandError, LabError) as e:
         check.say("critical", e.what.rstrip("."))
         return check.done()
@@ -259,7 +259,7 @@ async def check_meta(
 ) -> Check:
     """Look at the meta group of JetStream, as its leader tells it."""
     check = Check("JetStream Meta Cluster", "meta", flags)
-    replies = await Servers(context).ask("JSZ")
+    replies = await Servers(context).request("JSZ")
     group: dict[str, Any] = next(
         (m for a in replies if (m := a.facts.get("meta_cluster") or {}) and m.get("leader") == a.name),
         {},

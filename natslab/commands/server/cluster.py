@@ -48,7 +48,7 @@ async def _find_meta_leader(servers: Servers) -> tuple[Leadership, dict[str, Any
 
     Without a leader the report is {}, and the leadership's `cluster` is "" if there is no meta group at all.
     """
-    replies = await servers.ask("RAFTZ")
+    replies = await servers.request("RAFTZ")
     best: dict[str, Any] = {}
     leader: ServerReply | None = None
     for reply in replies:
@@ -249,7 +249,7 @@ async def balance(
     )
     servers = Servers(context, host=server_name, cluster=cluster)
     body = {"auth": True, "acc": account, "filter_subject": subject, "limit": 16_384}
-    replies = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
+    replies = await servers.request("CONNZ", {k: v for k, v in body.items() if v})
     by_server = {
         a.name: [c for c in a.facts.get("connections") or [] if _is_movable(c, kind, idle)] for a in replies
     }

@@ -31,7 +31,7 @@ async def request_server(context: Context, servers: Servers, name: str, endpoint
     if state in ("down", "frozen"):
         remedy = "restart" if state == "down" else "thaw"
         raise ServerError(f"{name} is {state}.", f"%natslab {remedy} {name}")
-    replies = await servers.ask(endpoint)
+    replies = await servers.request(endpoint)
     for reply in replies:
         if name in (reply.name, reply.id):
             return reply

@@ -166,7 +166,7 @@ async def report_jetstream(
         body |= {"account": account, "streams": True, "consumer": True, "config": True}
     elif leaders:
         body |= {"accounts": True, "streams": True, "consumer": True}
-    replies = await servers.ask("JSZ", body)
+    replies = await servers.request("JSZ", body)
     usages = [_Usage.from_reply(a, account) for a in replies]
     rows = sort_items(usages, _COLUMNS, sort, reverse, lambda s: (s.reply.cluster, s.reply.name))
     columns = visible_columns(_COLUMNS, full, sort)
@@ -274,7 +274,7 @@ def _leader_tables(replies: Sequence[ServerReply]) -> list[ReportTable]:
 async def downgrade(context: Context, api: int, all: bool, archive: Path | None, reverse: bool) -> Report:
     """Find the streams and consumers that need a newer API level than `api`, and so a newer server."""
     servers = Servers(context)
-    replies = await servers.ask(
+    replies = await servers.request(
         "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MAX_ACCOUNTS}
     )
     levels: dict[tuple[str, str, str], int] = {}

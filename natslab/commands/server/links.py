@@ -96,7 +96,7 @@ async def report_routes(
 ) -> Report:
     """Show which server is connected with which inside a cluster; each pair is there from both ends."""
     servers = select_servers(context, limit, flags)
-    replies = await servers.ask("ROUTEZ")
+    replies = await servers.request("ROUTEZ")
     links = [
         _Link(a, r, str(r.get("remote_name") or r.get("remote_id", "")))
         for a in replies
@@ -164,7 +164,7 @@ async def report_gateways(
     """Show the connections between clusters: each server has one out to every other cluster."""
     servers = select_servers(context, limit, flags)
     body = {"name": filter_name, "accounts": True}
-    replies = await servers.ask("GATEWAYZ", {k: v for k, v in body.items() if v})
+    replies = await servers.request("GATEWAYZ", {k: v for k, v in body.items() if v})
     names = {a.id: a.name for a in replies}
     links = [g for a in replies for g in _gateway_links(a, names)]
     rows = sort_items(
@@ -236,7 +236,7 @@ async def report_leafnodes(
 ) -> Report:  # fmt: skip
     """Show the leafnodes of each server, and, seen from a leafnode, its hub."""
     servers = select_servers(context, limit, flags)
-    replies = await servers.ask("LEAFZ", {"account": account} if account else None)
+    replies = await servers.request("LEAFZ", {"account": account} if account else None)
     names = {a.id: a.name for a in replies}
     links = []
     for reply in replies:

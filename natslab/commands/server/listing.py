@@ -38,7 +38,9 @@ async def _server_records(context: Context, expect: int = 0) -> list[dict[str, A
     """
     states = lab_server_states(context)
     unreachable = unreachable_servers(context)
-    replies = [] if states and len(unreachable) == len(states) else await Servers(context, expect).ask("VARZ")
+    replies = (
+        [] if states and len(unreachable) == len(states) else await Servers(context, expect).request("VARZ")
+    )
     unreachable = unreachable_servers(context)  # again, now that the connected server is known
     records = []
     for reply in replies:
@@ -109,7 +111,7 @@ async def list_servers(
         [[cell(r) for _, cell in _TERMINAL_COLUMNS] for r in records],
     )
     if context.json:
-        replies = await Servers(context, expect).ask("STATSZ")
+        replies = await Servers(context, expect).request("STATSZ")
         result.for_programs = [{"server": reply.server, "statsz": reply.facts} for reply in replies]
     if expect and len(records) < expect:
         result.notes.append(f"{expect} servers were expected, {len(records)} answered.")

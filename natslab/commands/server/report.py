@@ -272,7 +272,7 @@ async def fetch_connections(
         "user": flags.get("username"),
         "filter_subject": flags.get("subject"),
     }
-    replies = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
+    replies = await servers.request("CONNZ", {k: v for k, v in body.items() if v})
     conns = [_Connection(a, c) for a in replies for c in a.facts.get("connections") or []]
     if reason is not None:
         try:
@@ -453,7 +453,7 @@ async def _usage_report(
 ) -> Any:
     """Request STATSZ and return a Usage report of each server's memory (`key` "mem") or CPU ("cpu")."""
     servers = select_servers(context, limit, flags)
-    replies = await servers.ask("STATSZ")
+    replies = await servers.request("STATSZ")
     usage = {a.name: float(a.facts.get(key) or 0) for a in replies}
     usage = dict(sorted(usage.items(), reverse=reverse))
     report = (

@@ -107,7 +107,7 @@ async def _request_endpoint(
     servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
     if flags.get("host"):
         servers.filter["host"] = flags["host"]
-    replies = await servers.ask(endpoint, {k: v for k, v in body.items() if v not in (None, False, "")})
+    replies = await servers.request(endpoint, {k: v for k, v in body.items() if v not in (None, False, "")})
     result = Answers(endpoint.lower(), replies)
     result.notes += servers.missing_notes(replies)
     return result
@@ -318,7 +318,7 @@ async def request_jetstream(
 async def kick(context: Context, client: int, server: str, **flags: Any) -> Text:
     """Let a server disconnect a client, by the id that connections shows; most clients come back."""
     servers = Servers(context)
-    replies = await servers.ask("CONNZ", {"cid": client, "auth": True})
+    replies = await servers.request("CONNZ", {"cid": client, "auth": True})
     reply = next((a for a in replies if server in (a.name, a.id)), None)
     if reply is None:
         raise CommandError(

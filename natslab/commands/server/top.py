@@ -48,9 +48,9 @@ class _ServerMonitor:
     async def poll(self) -> Rows:
         """Request VARZ and CONNZ, and return a table of the connections, titled with the server's load."""
         flags = self._flags
-        (server,) = (await self._servers.ask("VARZ"))[:1]
+        (server,) = (await self._servers.request("VARZ"))[:1]
         body = {"limit": flags["conns"], "sort": flags["sort"], "subscriptions": flags["subs"]}
-        (connz,) = (await self._servers.ask("CONNZ", body))[:1]
+        (connz,) = (await self._servers.request("CONNZ", body))[:1]
         connections = [c for c in connz.facts.get("connections") or [] if not self._is_internal(c)]
         headings = [*_COLUMNS, *(["SUBSCRIPTIONS"] if flags["subs"] else [])]
         rows = [[self._format_cell(heading, conn) for heading in headings] for conn in connections]

@@ -92,7 +92,7 @@ async def watch_jetstream(context: Context, sort: str, number: int) -> Watching:
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of the servers that have JetStream."""
-        replies = await Servers(context).ask("STATSZ")
+        replies = await Servers(context).request("STATSZ")
         stats = {a.name: a.facts for a in replies if a.facts.get("jetstream")}
         return _make_table("Server", stats, _JETSTREAM, sort, number)
 
@@ -114,7 +114,7 @@ async def watch_servers(context: Context, sort: str, number: int) -> Watching:
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of each server's connections, load and traffic."""
-        replies = await Servers(context).ask("STATSZ")
+        replies = await Servers(context).request("STATSZ")
         stats = {a.name: {k: _count_if_list(v) for k, v in a.facts.items()} for a in replies}
         return _make_table("Server", stats, _SERVERS, sort, number)
 

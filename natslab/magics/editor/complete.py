@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import click
 
     from natslab.commands.common.registry import Group, Verb
-    from natslab.sources.diagnosis.reports import Key, Round
+    from natslab.sources.diagnosis.reports import Key, PollResult
 
 _LINE = re.compile(r"^\s*(?:[\w.,\s()\[\]]+=\s*)?%{1,2}(nats|natslab|js)(?:\s+(.*))?$", re.DOTALL)
 _SCRIPT = re.compile(r"^\s*%%nats\s+script\b")
@@ -248,7 +248,7 @@ def _names(
         attached = [(DEFAULT_SESSION.attached.name, "attached, not ours")] if DEFAULT_SESSION.attached else []
         return [("lab", "the lab"), *attached] if DEFAULT_SESSION.lab else attached
     if (remote := DEFAULT_SESSION.remote) is not None:
-        source = _AttachedNames(remote.survey.round)
+        source = _AttachedNames(remote.survey.latest)
     is_jetstream = group in ("stream", "consumer", "kv", "object", "counter") or param in (
         "stream",
         "consumer",
@@ -328,7 +328,7 @@ class _LabNames:
 class _AttachedNames:
     """An attached NATS's JetStream names, from its last poll; completion sends it no request."""
 
-    def __init__(self, snapshot: Round) -> None:
+    def __init__(self, snapshot: PollResult) -> None:
         self._snapshot = snapshot
 
     def streams(self) -> list[str]:

@@ -8,7 +8,7 @@ from typing import Any
 from natslab.attached import Attached
 from natslab.magics.panel import snapshot
 from natslab.magics.panel.snapshot import Rows, limit_rows, safe_name
-from natslab.sources.diagnosis.reports import Entry, Key, Round
+from natslab.sources.diagnosis.reports import Entry, Key, PollResult
 from natslab.tape.overview import Node, Overview
 from natslab.views.overview.words import headline
 
@@ -24,11 +24,11 @@ class AttachedPanel:
 
     def __init__(self, attached: Attached) -> None:
         self.attached = attached
-        self._cache: tuple[Round, Overview, dict[str, Any]] | None = None
+        self._cache: tuple[PollResult, Overview, dict[str, Any]] | None = None
 
     def snapshot(self) -> dict[str, Any]:
         """Return all of the panel's data as JSON values; the rows are cached until the next poll."""
-        attached, poll, overview = self.attached, self.attached.survey.round, self.attached.survey.overview
+        attached, poll, overview = self.attached, self.attached.survey.latest, self.attached.survey.overview
         if self._cache is None or self._cache[0] is not poll or self._cache[1] is not overview:
             self._cache = poll, overview, _poll_data(poll, overview)
         return {
@@ -41,7 +41,7 @@ class AttachedPanel:
 
     def info(self, stream: str, consumer: str = "") -> Mapping[str, Any] | None:
         """Return the leader's info on a stream or its consumer, named as in the panel; None if unknown."""
-        poll = self.attached.survey.round
+        poll = self.attached.survey.latest
         key = next((key for key in poll.streams if _stream_label(poll, key) == stream), None)
         entry = key and (
             poll.consumers.get(key._replace(consumer=consumer)) if consumer else poll.streams[key]
@@ -49,7 +49,7 @@ class AttachedPanel:
         return entry.info if entry else None
 
 
-def _poll_data(poll: Round, overview: Overview) -> dict[str, Any]:
+def _poll_data(poll: PollResult, overview: Overview) -> dict[str, Any]:
     """Return the panel's data that depends on a poll: verdict, servers, streams, buckets and clients."""
     troubles, nodes = overview.troubles, overview.servers
     flagged = {finding.name for finding in overview.findings}
@@ -77,7 +77,7 @@ def _poll_data(poll: Round, overview: Overview) -> dict[str, Any]:
     }
 
 
-def _server_row(poll: Round, node: Node) -> dict[str, Any]:
+def _server_row(poll: PollResult, node: Node) -> dict[str, Any]:
     """Return the panel's row for a server; memory is in MB."""
     row: dict[str, Any] = {
         "name": safe_name(node.name),
@@ -94,20 +94,20 @@ def _server_row(poll: Round, node: Node) -> dict[str, Any]:
     return row
 
 
-def _location(poll: Round, key: Key) -> str:
+def _location(poll: PollResult, key: Key) -> str:
     """Return a stream's "account/domain"; "" if those are the ones in which commands run."""
     if (key.account, key.domain) == (poll.account, poll.domain):
         return ""
     return "/".join(filter(None, (key.account, key.domain)))
 
 
-def _stream_label(poll: Round, key: Key) -> str:
+def _stream_label(poll: PollResult, key: Key) -> str:
     """Return a stream's name in the panel, with its account and domain if commands run elsewhere."""
     location = _location(poll, key)
     return safe_name(f"{key.stream} ({location})" if location else key.stream)
 
 
-def _jetstream_rows(poll: Round, flagged: set[str]) -> dict[str, Rows]:
+def _jetstream_rows(poll: PollResult, flagged: set[str]) -> dict[str, Rows]:
     """Return the "streams" and "buckets" rows; `flagged` names come first, so that they are not cut off."""
     consumers: dict[Key, list[Key]] = {}
     for key in sorted(poll.consumers, key=lambda key: (key.consumer not in flagged, key)):
@@ -157,7 +157,7 @@ def _jetstream_rows(poll: Round, flagged: set[str]) -> dict[str, Rows]:
     }
 
 
-def _client_rows(poll: Round, flagged: set[str]) -> Rows:
+def _client_rows(poll: PollResult, flagged: set[str]) -> Rows:
     """Return the rows of the connections; those with `flagged` names come first."""
     labels = {
         key: str(connection.get("name") or connection.get("ip") or "?")

@@ -30,7 +30,7 @@ def inspect_entity(panel: Known | AttachedPanel, kind: str, name: str, parent: s
     `parent` is a consumer's stream or a client's server; a client's `name` is its cid. The field names are
     the server's own.
     """
-    reports = panel.lab.monitor.heard if isinstance(panel, Known) else {}
+    reports = panel.lab.monitor.reports if isinstance(panel, Known) else {}
     if kind == "server" and name in reports:
         return list(_fields(reports[name].varz, _VARZ_KEYS))
     if kind == "client" and parent in reports:

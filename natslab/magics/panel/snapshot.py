@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 from natslab.commands.common.results import one_line
 from natslab.lab import Lab
 from natslab.servers.cluster import reachability
-from natslab.sources.leader_reports import Key, Report, Told
-from natslab.sources.monitor import Heard
+from natslab.sources.leader_reports import AssetReport, Key, MergedReport
+from natslab.sources.monitor import ServerReport
 from natslab.tape.event import Leader, Quorum, Snap
 from natslab.tape.tape import RING, Tape
 from natslab.views import _contract as views
@@ -77,17 +77,17 @@ class LabPanel:
         # Server -> its slow consumer count, and the tape time at which that last grew.
         self._slow: dict[str, tuple[int, float]] = {}
         self._groups = _Groups(lab.tape)
-        self._entries: dict[Key, Told] = {}
-        self._unsubscribe = lab.monitor.read(self._on_report)
+        self._entries: dict[Key, AssetReport] = {}
+        self._unsubscribe = lab.monitor.add_listener(self._on_report)
         lab.monitor.wake()  # existing streams and consumers are not reported again otherwise
 
     def close(self) -> None:
         """Stop listening to the lab's monitor."""
         self._unsubscribe()
 
-    def _on_report(self, report: Report) -> None:
+    def _on_report(self, report: MergedReport) -> None:
         """Store the streams and consumers in a monitoring report, and drop the deleted ones."""
-        for entry in report.there:
+        for entry in report.present:
             self._entries[entry.key] = entry
         for key in report.gone:
             self._entries.pop(key, None)
@@ -96,7 +96,9 @@ class LabPanel:
         """Return all of the panel's data as JSON values; it is equal to the last if nothing has changed."""
         lab = self.lab
         self._groups.update()
-        reports = {name: lab.monitor.heard[name] for name in lab.fleet.servers if name in lab.monitor.heard}
+        reports = {
+            name: lab.monitor.reports[name] for name in lab.fleet.servers if name in lab.monitor.reports
+        }
         servers = [self._server_row(name, reports.get(name)) for name in lab.fleet.servers]
         streams, buckets = self._jetstream_rows()
         return {
@@ -113,7 +115,7 @@ class LabPanel:
             "alarms": self._alarms(servers),
         }
 
-    def _silent(self, reports: Mapping[str, Heard]) -> dict[str, Any]:
+    def _silent(self, reports: Mapping[str, ServerReport]) -> dict[str, Any]:
         """Return "all", whether no server has a report, and "since", the frozen servers whose report is
         stale.
         """
@@ -123,7 +125,7 @@ class LabPanel:
 
     # --- servers ----------------------------------------------------------------------------
 
-    def _server_row(self, name: str, report: Heard | None) -> dict[str, Any]:
+    def _server_row(self, name: str, report: ServerReport | None) -> dict[str, Any]:
         """Return a server's row, and update its message rates from `report`."""
         server = self.lab.fleet.servers[name]
         running = server.state in ("up", "lame duck")
@@ -173,7 +175,7 @@ class LabPanel:
         names = sorted(key[0] for key in self._entries if len(key) == 1)
         buckets = [key for key in names if is_bucket(key)]
         streams = [key for key in names if not is_bucket(key)]
-        consumers: dict[str, list[Told]] = {}
+        consumers: dict[str, list[AssetReport]] = {}
         for key in sorted(self._entries):
             if len(key) == 2:
                 consumers.setdefault(key[0], []).append(self._entries[key])
@@ -181,13 +183,13 @@ class LabPanel:
         def build_stream(key: str) -> dict[str, Any]:
             """Return the row of the stream `key`, with its consumers."""
             entry, children = self._entries[(key,)], consumers.get(key, [])
-            rows = (consumer_row(child.key[1], child.said, leadership.fields(child)) for child in children)
+            rows = (consumer_row(child.key[1], child.info, leadership.fields(child)) for child in children)
             return stream_row(
-                key, entry.said, leadership.fields(entry), limit_rows(rows, MAX_CONSUMERS, len(children))
+                key, entry.info, leadership.fields(entry), limit_rows(rows, MAX_CONSUMERS, len(children))
             )
 
         def build_bucket(key: str) -> dict[str, Any]:
-            return bucket_row(key, self._entries[(key,)].said, leadership.fields(self._entries[(key,)]))
+            return bucket_row(key, self._entries[(key,)].info, leadership.fields(self._entries[(key,)]))
 
         return limit_rows(map(build_stream, streams), MAX_STREAMS, len(streams)), limit_rows(
             map(build_bucket, buckets), MAX_BUCKETS, len(buckets)
@@ -195,11 +197,11 @@ class LabPanel:
 
     def info(self, *key: str) -> Mapping[str, Any] | None:
         """Return the leader's last info for (stream,) or (stream, consumer); None if it is unknown."""
-        return entry.said if (entry := self._entries.get(key)) else None
+        return entry.info if (entry := self._entries.get(key)) else None
 
     # --- clients ------------------------------------------------------------------------------
 
-    def _client_rows(self, reports: Mapping[str, Heard]) -> Rows:
+    def _client_rows(self, reports: Mapping[str, ServerReport]) -> Rows:
         """Return the rows of the connections in these server reports, sorted by name."""
         registry = self.lab.hub
         rows = []
@@ -255,7 +257,7 @@ class _Rates:
         self._counts: dict[int, tuple[int, int]] = {}
         self._rate = (0, 0)
 
-    def update(self, report: Heard) -> tuple[int, int]:
+    def update(self, report: ServerReport) -> tuple[int, int]:
         """Store a report, and return (received, sent) per second since the last; (0, 0) at first."""
         if report.at == self._at:
             return self._rate
@@ -319,27 +321,27 @@ class _Leadership:
     """Computes the leader and replica status of streams and consumers at one moment."""
 
     def __init__(self, lab: Lab) -> None:
-        self._mute = set(lab.monitor.mute())
+        self._mute = set(lab.monitor.unreported())
         self._domain_of = lab.fleet.topology.domain_of
         self._states, self._links = reachability.server_states(lab.fleet), reachability.link_states(lab.fleet)
         self._reached: dict[str, set[str]] = {}  # leader -> the servers that it reaches
 
-    def fields(self, entry: Told) -> dict[str, Any]:
+    def fields(self, entry: AssetReport) -> dict[str, Any]:
         """Return a row's fields "leader", "domain", "current", "reach" and "mute" for a stream or consumer.
 
         "current" counts the up-to-date replicas, and "reach" those that the leader can reach (inferred); both
         include the leader. "mute" is whether its server is silent now.
         """
-        peers = (entry.said.get("cluster") or {}).get("replicas") or []
-        if entry.place not in self._reached:
-            self._reached[entry.place] = reachability.reachable_from(entry.place, self._states, self._links)
-        reached = self._reached[entry.place]
+        peers = (entry.info.get("cluster") or {}).get("replicas") or []
+        if entry.leader not in self._reached:
+            self._reached[entry.leader] = reachability.reachable_from(entry.leader, self._states, self._links)
+        reached = self._reached[entry.leader]
         return {
-            "leader": entry.place,
-            "domain": self._domain_of(entry.place),
+            "leader": entry.leader,
+            "domain": self._domain_of(entry.leader),
             "current": 1 + sum(bool(peer.get("current")) for peer in peers),
             "reach": sum(
-                name in reached for name in (entry.place, *(peer.get("name", "") for peer in peers))
+                name in reached for name in (entry.leader, *(peer.get("name", "") for peer in peers))
             ),
             "mute": entry.key in self._mute,
         }

@@ -8,43 +8,43 @@ from rapidfuzz.distance import OSA
 
 from natslab._util.subjects import covers, matches, overlaps
 from natslab._util.text import format_elapsed, format_int, join_names, pluralize
-from natslab.sources.diagnosis.consumers import ack_wait, given_up
-from natslab.sources.diagnosis.replication import SKEW
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round, is_inbox
-from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
-from natslab.sources.diagnosis.thresholds import overruled
+from natslab.sources.diagnosis.consumers import ack_wait, count_exhausted
+from natslab.sources.diagnosis.replication import MAX_SKEW
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult, is_inbox
+from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, most_urgent
+from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence, Finding
 
 BACKLOG = 5000  # messages that may wait for a consumer; the alerting rules use it too
 _BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")
 
 
-def consumers(poll: Round) -> Iterator[Suspicion]:
+def check_consumers(poll: PollResult) -> Iterator[Candidate]:
     """Yield, for each consumer, the reasons why it does not get its messages in time, most urgent first."""
     for key, entry in poll.consumers.items():
         stream = poll.streams.get(key._replace(consumer=""))
-        if stream is None or not entry.config or not stream.config or _is_left_over(entry):
+        if stream is None or not entry.config or not stream.config or _is_abandoned(entry):
             continue
         if _is_stale(entry, stream):
             continue
         checks = (
-            _dead_filter,
-            _past_the_end,
-            _overtaken,
-            _wrong_group,
-            _not_delivering,
-            _blocked,
-            _falling_behind,
+            _check_filter,
+            _check_past_end,
+            _check_evicted,
+            _check_deliver_group,
+            _check_stalled,
+            _check_blocked,
+            _check_falling_behind,
         )
         yield from most_urgent(check(poll, key, entry, stream) for check in checks)
 
 
 def _is_stale(consumer: Entry, stream: Entry) -> bool:
     """Return whether the consumer's report is from an earlier poll, too old to compare with its stream's."""
-    return stream.before is not None and consumer.at < stream.at - min(SKEW, stream.span / 2)
+    return stream.before is not None and consumer.at < stream.at - min(MAX_SKEW, stream.span / 2)
 
 
-def _is_left_over(entry: Entry) -> bool:
+def _is_abandoned(entry: Entry) -> bool:
     """Return whether this is an idle ephemeral consumer without a reader, which will expire by itself.
 
     Ordered consumers and watchers leave those behind when they reconnect.
@@ -58,7 +58,7 @@ def _has_reader(entry: Entry) -> bool:
     return bool(entry.get("num_waiting") or entry.get("push_bound"))
 
 
-def _dead_filter(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_filter(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer's filter matches no subject or message, else None.
 
     Such a consumer has no backlog, so it looks up to date.
@@ -70,10 +70,10 @@ def _dead_filter(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
     if dead:
         evidence = Evidence(dead[0], "is its filter", f"{key.stream} takes {', '.join(subjects)}"[:200])
         sentence = f"Its filter {dead[0]} can match no subject of the stream."
-        finding = about(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
+        finding = asset_finding(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
         # It may still be reading what the stream stored under its former subjects.
         finding.level = "note" if len(dead) < len(entry.filters) or entry.get("num_pending") else "trouble"
-        return Suspicion(finding)
+        return Candidate(finding)
     if _has_had_messages(entry) or not stream.get("state.messages"):
         return None
     counts = poll.subject_counts.get(key._replace(consumer=""))
@@ -89,9 +89,9 @@ def _dead_filter(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
         f"0 of {format_int(stream.get('state.messages'))}", "messages match", example and f"stored: {example}"
     )
     sentence = f"Its filter {entry.filters[0]} has matched none of the stream's messages."
-    finding = about(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
+    finding = asset_finding(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
     finding.level = "note"
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
 def _has_had_messages(entry: Entry) -> bool:
@@ -108,11 +108,11 @@ def _nearly_matches(pattern: str, subject: str) -> bool:
     return len(pairs) == 1 and pairs[0][0].isalpha() and len(pairs[0][0]) > 3 and OSA.distance(*pairs[0]) == 1
 
 
-def _past_the_end(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_past_end(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer is positioned beyond its stream's end, else None."""
     # The two are not read at the same instant: use the consumer's earlier report, or a stream at rest.
     position, end = (entry.before or entry).get("delivered.stream_seq"), stream.get("state.last_seq")
-    if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < SKEW):
+    if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < MAX_SKEW):
         return None
     bars = [Bar([(position, "done")], key.consumer), Bar([(end, "stored")], key.stream)]
     evidence = Evidence(
@@ -120,10 +120,10 @@ def _past_the_end(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspici
     )
     sentence = "Is positioned beyond the end of its stream, and skips new messages until it gets there."
     advice = "Recreate the consumer at a sequence that the stream has."
-    finding = about(poll, key, entry, "past the end", sentence, evidence, advice)
+    finding = asset_finding(poll, key, entry, "past the end", sentence, evidence, advice)
     if entry.get("config.opt_start_seq") > end and not stream.delta("state.last_seq"):
         finding.level = "note"
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
 def _evicting_limit(stream: Entry) -> str:
@@ -142,7 +142,7 @@ def _evicting_limit(stream: Entry) -> str:
     return "max_age" if config.get("max_age", 0) > 0 else ""
 
 
-def _overtaken(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_evicted(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if stream limits remove messages before delivery, else None."""
     first, position = stream.get("state.first_seq"), entry.get("delivered.stream_seq")
     limit = _evicting_limit(stream) if stream.get("state.last_seq") > stream.get("state.messages") else ""
@@ -151,7 +151,7 @@ def _overtaken(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion 
     anywhere = limit == "max_msgs_per_subject"  # the others remove the stream's oldest messages
     if position > first + 0.2 * stream.get("state.messages") and not anywhere:
         return None
-    measured = entry.span >= LATELY and (anywhere or stream.delta("state.first_seq") > 0)
+    measured = entry.span >= MIN_SPAN and (anywhere or stream.delta("state.first_seq") > 0)
     if not entry.filters:
         # The two are not read at the same instant, which matters on a short, busy stream.
         at_rest = entry.age("delivered.last_active", "created") > 2 and not _has_reader(entry)
@@ -177,10 +177,10 @@ def _overtaken(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion 
         return None
     sentence = f"Loses messages: {limit} removes them from {key.stream} before they are delivered."
     advice = f"Start or speed up its workers, or raise {limit}. Delete the consumer if nobody needs it."
-    return Suspicion(about(poll, key, entry, "messages evicted", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "messages evicted", sentence, evidence, advice))
 
 
-def _wrong_group(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_deliver_group(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if a push consumer's subscriber uses the wrong queue group, else None.
 
     A push consumer only delivers to an exact subscription in its own deliver group.
@@ -195,22 +195,24 @@ def _wrong_group(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
             if sub["subject"] == subject and queue != group:
                 evidence = Evidence(format_int(entry.get("num_pending")), "messages wait", f"on {subject}")
                 sentence = (
-                    f"Delivers to {_group(group)}, but {connection.get('name') or 'its client'} "
-                    f"subscribes in {_group(queue)}."
+                    f"Delivers to {_describe_group(group)}, but {connection.get('name') or 'its client'} "
+                    f"subscribes in {_describe_group(queue)}."
                 )
                 advice = "Use the consumer's deliver_group as the subscription's queue group."
-                return Suspicion(about(poll, key, entry, "not delivering", sentence, evidence, advice))
+                return Candidate(
+                    asset_finding(poll, key, entry, "not delivering", sentence, evidence, advice)
+                )
     return None
 
 
-def _group(name: str) -> str:
+def _describe_group(name: str) -> str:
     """Return "the queue group NAME", or "no queue group" for an empty name."""
     return f"the queue group {name}" if name else "no queue group"
 
 
-def _not_delivering(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if messages and a reader wait but nothing is delivered, else None."""
-    if not (entry.before and entry.span >= LATELY) or entry.delta("delivered.consumer_seq"):
+    if not (entry.before and entry.span >= MIN_SPAN) or entry.delta("delivered.consumer_seq"):
         return None
     if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
         return None
@@ -223,26 +225,26 @@ def _not_delivering(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspi
         or entry.get("config.rate_limit_bps")
     )
     at_limit = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
-    if paced or at_limit or entry.get("config.priority_groups") or overruled(entry, *_BACKLOG_THRESHOLDS):
+    if paced or at_limit or entry.get("config.priority_groups") or has_threshold(entry, *_BACKLOG_THRESHOLDS):
         return None
     sentence = "Delivers nothing, although messages and a client are waiting."
     advice = (
         "Check that the client answers flow control, and restart it. Then step down the consumer's leader."
     )
-    return Suspicion(about(poll, key, entry, "not delivering", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "not delivering", sentence, evidence, advice))
 
 
-def _blocked(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_blocked(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer is stuck at max_ack_pending as its backlog grows.
 
     Returns None otherwise. Long jobs look the same.
     """
-    unacked, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
-    if not 0 < entry.get("config.max_ack_pending") <= unacked or entry.span < LATELY or entry.get("paused"):
+    unacked, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - count_exhausted(entry)
+    if not 0 < entry.get("config.max_ack_pending") <= unacked or entry.span < MIN_SPAN or entry.get("paused"):
         return None
     if entry.delta("num_pending") < 5 or entry.age("ack_floor.last_active", "created") < entry.span:
         return None
-    if not _has_reader(entry) or overruled(entry, "outstanding-ack-critical", *_BACKLOG_THRESHOLDS):
+    if not _has_reader(entry) or has_threshold(entry, "outstanding-ack-critical", *_BACKLOG_THRESHOLDS):
         return None
     bars = [Bar([(unacked, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
     evidence = Evidence(
@@ -250,20 +252,20 @@ def _blocked(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | 
     )
     sentence = "Is at max_ack_pending and gets no ack, while its backlog grows."
     advice = "Raise max_ack_pending. Messages that wait for a delayed retry count towards it."
-    finding = about(poll, key, entry, "blocked", sentence, evidence, advice)
+    finding = asset_finding(poll, key, entry, "blocked", sentence, evidence, advice)
     finding.level = "trouble" if failing >= unacked / 2 else "note"
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
-def _falling_behind(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+def _check_falling_behind(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if messages arrive faster than they are delivered, else None.
 
     It starts as a note, because a batch import looks the same at first.
     """
     pending, delivered = entry.get("num_pending"), entry.delta("delivered.consumer_seq")
-    if pending < 50 or overruled(entry, *_BACKLOG_THRESHOLDS):
+    if pending < 50 or has_threshold(entry, *_BACKLOG_THRESHOLDS):
         return None
-    growth = entry.delta("num_pending") if entry.span >= LATELY else 0
+    growth = entry.delta("num_pending") if entry.span >= MIN_SPAN else 0
     if delivered > 0 and growth > max(10, 0.25 * delivered):
         rates = (
             f"{(growth + delivered) / entry.span:.0f}/s arrive, {delivered / entry.span:.0f}/s are delivered"
@@ -275,13 +277,13 @@ def _falling_behind(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspi
             "Add workers or make them faster." + " Raise max_ack_pending, which it has reached." * limited
         )
         sentence = "Falls behind: messages arrive faster than it takes them."
-        return Suspicion(
-            about(poll, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST
+        return Candidate(
+            asset_finding(poll, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST
         )
     return None
 
 
-def unread(poll: Round) -> Iterator[Suspicion]:
+def check_unread(poll: PollResult) -> Iterator[Candidate]:
     """Yield summary notes for consumers that are unread, paused, or have a large backlog.
 
     These are only notes, because a nightly job looks the same.
@@ -289,11 +291,11 @@ def unread(poll: Round) -> Iterator[Suspicion]:
     idle, large, paused = [], [], []
     for key, entry in poll.consumers.items():
         waiting = entry.get("num_pending") + entry.get("num_ack_pending")
-        if not waiting or _is_left_over(entry) or overruled(entry, *_BACKLOG_THRESHOLDS):
+        if not waiting or _is_abandoned(entry) or has_threshold(entry, *_BACKLOG_THRESHOLDS):
             continue
         if entry.get("paused"):
             if entry.get("num_pending") > BACKLOG or (
-                entry.span >= LATELY and entry.delta("num_pending") > 0
+                entry.span >= MIN_SPAN and entry.delta("num_pending") > 0
             ):
                 paused.append((waiting, key))
         elif _is_unread(entry) and (limits := _request_limits(entry)):
@@ -302,20 +304,22 @@ def unread(poll: Round) -> Iterator[Suspicion]:
                 f"Delivers nothing: nobody pulls, or the pull requests exceed {limits} and are refused."
             )
             advice = "Check the worker's log for status 409, and ask for less; or start the worker."
-            yield as_summary(about(poll, key, entry, "unread", sentence, evidence, advice), 1)
+            yield as_summary(asset_finding(poll, key, entry, "unread", sentence, evidence, advice), 1)
         elif _is_unread(entry):
             idle.append((waiting, key))
         elif entry.get("num_pending") > BACKLOG:
             large.append((waiting, key))
     advice = "Start its worker, or delete the consumer if nobody needs it."
     if idle:
-        yield _one_note(poll, idle, "unread", "Nobody reads, while messages come.", advice)
+        yield _summarize_backlogs(poll, idle, "unread", "Nobody reads, while messages come.", advice)
     if paused:
-        yield _one_note(
+        yield _summarize_backlogs(
             poll, paused, "paused", "Is paused, while messages wait.", "Resume it when the work is done."
         )
     if large:
-        yield _one_note(poll, large, "backlog", "Has a large backlog.", "Check that it shrinks in time.")
+        yield _summarize_backlogs(
+            poll, large, "backlog", "Has a large backlog.", "Check that it shrinks in time."
+        )
 
 
 def _request_limits(entry: Entry) -> str:
@@ -329,16 +333,16 @@ def _request_limits(entry: Entry) -> str:
 
 def _is_unread(entry: Entry) -> bool:
     """Return whether a consumer has no reader and no deliveries, while work grows or acks are overdue."""
-    if entry.span < LATELY or entry.delta("delivered.consumer_seq") or _has_reader(entry):
+    if entry.span < MIN_SPAN or entry.delta("delivered.consumer_seq") or _has_reader(entry):
         return False
     if entry.get("num_ack_pending"):  # a worker may be busy with them, until they are overdue
         return entry.age("delivered.last_active", "created") > 2 * ack_wait(entry, with_backoff=True)
     return entry.delta("num_pending") > 0
 
 
-def _one_note(
-    poll: Round, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
-) -> Suspicion:
+def _summarize_backlogs(
+    poll: PollResult, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
+) -> Candidate:
     """Return one note for all (pending count, consumer) pairs, about the largest. Sorts `backlogs`."""
     backlogs.sort(reverse=True)
     bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
@@ -346,10 +350,12 @@ def _one_note(
     total = sum(pending for pending, _ in backlogs)
     evidence = Evidence(format_int(total), "messages wait", others and f"also {others}", bars)
     key = backlogs[0][1]
-    return as_summary(about(poll, key, poll.consumers[key], rule, sentence, evidence, advice), len(backlogs))
+    return as_summary(
+        asset_finding(poll, key, poll.consumers[key], rule, sentence, evidence, advice), len(backlogs)
+    )
 
 
-def uncovered(poll: Round) -> Iterator[Suspicion]:
+def check_uncovered_subjects(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each work queue or interest stream with subjects that no consumer covers."""
     for key, entry in poll.streams.items():
         retention = entry.config.get("retention")
@@ -364,22 +370,24 @@ def uncovered(poll: Round) -> Iterator[Suspicion]:
         gaps = [s for s in entry.stored_patterns if not any(covers(f, s) for f in filters)]
         if not gaps or poll.is_copied(key):
             continue
-        check = _stranded if retention == "workqueue" else _dropped
+        check = _check_stranded if retention == "workqueue" else _check_dropped
         if finding := check(poll, key, entry, readers):
             counts = poll.subject_counts.get(key)
-            stored = [s for s in (counts and counts.get("state.subjects")) or {} if not _read(s, filters)]
+            stored = [
+                s for s in (counts and counts.get("state.subjects")) or {} if not _matches_any(s, filters)
+            ]
             coverage = f"consumers take only {', '.join(filters)}" if filters else "it has no consumer"
             finding.evidence.more = (f"on {', '.join(stored[:3])}" if stored else coverage)[:200]
             finding.advice = "Add a consumer for those subjects, or correct the publisher's subject."
-            yield Suspicion(finding)
+            yield Candidate(finding)
 
 
-def _read(subject: str, filters: list[str]) -> bool:
+def _matches_any(subject: str, filters: list[str]) -> bool:
     """Return whether `subject` matches any of the filters."""
     return any(matches(pattern, subject) for pattern in filters)
 
 
-def _is_asked_in_vain(poll: Round, key: Key) -> bool:
+def _has_failing_puller(poll: PollResult, key: Key) -> bool:
     """Return whether a client in the stream's account seems to pull from a deleted consumer.
 
     It has an inbox and keeps sending, but receives nothing: *no responders* is not counted as a message.
@@ -396,39 +404,39 @@ def _is_asked_in_vain(poll: Round, key: Key) -> bool:
     )
 
 
-def _unclaimed(stream: Entry, readers: list[Entry]) -> int:
+def _count_unclaimed(stream: Entry, readers: list[Entry]) -> int:
     """Return how many of a stream's messages are not pending, unacked or exhausted for any consumer."""
-    claimed = sum(r.get("num_pending") + r.get("num_ack_pending") + given_up(r) for r in readers)
+    claimed = sum(r.get("num_pending") + r.get("num_ack_pending") + count_exhausted(r) for r in readers)
     return int(stream.get("state.messages") - claimed)
 
 
-def _stranded(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+def _check_stranded(poll: PollResult, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
     """Return a finding if a work queue holds messages that no consumer will get, else None."""
-    count = _unclaimed(entry, readers)
+    count = _count_unclaimed(entry, readers)
     # Stream and consumers are not read at the same instant, so an old message has to be among them.
     if count <= 0 or (
-        entry.age("state.first_ts") < LATELY and not _evicting_limit(entry).startswith("max_m")
+        entry.age("state.first_ts") < MIN_SPAN and not _evicting_limit(entry).startswith("max_m")
     ):
         return None
     growing = False
-    if entry.before and entry.span >= LATELY:
-        earlier = _unclaimed(entry.before, [reader.before for reader in readers if reader.before])
+    if entry.before and entry.span >= MIN_SPAN:
+        earlier = _count_unclaimed(entry.before, [reader.before for reader in readers if reader.before])
         growing = count > earlier + 2
     # Without any consumer, only a limit can have removed messages.
-    evicting = not readers and entry.span >= LATELY and entry.delta("state.first_seq") > 0
+    evicting = not readers and entry.span >= MIN_SPAN and entry.delta("state.first_seq") > 0
     bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
     evidence = Evidence(pluralize(count, "message"), "without a consumer", bars=bars)
     sentence = "Holds jobs that no consumer will get."
-    finding = about(poll, key, entry, "no consumer", sentence, evidence)
+    finding = asset_finding(poll, key, entry, "no consumer", sentence, evidence)
     # A queue without any consumer may be waiting for a batch job that creates its own.
-    if not (evicting or (growing and (readers or _is_asked_in_vain(poll, key)))):
+    if not (evicting or (growing and (readers or _has_failing_puller(poll, key)))):
         finding.level = "note"
     return finding
 
 
-def _dropped(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+def _check_dropped(poll: PollResult, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
     """Return a finding if an interest stream drops many new messages for lack of a consumer, else None."""
-    arrived = entry.delta("state.last_seq") if entry.span >= LATELY else 0
+    arrived = entry.delta("state.last_seq") if entry.span >= MIN_SPAN else 0
     wanted = sum(reader.delta("delivered.consumer_seq") + reader.delta("num_pending") for reader in readers)
     if arrived - wanted < max(3, 0.2 * arrived) or not all(reader.before for reader in readers):
         return None
@@ -437,7 +445,7 @@ def _dropped(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findi
         f"{format_int(arrived - wanted)} of {format_int(arrived)}", "new messages dropped", bars=bars
     )
     sentence = "Has interest retention, and drops messages for which there is no consumer."
-    finding = about(poll, key, entry, "no consumer", sentence, evidence)
-    if readers or not _is_asked_in_vain(poll, key):  # dropping unwanted messages is its purpose
+    finding = asset_finding(poll, key, entry, "no consumer", sentence, evidence)
+    if readers or not _has_failing_puller(poll, key):  # dropping unwanted messages is its purpose
         finding.level = "note"
     return finding

@@ -11,16 +11,16 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.sources.diagnosis.error_counters import is_error
-from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox
-from natslab.sources.diagnosis.requests import unacknowledged
-from natslab.sources.diagnosis.suspicion import Suspicion, about_client
+from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult, is_inbox
+from natslab.sources.diagnosis.requests import check_no_ack_streams
+from natslab.sources.diagnosis.suspicion import Candidate, client_finding
 from natslab.tape.overview import Bar, Evidence, Finding
 
 SCRIPT_INTERVAL = 2.0  # seconds between the connections of a script that is only worth a note
-READINGS = 6  # of a queue group member before it is judged
+MIN_READINGS = 6  # of a queue group member before it is judged
 
 
-def _programs(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
+def _group_by_program(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
     """Return the connections grouped by account, client name and IP address."""
     groups = defaultdict(list)
     for entry in entries:
@@ -28,7 +28,7 @@ def _programs(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
     return groups.values()
 
 
-def flapping(poll: Round) -> Iterator[Suspicion]:
+def check_flapping(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client with five or more consecutive short connections in the last minute.
 
     Overlapping connections count once, so a redeploy does not trigger it.
@@ -44,7 +44,7 @@ def flapping(poll: Round) -> Iterator[Suspicion]:
         and not str(entry.get("name")).startswith("NATS CLI")
         and not is_error(entry)  # reported with its reason
     )
-    for sessions in _programs(recent):
+    for sessions in _group_by_program(recent):
         ends: list[float] = []
         for stop, start in sorted(
             (unix_time(entry.get("stop")), unix_time(entry.get("start"))) for entry in sessions
@@ -58,7 +58,7 @@ def flapping(poll: Round) -> Iterator[Suspicion]:
             )
             reason = statistics.mode(str(entry.get("reason")) for entry in sessions)
             sentence = f"Connects again and again, and ends with: {reason}."
-            finding = about_client(poll, sessions[-1], "reconnects", sentence, evidence)
+            finding = client_finding(poll, sessions[-1], "reconnects", sentence, evidence)
             finding.advice = (
                 "Keep one connection for the life of the process, and check that it does not crash."
             )
@@ -66,10 +66,10 @@ def flapping(poll: Round) -> Iterator[Suspicion]:
             infrequent = ends[-1] - ends[0] >= SCRIPT_INTERVAL * (len(ends) - 1)
             if infrequent and all(e.get("in_msgs") and e.get("reason") == "Client Closed" for e in sessions):
                 finding.level = "note"
-            yield Suspicion(finding)
+            yield Candidate(finding)
 
 
-def unanswered(poll: Round) -> Iterator[Suspicion]:
+def check_unanswered(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client that keeps sending but has never received a reply on any inbox.
 
     *No responders* does not count as a reply. A client that reconnected and now only publishes looks the
@@ -83,7 +83,7 @@ def unanswered(poll: Round) -> Iterator[Suspicion]:
             sub.get("msgs") or sub["subject"] in poll.answered for sub in inboxes
         ):
             return False
-        if poll.sample and any(sub["subject"] in poll.sample.askers for sub in inboxes):
+        if poll.sample and any(sub["subject"] in poll.sample.failed_requests for sub in inboxes):
             return False  # already reported as a subject without a subscriber
         if entry.before and entry.before.get("in_msgs"):
             return entry.delta("in_msgs") >= 3
@@ -93,14 +93,14 @@ def unanswered(poll: Round) -> Iterator[Suspicion]:
 
     # The publishers of a stream that is out of reach look the same.
     explained = {key.account for key in poll.missing}
-    explained |= {candidate.finding.account for candidate in unacknowledged(poll)}
-    for group in _programs(
+    explained |= {candidate.finding.account for candidate in check_no_ack_streams(poll)}
+    for group in _group_by_program(
         e for e in poll.connections.values() if is_waiting(e) and e.get("account") not in explained
     ):
         sent = sum(entry.get("in_msgs") for entry in group)
         bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
         evidence = Evidence(format_int(sent), "messages sent, no answer ever", bars=bars)
-        finding = about_client(
+        finding = client_finding(
             poll, group[0], "never answered", "Asks, and has never got an answer.", evidence
         )
         finding.advice = "Compare its subject with the responder's, and check imports and permissions."
@@ -109,18 +109,18 @@ def unanswered(poll: Round) -> Iterator[Suspicion]:
             finding.level, finding.sentence = "note", "Sends, and has got no answer since it connected."
         if finding.account == poll.account and poll.sample is None:
             finding.line = "%natslab sample"
-        yield Suspicion(finding)
+        yield Candidate(finding)
 
 
-def slow_member(poll: Round) -> Iterator[Suspicion]:
+def check_slow_members(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each queue group member with outstanding requests while its peers have none.
 
     Its response time is estimated by Little's law.
     """
     groups: dict[tuple[str, str, str], list[tuple[float, float, Entry]]] = defaultdict(list)
-    for key, readings in poll.members.items():
+    for key, readings in poll.queue_readings.items():
         entry = poll.connections[key]
-        if (measured := _owed(readings)) is not None:
+        if (measured := _estimate_backlog(readings)) is not None:
             sub = max((s for s in entry.subscriptions if s.get("qgroup")), key=lambda s: s.get("msgs", 0))
             groups[entry.get("account"), sub["subject"], sub["qgroup"]].append((*measured, entry))
     for (_, subject, _), members in groups.items():
@@ -133,25 +133,25 @@ def slow_member(poll: Round) -> Iterator[Suspicion]:
                 f"about {format_elapsed(latency)}", "for an answer", "requests that wait, on average", bars
             )
             sentence = f"Answers {subject} far slower than the rest of its queue group."
-            finding = about_client(poll, entry, "slow member", sentence, evidence)
+            finding = client_finding(poll, entry, "slow member", sentence, evidence)
             finding.advice = "Restart or drain that instance: the server keeps giving it an equal share."
-            yield Suspicion(finding)
+            yield Candidate(finding)
 
 
-def _owed(readings: Sequence[tuple[float, int, int]]) -> tuple[float, float] | None:
+def _estimate_backlog(readings: Sequence[tuple[float, int, int]]) -> tuple[float, float] | None:
     """Return (mean outstanding requests, seconds per request) from (time, received, sent) readings.
 
     Returns None if there are too few readings, or the client sends nothing or more than replies.
     """
     span, received, sent = (last - first for first, last in zip(readings[0], readings[-1], strict=True))
-    if len(readings) < READINGS or not 0 < sent <= 1.1 * received:
+    if len(readings) < MIN_READINGS or not 0 < sent <= 1.1 * received:
         return None
     backlogs = [msgs_in - msgs_out for _, msgs_in, msgs_out in readings]
     mean = statistics.mean(backlogs) - min(backlogs)
     return mean, mean * span / received
 
 
-def failing(poll: Round) -> Iterator[Suspicion]:
+def check_service_errors(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each service that fails more than one request in twenty.
 
     A count of zero proves nothing, because nats-py counts only exceptions.
@@ -176,6 +176,8 @@ def failing(poll: Round) -> Iterator[Suspicion]:
                 "service errors", name, "service", "Answers with errors.", line, evidence, "", poll.account
             )
             finding.advice = "Start with the last error in its statistics."
-            if all(e.span >= LATELY and not e.delta("num_errors") for e in instances if e.get("num_errors")):
+            if all(
+                e.span >= MIN_SPAN and not e.delta("num_errors") for e in instances if e.get("num_errors")
+            ):
                 finding.level, finding.sentence = "note", "Has answered with errors, but not lately."
-            yield Suspicion(finding)
+            yield Candidate(finding)

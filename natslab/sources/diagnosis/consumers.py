@@ -10,19 +10,19 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches
 from natslab._util.text import format_elapsed, format_int, format_interval, pluralize
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
-from natslab.sources.diagnosis.thresholds import overruled
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult
+from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, most_urgent
+from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence
 
-PAUSE = 0.5  # seconds between attempts above which a nak is assumed to have a delay
-ATTEMPTS = 100  # attempts after which even a delayed retry counts as a loop
-STUCK = 300.0  # seconds for which an ack floor may stand still; the alerting rules use it too
+MIN_NAK_DELAY = 0.5  # seconds between attempts above which a nak is assumed to have a delay
+LOOP_ATTEMPTS = 100  # attempts after which even a delayed retry counts as a loop
+STUCK_AFTER = 300.0  # seconds for which an ack floor may stand still; the alerting rules use it too
 
 _ACK_THRESHOLDS = ("outstanding-ack-critical", "unprocessed-critical", "last-ack-critical")
 
 
-def acks(poll: Round) -> Iterator[Suspicion]:
+def check_acks(poll: PollResult) -> Iterator[Candidate]:
     """Yield the ack problems of each consumer, most urgent first, unless user thresholds override them.
 
     A nak loop is checked first, because it also stalls the consumer.
@@ -34,13 +34,20 @@ def acks(poll: Round) -> Iterator[Suspicion]:
             continue
         causes = (
             check(poll, key, entry)
-            for check in (_nak_loop, _no_acks, _expires_unacked, _gives_up, _repeats, _floor_stuck)
+            for check in (
+                _check_nak_loop,
+                _check_no_acks,
+                _check_expires_unacked,
+                _check_max_deliver,
+                _check_redeliveries,
+                _check_stuck_floor,
+            )
         )
         for candidate in most_urgent(causes):
             thresholds = (
                 _ACK_THRESHOLDS if candidate.finding.rule == "never acks" else ("redelivery-critical",)
             )
-            if not overruled(entry, *thresholds):
+            if not has_threshold(entry, *thresholds):
                 yield candidate
 
 
@@ -50,7 +57,7 @@ def ack_wait(entry: Entry, *, with_backoff: bool = False) -> float:
     return float(max(max(waits) / 1e9, 0.001))
 
 
-def given_up(entry: Entry) -> int:
+def count_exhausted(entry: Entry) -> int:
     """Return a lower bound on the messages that reached max_deliver; they stay in `num_redelivered`."""
     if entry.get("config.max_deliver") <= 0:
         return 0
@@ -62,10 +69,14 @@ def _above_floor(entry: Entry, sequence: str) -> int:
     return int(entry.get(f"delivered.{sequence}") - entry.get(f"ack_floor.{sequence}"))
 
 
-def _nak_loop(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_nak_loop(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if messages are redelivered faster than expiry explains, else None."""
     unacked, wait = entry.get("num_ack_pending"), ack_wait(entry)
-    if not unacked or not entry.get("num_redelivered") or 0 < entry.config.get("max_deliver", -1) <= ATTEMPTS:
+    if (
+        not unacked
+        or not entry.get("num_redelivered")
+        or 0 < entry.config.get("max_deliver", -1) <= LOOP_ATTEMPTS
+    ):
         return None
     above = _above_floor(entry, "stream_seq")
     if entry.filters and not entry.get("ack_floor.last_active"):
@@ -76,7 +87,7 @@ def _nak_loop(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
         repeats = entry.delta("delivered.consumer_seq") - _first_deliveries(poll, key, entry, recent=True)
     else:  # since the floor, which cannot be older than the consumer
         span, minimum, repeats = entry.age("created"), 10 * above, lifetime
-    if repeats < min(unacked, 20) * span / PAUSE and lifetime < ATTEMPTS * unacked:
+    if repeats < min(unacked, 20) * span / MIN_NAK_DELAY and lifetime < LOOP_ATTEMPTS * unacked:
         return None  # a retry with a delay
     if repeats < max(minimum, 1.5 * unacked * (span / wait + 1)) or entry.age("delivered.last_active") > wait:
         return None
@@ -89,10 +100,10 @@ def _nak_loop(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     )
     sentence = "Naks the same messages for ever, and they come back at once."
     advice = "Terminate messages that cannot succeed, nak with a delay, and set max_deliver."
-    return Suspicion(about(poll, key, entry, "nak loop", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "nak loop", sentence, evidence, advice))
 
 
-def _no_acks(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_no_acks(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer got no ack for two ack waits, else None.
 
     It must also be at max_ack_pending, or keep redelivering the same messages.
@@ -113,9 +124,9 @@ def _no_acks(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
             [Bar([(unacked, "flight"), (pending, "stored")])],
         )
         sentence = "Acks nothing. It gets no new message until it does."
-        return Suspicion(about(poll, key, entry, "never acks", sentence, evidence, advice))
+        return Candidate(asset_finding(poll, key, entry, "never acks", sentence, evidence, advice))
     repeated, deliveries = entry.get("num_redelivered"), _above_floor(entry, "consumer_seq")
-    if not repeated or given_up(entry) or deliveries < unacked + 2 * repeated:
+    if not repeated or count_exhausted(entry) or deliveries < unacked + 2 * repeated:
         return None
     if entry.age("delivered.last_active") > 2 * wait:
         return None  # it has no reader: see `backlog.check_unread`
@@ -128,15 +139,15 @@ def _no_acks(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     sentence = "Acks nothing, and gets the same messages again and again."
     # A new leader has forgotten the time of the last ack.
     forgotten = entry.get("ack_floor.stream_seq") and not entry.get("ack_floor.last_active")
-    hold = min(2 * wait, LATELY) if forgotten else 0.0
-    return Suspicion(about(poll, key, entry, "never acks", sentence, evidence, advice), hold)
+    hold = min(2 * wait, MIN_SPAN) if forgotten else 0.0
+    return Candidate(asset_finding(poll, key, entry, "never acks", sentence, evidence, advice), hold)
 
 
-def _left_unacked(entry: Entry) -> int:
+def _count_dropped_unacked(entry: Entry) -> int:
     """Return how many messages stopped being pending in an interval without acks or redeliveries, or 0."""
     if (
         entry.before is None
-        or entry.span < LATELY
+        or entry.span < MIN_SPAN
         or entry.age("ack_floor.last_active", "created") < entry.span
     ):
         return 0
@@ -149,7 +160,7 @@ def _left_unacked(entry: Entry) -> int:
     return entry.delta("delivered.consumer_seq") - entry.delta("num_ack_pending")
 
 
-def _expires_unacked(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_expires_unacked(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if the stream removes delivered messages before any ack, else None.
 
     The server counts such a removal as an ack, and moves the ack floor.
@@ -163,26 +174,31 @@ def _expires_unacked(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
         and consumer.get("num_ack_pending") >= 3
         for consumer, state in ((entry, stream), (entry.before, stream.before))
     )
-    if entry.span < LATELY or removed < 3 or not at_old_end or stream.get("config.max_msgs_per_subject") > 0:
+    if (
+        entry.span < MIN_SPAN
+        or removed < 3
+        or not at_old_end
+        or stream.get("config.max_msgs_per_subject") > 0
+    ):
         return None
     evidence = Evidence(
         pluralize(removed, "message"), "removed without an ack", f"in {format_elapsed(entry.span)}"
     )
     sentence = f"Acks nothing before {key.stream} removes the messages, so none is delivered again."
     advice = "Make the worker ack, and let the stream keep messages for longer than ack_wait."
-    return Suspicion(about(poll, key, entry, "never acks", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "never acks", sentence, evidence, advice))
 
 
-def _gives_up(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_max_deliver(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if messages reach max_deliver (only a note if few do), else None."""
-    attempts, total = entry.config.get("max_deliver", -1), given_up(entry)
+    attempts, total = entry.config.get("max_deliver", -1), count_exhausted(entry)
     if attempts <= 0:
         return None
-    recent = entry.before is not None and entry.span >= LATELY
-    dropped = total - given_up(entry.before) if recent and entry.before else total
+    recent = entry.before is not None and entry.span >= MIN_SPAN
+    dropped = total - count_exhausted(entry.before) if recent and entry.before else total
     deliveries = entry.delta("delivered.consumer_seq") if recent else entry.get("delivered.consumer_seq")
     if attempts == 1:  # num_redelivered then stays 0
-        dropped = _left_unacked(entry)
+        dropped = _count_dropped_unacked(entry)
     if max(total, dropped) <= 0:
         return None
     succeeded = max(0, deliveries - dropped * attempts)
@@ -196,19 +212,19 @@ def _gives_up(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     )
     sentence = "Fails on messages until max_deliver, and they are not delivered again."
     advice = "Find out why the worker fails. Subscribe to the MAX_DELIVERIES advisory to keep such messages."
-    finding = about(poll, key, entry, "gives up", sentence, evidence, advice)
+    finding = asset_finding(poll, key, entry, "gives up", sentence, evidence, advice)
     if not serious:
         finding.level, finding.sentence = "note", "Some messages reached max_deliver without an ack."
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
-def _repeats(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_redeliveries(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer progresses but redelivers many messages, else None.
 
     Without a long enough history, it is judged by its lifetime counters.
     """
     wait, recent = ack_wait(entry), False
-    if entry.span >= min(2 * wait, LATELY):
+    if entry.span >= min(2 * wait, MIN_SPAN):
         new = _first_deliveries(poll, key, entry, recent=True)
         # If redeliveries continue but are too few to judge, use the lifetime counters.
         recent = not 0.2 * new < entry.delta("delivered.consumer_seq") - new < 5
@@ -225,10 +241,10 @@ def _repeats(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     # By Little's law, how long a message is pending before it comes back. Neither at once nor at the end of
     # ack_wait: that is a nak with a delay, with which programs schedule work on purpose.
     delay = entry.get("num_ack_pending") * (entry.span if recent else entry.age("created")) / repeats
-    if PAUSE <= delay < 0.6 * wait:
+    if MIN_NAK_DELAY <= delay < 0.6 * wait:
         sentence = f"Puts messages off by about {format_elapsed(delay)}, probably with a delayed nak."
         advice = "If that is not how it schedules work, find out why the first attempt fails."
-        return as_summary(about(poll, key, entry, "redelivers", sentence, evidence, advice), 1)
+        return as_summary(asset_finding(poll, key, entry, "redelivers", sentence, evidence, advice), 1)
     # One burst, as after a redeploy, leaves the window again; a pattern also shows in lifetime counters.
     lifetime = _first_deliveries(poll, key, entry, recent=False)
     if recent and entry.filters and entry.delta("delivered.stream_seq") > 0:
@@ -236,10 +252,10 @@ def _repeats(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
             lifetime, entry.get("delivered.stream_seq") * messages / entry.delta("delivered.stream_seq")
         )
     hold = 0.0 if entry.get("delivered.consumer_seq") >= 1.5 * lifetime else BURST
-    return Suspicion(about(poll, key, entry, "redelivers", sentence, evidence, advice), hold)
+    return Candidate(asset_finding(poll, key, entry, "redelivers", sentence, evidence, advice), hold)
 
 
-def _first_deliveries(poll: Round, key: Key, entry: Entry, *, recent: bool) -> int:
+def _first_deliveries(poll: PollResult, key: Key, entry: Entry, *, recent: bool) -> int:
     """Return an upper bound on first deliveries: since the previous report if `recent`, else in total.
 
     The stream sequence also counts what a filter skips, so with a filter the subjects are counted instead.
@@ -250,9 +266,9 @@ def _first_deliveries(poll: Round, key: Key, entry: Entry, *, recent: bool) -> i
     counts = poll.subject_counts.get(key._replace(consumer=""))
     if counts and not recent:
         removed = counts.get("state.last_seq") - counts.get("state.messages")
-        bound = min(bound, _matching(counts, entry) + removed - entry.get("num_pending"))
+        bound = min(bound, _count_matching(counts, entry) + removed - entry.get("num_pending"))
     elif counts and counts.before and entry.before and abs(counts.span - entry.span) < 0.1 * entry.span:
-        stored, earlier = _matching(counts, entry), _matching(counts.before, entry)
+        stored, earlier = _count_matching(counts, entry), _count_matching(counts.before, entry)
         removed = counts.delta("state.last_seq") - counts.delta("state.messages")
         if counts.get("config.retention") == "limits" and counts.get("config.max_msgs_per_subject") <= 0:
             # The oldest messages were removed, whatever their subject: allow for more than the filter's
@@ -266,20 +282,21 @@ def _first_deliveries(poll: Round, key: Key, entry: Entry, *, recent: bool) -> i
     ):
         # All that was pending has been acked since, so what is redelivered now was delivered twice since.
         bound = min(
-            bound, entry.delta("delivered.consumer_seq") - entry.get("num_redelivered") + given_up(entry)
+            bound,
+            entry.delta("delivered.consumer_seq") - entry.get("num_redelivered") + count_exhausted(entry),
         )
     return max(0, bound)
 
 
-def _matching(counts: Entry, consumer: Entry) -> int:
+def _count_matching(counts: Entry, consumer: Entry) -> int:
     """Return how many messages in a stream's per-subject `counts` match the consumer's filters."""
     subjects: dict[str, int] = counts.get("state.subjects") or {}
     return sum(n for subject, n in subjects.items() if any(matches(f, subject) for f in consumer.filters))
 
 
-def _floor_stuck(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
+def _check_stuck_floor(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if acks are pending and the ack floor has not moved, else None."""
-    unacked, repeated = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
+    unacked, repeated = entry.get("num_ack_pending"), entry.get("num_redelivered") - count_exhausted(entry)
     if not unacked or not entry.before or entry.delta("ack_floor.stream_seq"):
         return None
     wait, floor = ack_wait(entry, with_backoff=True), entry.get("ack_floor.stream_seq")
@@ -293,12 +310,12 @@ def _floor_stuck(poll: Round, key: Key, entry: Entry) -> Suspicion | None:
     )
     sentence = "Its oldest message is not acked, so the ack floor stands still."
     advice = "Read the first message above the ack floor. Ack or terminate it, and set max_deliver."
-    finding = about(poll, key, entry, "ack floor stuck", sentence, evidence, advice)
-    if repeated > 0 and extra >= 5 * repeated and entry.span >= min(2 * wait, LATELY):
+    finding = asset_finding(poll, key, entry, "ack floor stuck", sentence, evidence, advice)
+    if repeated > 0 and extra >= 5 * repeated and entry.span >= min(2 * wait, MIN_SPAN):
         evidence.more = f"{format_int(extra)} redeliveries of {pluralize(repeated, 'message')}"
         finding.sentence = "Gets the same message again and again, so the ack floor stands still."
         # A backoff or max_deliver shows that retries are intended, and a delayed nak looks the same.
         planned = entry.get("config.backoff") or entry.get("config.max_deliver") > 0
-        return Suspicion(finding, note_for=0.0 if entry.span >= 2 * wait and not planned else STUCK)
+        return Candidate(finding, note_for=0.0 if entry.span >= 2 * wait and not planned else STUCK_AFTER)
     finding.level = "note"
-    return Suspicion(finding, STUCK)
+    return Candidate(finding, STUCK_AFTER)

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from natslab._util.text import join_names
-from natslab.sources.diagnosis.reports import LATELY, Round
+from natslab.sources.diagnosis.reports import MIN_SPAN, PollResult
 
 TRENDS = "growth, stalls and error rates, which need two reports 10 s apart"
 
 
-def checked(poll: Round) -> list[str]:
+def list_checked(poll: PollResult) -> list[str]:
     """Return a phrase for each group of checks that the poll had data for."""
     streams = "streams" in poll.seen
     limits = {"servers": poll.varz, "accounts": poll.accounts, "streams": streams, "consumers": streams}
@@ -22,12 +22,12 @@ def checked(poll: Round) -> list[str]:
         join_names(name for name, seen in links.items() if seen),
         "acks, filters and backlogs of consumers" if streams else "",
         join_names(name for name, seen in errors.items() if seen),
-        "service errors" if poll.services_asked else "",
+        "service errors" if poll.services_polled else "",
     ]
     return [phrase for phrase in phrases if phrase]
 
 
-def unchecked(poll: Round) -> list[str]:
+def list_unchecked(poll: PollResult) -> list[str]:
     """Return a phrase for each thing that the poll could not check, with the reason."""
     phrases = list(poll.unchecked)
     if not poll.varz:
@@ -37,7 +37,7 @@ def unchecked(poll: Round) -> list[str]:
     ):
         names = join_names(unreached) if len(unreached) < 4 else f"{len(unreached)} servers"
         phrases.append(f"{names}, which this system account does not reach")
-    if not poll.services_asked:
+    if not poll.services_polled:
         phrases.append("services, which need an account's login that may ask $SRV.STATS")
     filtered = {
         key._replace(consumer="") for key, entry in poll.consumers.items() if entry.is_filtered_and_read
@@ -48,6 +48,6 @@ def unchecked(poll: Round) -> list[str]:
         phrases.append("terminated messages and refused publishes, which no report counts")
     if poll.sample is None:
         phrases.append("subjects without a subscriber, which need a sample")
-    if poll.watched < LATELY:
+    if poll.observed_for < MIN_SPAN:
         phrases.append(TRENDS)
     return phrases

@@ -11,18 +11,18 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.sources.diagnosis import servers
-from natslab.sources.diagnosis.reports import LATELY, Entry, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
+from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult
+from natslab.sources.diagnosis.suspicion import Candidate, account_finding, client_finding, server_finding
 from natslab.tape.overview import Bar, Evidence
 
 RECENT = 120.0  # seconds within which closed connections count as an ongoing problem
 
 
-class Reason(NamedTuple):
+class CloseReason(NamedTuple):
     """Advice for a close reason, and how many recent closes make it a problem (0: always just a note)."""
 
     advice: str
-    trouble_from: int = 3
+    threshold: int = 3
 
 
 _ORDINARY = (
@@ -31,21 +31,29 @@ _ORDINARY = (
 )  # fmt: skip
 #: Every other reason is an error too, also one that a newer server adds.
 _REASONS = {
-    "Authentication Failure": Reason("Check the client's credentials; the server's log names the user."),
-    "Maximum Connections Exceeded": Reason("Raise max_connections, or find the client that leaks them.", 1),
-    "Maximum Account Connections Exceeded": Reason("Raise the account's max_connections.", 1),
-    "Maximum Message Payload Exceeded": Reason("Send smaller messages, or raise max_payload everywhere.", 2),
-    "Maximum Control Line Exceeded": Reason("Raise max_control_line, or shorten subjects and JWTs.", 2),
-    "Maximum Subscriptions Exceeded": Reason("Raise max_subscriptions, or unsubscribe.", 2),
-    "Stale Connection": Reason("It did not answer pings: look for a blocked event loop, or an idle timeout."),
-    "Duplicate Client ID": Reason("Give each MQTT client an ID of its own."),
-    "Credentials Revoked": Reason("Issue new credentials, or stop the client."),
+    "Authentication Failure": CloseReason("Check the client's credentials; the server's log names the user."),
+    "Maximum Connections Exceeded": CloseReason(
+        "Raise max_connections, or find the client that leaks them.", 1
+    ),
+    "Maximum Account Connections Exceeded": CloseReason("Raise the account's max_connections.", 1),
+    "Maximum Message Payload Exceeded": CloseReason(
+        "Send smaller messages, or raise max_payload everywhere.", 2
+    ),
+    "Maximum Control Line Exceeded": CloseReason("Raise max_control_line, or shorten subjects and JWTs.", 2),
+    "Maximum Subscriptions Exceeded": CloseReason("Raise max_subscriptions, or unsubscribe.", 2),
+    "Stale Connection": CloseReason(
+        "It did not answer pings: look for a blocked event loop, or an idle timeout."
+    ),
+    "Duplicate Client ID": CloseReason("Give each MQTT client an ID of its own."),
+    "Credentials Revoked": CloseReason("Issue new credentials, or stop the client."),
     # Short-lived credentials are closed on purpose, and a load balancer's TCP probe never logs in.
-    "Authentication Expired": Reason("Check that the client renews its credentials.", 0),
-    "Authentication Timeout": Reason("Unless it is a TCP probe, raise the authorization timeout.", 0),
-    "TLS Handshake Failure": Reason("Unless it is a TCP probe, check its TLS settings and certificate.", 0),
+    "Authentication Expired": CloseReason("Check that the client renews its credentials.", 0),
+    "Authentication Timeout": CloseReason("Unless it is a TCP probe, raise the authorization timeout.", 0),
+    "TLS Handshake Failure": CloseReason(
+        "Unless it is a TCP probe, check its TLS settings and certificate.", 0
+    ),
 }
-_OTHER = Reason("The server's log has the details of each.")
+_DEFAULT_REASON = CloseReason("The server's log has the details of each.")
 
 
 def is_error(connection: Entry) -> bool:
@@ -53,7 +61,7 @@ def is_error(connection: Entry) -> bool:
     return connection.get("reason") not in _ORDINARY
 
 
-def closed_connections(poll: Round) -> Iterator[Suspicion]:
+def check_closed_connections(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client or leafnode and each error for which the server closed it.
 
     More than three clients with the same reason are merged into one finding.
@@ -69,12 +77,12 @@ def closed_connections(poll: Round) -> Iterator[Suspicion]:
         # Many clients that are each closed once are one problem.
         many = len(clients) > 3
         for closes in [[entry for group in clients for entry in group]] if many else clients:
-            candidate = _closed(poll, reason, closes)
+            candidate = _make_close_finding(poll, reason, closes)
             candidate.finding.kind += f", and {format_int(len(clients) - 1)} more" if many else ""
             yield candidate
 
 
-def _closed(poll: Round, reason: str, closes: list[Entry]) -> Suspicion:
+def _make_close_finding(poll: PollResult, reason: str, closes: list[Entry]) -> Candidate:
     """Return the candidate finding for connections closed for `reason`; a note unless it keeps happening."""
     moments = [poll.at - unix_time(entry.get("stop")) for entry in closes]
     times = pluralize(len(closes), "time")
@@ -86,7 +94,7 @@ def _closed(poll: Round, reason: str, closes: list[Entry]) -> Suspicion:
         serious = len(closes) >= 3
     else:
         rule, sentence = "closed by the server", f"The server closes its connections: {reason}."
-        advice, threshold = _REASONS.get(reason, _OTHER)
+        advice, threshold = _REASONS.get(reason, _DEFAULT_REASON)
         servers_named = {entry.server for entry in closes}
         if closes[-1].get("type") == "mqtt" and reason == "Protocol Violation":
             advice = "Check that its account has JetStream, which MQTT needs; the server's log has the cause."
@@ -98,21 +106,21 @@ def _closed(poll: Round, reason: str, closes: list[Entry]) -> Suspicion:
         is_nats = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
         recent = sum(seconds < RECENT for seconds in moments)
         serious = 0 < threshold <= recent and (is_nats or reason.startswith(("Maximum", "Authentication")))
-    finding = about_client(poll, closes[-1], rule, sentence, evidence)
+    finding = client_finding(poll, closes[-1], rule, sentence, evidence)
     finding.advice, finding.level = advice, "trouble" if serious else "note"
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
-def api_errors(poll: Round) -> Iterator[Suspicion]:
+def check_api_errors(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each account in which many JetStream API requests fail.
 
     It is a note unless most fail, because looking up an asset before creating it also counts as an error.
     """
-    if any(servers.leaderless(poll)):
+    if any(servers.check_meta_leader(poll)):
         return  # that explains them
     for (account, _, tier), entry in poll.accounts.items():
         failed, total = entry.delta("api.errors"), entry.delta("api.total")
-        if tier or entry.span < LATELY or failed < max(5, 0.2 * total):
+        if tier or entry.span < MIN_SPAN or failed < max(5, 0.2 * total):
             continue
         bars = [Bar([(failed, "dead"), (max(0, total - failed), "done")])]
         evidence = Evidence(
@@ -121,7 +129,7 @@ def api_errors(poll: Round) -> Iterator[Suspicion]:
             f"in {format_elapsed(entry.span)}",
             bars,
         )
-        finding = about_account(poll, account, "API errors", "Its JetStream API requests fail.", evidence)
+        finding = account_finding(poll, account, "API errors", "Its JetStream API requests fail.", evidence)
         finding.advice = "The advisories name each request and its error: nats events --js-advisory"
         finding.level = "trouble" if failed > 0.6 * total else "note"
         # Without direct get, a lookup of a missing key counts as an error, and a hit is not counted at all.
@@ -135,14 +143,14 @@ def api_errors(poll: Round) -> Iterator[Suspicion]:
         if lookups:
             finding.level = "note"
             finding.sentence += f" They may be lookups of missing keys in {lookups[0]}."
-        yield Suspicion(finding)
+        yield Candidate(finding)
 
 
-class Counter(NamedTuple):
+class ErrorCounter(NamedTuple):
     """A VARZ counter that stays constant in a healthy system, with the texts of its finding."""
 
     path: str
-    words: str
+    label: str
     sentence: str
     advice: str
     serious: bool = True
@@ -151,20 +159,20 @@ class Counter(NamedTuple):
 _NETWORK = "Check the network between the servers, and the other server's load."
 _COUNTERS = (
     *(
-        Counter(f"{stats}.{field}", f"{kind} {label}", f"{sentence} {kind}.", _NETWORK)
+        ErrorCounter(f"{stats}.{field}", f"{kind} {label}", f"{sentence} {kind}.", _NETWORK)
         for stats, label, sentence in (
             ("slow_consumer_stats", "were slow consumers", "Cannot send fast enough over its"),
             ("stale_connection_stats", "went stale", "Gets no answer to pings on its"),
         )
         for field, kind in (("routes", "routes"), ("gateways", "gateways"), ("leafs", "leafnodes"))
     ),
-    Counter(
+    ErrorCounter(
         "pinned_account_fails",
         "logins refused",
         "Refuses accounts that are not pinned.",
         "Add the account to resolver_pinned_accounts.",
     ),
-    Counter(
+    ErrorCounter(
         "stalled_clients",
         "stalls",
         "Slows publishers down, because a subscriber does not keep up.",
@@ -174,18 +182,18 @@ _COUNTERS = (
 )
 
 
-def server_counters(poll: Round) -> Iterator[Suspicion]:
+def check_server_counters(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for the first growing error counter of each server."""
     for name, entry in poll.server_stats.items():
         if counter := next((counter for counter in _COUNTERS if entry.delta(counter.path) > 0), None):
             grown = format_int(entry.delta(counter.path))
-            evidence = Evidence(grown, counter.words, f"in {format_elapsed(entry.span)}")
-            finding = about_server(name, "server errors", counter.sentence, evidence)
+            evidence = Evidence(grown, counter.label, f"in {format_elapsed(entry.span)}")
+            finding = server_finding(name, "server errors", counter.sentence, evidence)
             finding.advice, finding.level = counter.advice, "trouble" if counter.serious else "note"
-            yield Suspicion(finding)
+            yield Candidate(finding)
 
 
-def unnamed_slow_consumers(poll: Round) -> Iterator[Suspicion]:
+def check_slow_consumer_counts(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server whose account statistics count slow consumers.
 
     This covers accounts whose closed connections cannot be listed.
@@ -197,8 +205,8 @@ def unnamed_slow_consumers(poll: Round) -> Iterator[Suspicion]:
                 format_int(total), f"slow consumers on {entry.server}", f"{format_int(grown)} just now"
             )
             sentence = "Has had clients that read too slowly, and lost messages."
-            finding = about_account(poll, poll.account, "slow consumer", sentence, evidence)
+            finding = account_finding(poll, poll.account, "slow consumer", sentence, evidence)
             finding.line = "%nats account report statistics"
             finding.advice = "The server's log names them, as does a login of the system account."
             finding.level = "trouble" if grown > 0 else "note"
-            yield Suspicion(finding)
+            yield Candidate(finding)

@@ -6,75 +6,77 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from natslab._util.text import format_elapsed, format_int, format_size
-from natslab.sources.diagnosis.reports import BURST, LATELY, Round, is_inbox
-from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client, as_summary
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, PollResult, is_inbox
+from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, client_finding
 from natslab.tape.overview import Bar, Evidence
 
-MANY = 200  # subscriptions of a connection, consumers of a stream, or connections of a client
-_GROWTH = 3  # increase of such a count since the previous report
+MIN_COUNT = 200  # subscriptions of a connection, consumers of a stream, or connections of a client
+_MIN_GROWTH = 3  # increase of such a count since the previous report
 
 
-def _evidence(total: int, grown: int, label: str, seconds: float) -> Evidence:
+def _growth_evidence(total: int, grown: int, label: str, seconds: float) -> Evidence:
     """Return Evidence that a count is at `total` after growing by `grown` within `seconds`."""
     bars = [Bar([(total - grown, "stored"), (grown, "used")])]
     return Evidence(format_int(total), label, f"{format_int(grown)} more in {format_elapsed(seconds)}", bars)
 
 
-def subscriptions(poll: Round) -> Iterator[Suspicion]:
+def check_subscriptions(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each connection that keeps adding inboxes; other subscriptions are ignored."""
     for entry in poll.connections.values():
         total, grown = entry.get("subscriptions"), entry.delta("subscriptions")
-        if total < MANY or grown < _GROWTH or entry.span < LATELY or entry.before is None:
+        if total < MIN_COUNT or grown < _MIN_GROWTH or entry.span < MIN_SPAN or entry.before is None:
             continue
         earlier = {sub["subject"] for sub in entry.before.subscriptions if is_inbox(sub["subject"])}
         current = {sub["subject"] for sub in entry.subscriptions if is_inbox(sub["subject"])}
         # Requests in flight come and go. A leak keeps the old ones.
-        if len(earlier & current) < max(MANY - grown, 0.9 * len(earlier)) or len(current) <= len(earlier):
+        if len(earlier & current) < max(MIN_COUNT - grown, 0.9 * len(earlier)) or len(current) <= len(
+            earlier
+        ):
             continue
-        evidence = _evidence(total, grown, "subscriptions", entry.span)
-        finding = about_client(
+        evidence = _growth_evidence(total, grown, "subscriptions", entry.span)
+        finding = client_finding(
             poll, entry, "subscription leak", "Keeps adding inboxes, and ends none.", evidence
         )
         finding.advice = "Unsubscribe after each request, and stop each watcher or consumer that it starts."
-        yield Suspicion(finding)
+        yield Candidate(finding)
 
 
-def consumers(poll: Round) -> Iterator[Suspicion]:
+def check_consumers(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each stream that keeps gaining consumers; a note at first, as in a rollout."""
     for key, entry in poll.streams.items():
         total, grown = entry.get("state.consumer_count"), entry.delta("state.consumer_count")
-        if total >= MANY and grown >= _GROWTH and entry.span >= LATELY:
-            evidence = _evidence(total, grown, "consumers", entry.span)
+        if total >= MIN_COUNT and grown >= _MIN_GROWTH and entry.span >= MIN_SPAN:
+            evidence = _growth_evidence(total, grown, "consumers", entry.span)
             advice = "Reuse consumers and watchers, or delete them; set an inactive_threshold."
-            finding = about(
+            finding = asset_finding(
                 poll, key, entry, "consumer leak", "Gets more and more consumers.", evidence, advice
             )
-            yield Suspicion(finding, note_for=BURST)
+            yield Candidate(finding, note_for=BURST)
 
 
-def connections(poll: Round) -> Iterator[Suspicion]:
+def check_connections(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client that keeps opening connections from one address and closes none."""
     programs = defaultdict(list)
     for entry in poll.connections.values():
         programs[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
     for entries in programs.values():
         span = max(entry.span for entry in entries)
-        if len(entries) < MANY or span < LATELY:
+        if len(entries) < MIN_COUNT or span < MIN_SPAN:
             continue
         key = (entries[0].get("account"), entries[0].client_name, entries[0].get("ip"))
         ended = sum(
             (e.get("account"), e.client_name, e.get("ip")) == key and e.age("stop") < span
             for e in poll.closed.values()
         )
-        if (grown := sum(entry.before is None for entry in entries)) >= _GROWTH and not ended:
-            evidence = _evidence(len(entries), grown, "open connections", span)
+        if (grown := sum(entry.before is None for entry in entries)) >= _MIN_GROWTH and not ended:
+            evidence = _growth_evidence(len(entries), grown, "open connections", span)
             sentence = "Keeps opening connections, and closes none."
-            finding = about_client(poll, entries[0], "connection leak", sentence, evidence)
+            finding = client_finding(poll, entries[0], "connection leak", sentence, evidence)
             finding.advice = "Share one connection in each process, or close each after use."
-            yield Suspicion(finding, note_for=BURST)
+            yield Candidate(finding, note_for=BURST)
 
 
-def messages(poll: Round) -> Iterator[Suspicion]:
+def check_unlimited_streams(poll: PollResult) -> Iterator[Candidate]:
     """Yield one note for all growing streams without a size, count or age limit.
 
     A per-subject limit does not count, because it does not bound the stream.
@@ -96,4 +98,6 @@ def messages(poll: Round) -> Iterator[Suspicion]:
         )
         sentence = "Grows, and has no limit of size, count or age."
         advice = "Set max_age or max_bytes, unless it has to keep everything."
-        yield as_summary(about(poll, key, entry, "no limits", sentence, evidence, advice), len(growing))
+        yield as_summary(
+            asset_finding(poll, key, entry, "no limits", sentence, evidence, advice), len(growing)
+        )

@@ -13,19 +13,19 @@ from natslab._util.text import format_elapsed, format_int, format_size
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult
 from natslab.sources.diagnosis.suspicion import (
-    Suspicion,
-    about,
-    about_account,
-    about_client,
-    about_server,
+    Candidate,
+    account_finding,
+    asset_finding,
+    client_finding,
     most_urgent,
+    server_finding,
 )
 from natslab.tape.overview import Bar, Evidence, Finding
 
 NEARLY_FULL = 0.8  # the share of a limit above which it is reported; the alerting rules use it too
-RATE = 9.0  # seconds; growth over a shorter time means nothing
+MIN_RATE_SPAN = 9.0  # seconds; growth over a shorter time means nothing
 SOON = 3600.0
 EXPIRY_NOTICE = 7 * 86400.0
 _UNLIMITED = 1 << 62  # JSZ reports -1 as an unsigned number
@@ -50,38 +50,39 @@ class Limit(NamedTuple):
     allowed: str
     refused: str  # what is refused at the limit
     #: Whether reaching the limit is part of the resource's normal operation.
-    by_design: Callable[[Round, Resource, Limit], bool] = lambda poll, resource, limit: False
+    by_design: Callable[[PollResult, Resource, Limit], bool] = lambda poll, resource, limit: False
     storage: Literal["", "file", "memory", "own"] = ""  # for byte limits: which messages count
     #: The limit only blocks new streams or consumers, and is often sized exactly. It is a problem only once
     #: requests fail.
     creation: bool = False
 
 
-def _discards_old_or_sealed(poll: Round, resource: Resource, limit: Limit) -> bool:
+def _discards_old_or_sealed(poll: PollResult, resource: Resource, limit: Limit) -> bool:
     """Return whether a stream discards old messages or is sealed, so that being full is normal."""
     return resource.entry.config.get("discard") != "new" or bool(resource.entry.config.get("sealed"))
 
 
-def _fully_reserved(poll: Round, resource: Resource, limit: Limit) -> bool:
+def _is_fully_reserved(poll: PollResult, resource: Resource, limit: Limit) -> bool:
     """Return whether every stream has a max_bytes, and together they cannot outgrow the limit."""
     entry = resource.entry
     # An account checks its quota before a stream discards old messages, and a server afterwards.
-    headroom = _step(poll, resource, limit) if resource.scope == "account" else 0
+    headroom = _unit_cost(poll, resource, limit) if resource.scope == "account" else 0
     streams = _streams_in(poll, resource, limit)
     return (
         bool(streams)
         and all(stream.config.get("max_bytes", 0) > 0 for stream in streams)
-        and sum(_reserved(stream, resource) for stream in streams) + headroom <= entry.get(limit.allowed)
+        and sum(_reserved_bytes(stream, resource) for stream in streams) + headroom
+        <= entry.get(limit.allowed)
     )
 
 
-def _reserved(stream: Entry, resource: Resource) -> int:
+def _reserved_bytes(stream: Entry, resource: Resource) -> int:
     """Return the bytes a stream reserves: its max_bytes, times its replicas if `resource` is an account."""
     replicas = stream.get("config.num_replicas") if resource.scope == "account" else 1
     return int(stream.get("config.max_bytes") * max(1, replicas))
 
 
-def _single_puller(poll: Round, resource: Resource, limit: Limit) -> bool:
+def _allows_single_pull(poll: PollResult, resource: Resource, limit: Limit) -> bool:
     """Return whether the consumer's max_waiting is 1, so that being at the limit is normal."""
     return bool(resource.entry.get(limit.allowed) == 1)
 
@@ -93,9 +94,9 @@ _STATS, _CONFIG = "jetstream.stats", "jetstream.config"
 # fmt: off
 LIMITS = (
     Limit("server", "max_file_store", f"{_STATS}.storage", f"{_CONFIG}.max_storage",
-          "what is published to file streams", _fully_reserved, "file"),
+          "what is published to file streams", _is_fully_reserved, "file"),
     Limit("server", "max_memory_store", f"{_STATS}.memory", f"{_CONFIG}.max_memory",
-          "what is published to memory streams", _fully_reserved, "memory"),
+          "what is published to memory streams", _is_fully_reserved, "memory"),
     Limit("server", "max_connections", "connections", "max_connections", "new connections"),
     Limit("server", "max_ha_assets", f"{_STATS}.ha_assets", "jetstream.limits.max_ha_assets",
           "new replicated streams and consumers", creation=True),
@@ -104,9 +105,9 @@ LIMITS = (
     Limit("server", "max_memory_store, by reservations", f"{_STATS}.reserved_memory", f"{_CONFIG}.max_memory",
           _NEW_STREAMS, storage="memory", creation=True),
     Limit("account", "max_file", "storage", "limits.max_storage",
-          "what is published to file streams", _fully_reserved, "file"),
+          "what is published to file streams", _is_fully_reserved, "file"),
     Limit("account", "max_mem", "memory", "limits.max_memory",
-          "what is published to memory streams", _fully_reserved, "memory"),
+          "what is published to memory streams", _is_fully_reserved, "memory"),
     Limit("account", "max_connections", "connections", "limits.max_connections", "new connections"),
     Limit("account", "max_streams", "streams", "limits.max_streams", "new streams", creation=True),
     Limit("account", "max_file, by reservations", "reserved_storage", "limits.max_storage",
@@ -122,7 +123,7 @@ LIMITS = (
     Limit("stream", "the account's max_consumers", "state.consumer_count", "account.limits.max_consumers",
           "new consumers", creation=True),
     Limit("consumer", "max_waiting", "num_waiting", "config.max_waiting",
-          "further pull requests", _single_puller),
+          "further pull requests", _allows_single_pull),
     Limit("client", "max_subscriptions", "subscriptions", "server.max_subscriptions", "new subscriptions"),
     Limit("client", "the account's max_subscriptions", "subscriptions", "account.limits.max_subscriptions",
           "new subscriptions"),
@@ -130,16 +131,16 @@ LIMITS = (
 # fmt: on
 
 
-def headroom(poll: Round) -> Iterator[Suspicion]:
+def check_headroom(poll: PollResult) -> Iterator[Candidate]:
     """Yield findings for each resource that is at or near a limit, up to its first certain problem."""
     by_scope: dict[str, list[Limit]] = {}
     for limit in LIMITS:
         by_scope.setdefault(limit.scope, []).append(limit)
-    for resource in _resources(poll):
-        yield from most_urgent(_judge(poll, resource, limit) for limit in by_scope[resource.scope])
+    for resource in _iter_resources(poll):
+        yield from most_urgent(_check_limit(poll, resource, limit) for limit in by_scope[resource.scope])
 
 
-def _resources(poll: Round) -> Iterator[Resource]:
+def _iter_resources(poll: PollResult) -> Iterator[Resource]:
     """Yield every server, account, stream, consumer with waiting pulls, and connection in the poll."""
     yield from (Resource("server", Key("", "", ""), entry) for entry in poll.server_stats.values())
     for (account, domain, _), entry in poll.accounts.items():
@@ -150,7 +151,7 @@ def _resources(poll: Round) -> Iterator[Resource]:
         yield Resource("client", Key(entry.get("account"), poll.domain, ""), entry)
 
 
-def _allowed(poll: Round, resource: Resource, limit: Limit) -> int:
+def _limit_value(poll: PollResult, resource: Resource, limit: Limit) -> int:
     """Return a limit's value from the resource, its account or its server; 0 if unlimited or unknown."""
     owner, _, path = limit.allowed.partition(".")
     entry: Entry | None = resource.entry
@@ -164,9 +165,9 @@ def _allowed(poll: Round, resource: Resource, limit: Limit) -> int:
     return int(value) if 0 < value < _UNLIMITED else 0
 
 
-def _judge(poll: Round, resource: Resource, limit: Limit) -> Suspicion | None:
+def _check_limit(poll: PollResult, resource: Resource, limit: Limit) -> Candidate | None:
     """Return a candidate finding if the resource is at, near or heading for the limit, else None."""
-    entry, allowed = resource.entry, _allowed(poll, resource, limit)
+    entry, allowed = resource.entry, _limit_value(poll, resource, limit)
     used = entry.get(limit.used)
     if not allowed or not used or (resource.scope != "stream" and used < allowed / 2):
         return None
@@ -180,41 +181,41 @@ def _judge(poll: Round, resource: Resource, limit: Limit) -> Suspicion | None:
 
     def make_finding(rule: str, sentence: str, level: Literal["trouble", "note"] = "trouble") -> Finding:
         """Return a finding about this resource and limit, with advice to raise the limit."""
-        result = _about(poll, resource, rule, sentence, evidence)
+        result = _resource_finding(poll, resource, rule, sentence, evidence)
         result.level, result.advice = level, f"Raise {limit.setting.partition(',')[0]}, or use less of it."
-        if limit.used == "connections" and (busiest := _most_connections(poll, resource)):
+        if limit.used == "connections" and (busiest := _describe_top_client(poll, resource)):
             result.advice = f"{result.advice} {busiest}"
         return result
 
     if limit.creation:
         sentence = f"Is at {limit.setting}, so {limit.refused} are refused."
         level: Literal["trouble", "note"] = "trouble" if _requests_fail(poll, resource) else "note"
-        return Suspicion(make_finding("at limit", sentence, level)) if free <= 0 else None
-    if free < _step(poll, resource, limit):
+        return Candidate(make_finding("at limit", sentence, level)) if free <= 0 else None
+    if free < _unit_cost(poll, resource, limit):
         if resource.scope == "stream" and _is_drained(poll, resource):
-            return Suspicion(
+            return Candidate(
                 make_finding("full", "Is full, and accepts only as much as is consumed.", "note")
             )
         if resource.scope == "stream":
-            return Suspicion(make_finding("full", f"Is full, and refuses {limit.refused}."))
-        return Suspicion(
-            make_finding("full", f"Is at {limit.setting}, and {limit.refused} {_are(limit)} refused.")
+            return Candidate(make_finding("full", f"Is full, and refuses {limit.refused}."))
+        return Candidate(
+            make_finding("full", f"Is at {limit.setting}, and {limit.refused} {_is_or_are(limit)} refused.")
         )
     nearly = used > NEARLY_FULL * allowed
-    rate = entry.delta(limit.used) / entry.span if entry.span >= RATE else 0
+    rate = entry.delta(limit.used) / entry.span if entry.span >= MIN_RATE_SPAN else 0
     # Acks and expiry free space again, so there only the last fifth is a warning.
     only_grows = entry.get("config.retention") == "limits" and not entry.get("config.max_age")
     if rate > 0 and free / rate < SOON and (nearly or only_grows) and not _is_drained(poll, resource):
         evidence.more = f"{limit.setting} in about {format_elapsed(free / rate)}"
         sentence = f"Full within the hour. Then it refuses {limit.refused}."
-        return Suspicion(make_finding("filling", sentence), 0.0 if nearly else BURST)
+        return Candidate(make_finding("filling", sentence), 0.0 if nearly else BURST)
     if nearly and resource.scope != "consumer":
-        sentence = f"Is close to {limit.setting}, at which {limit.refused} {_are(limit)} refused."
-        return Suspicion(make_finding("nearly full", sentence, "note"))
+        sentence = f"Is close to {limit.setting}, at which {limit.refused} {_is_or_are(limit)} refused."
+        return Candidate(make_finding("nearly full", sentence, "note"))
     return None
 
 
-def _most_connections(poll: Round, resource: Resource) -> str:
+def _describe_top_client(poll: PollResult, resource: Resource) -> str:
     """Return "NAME has N of them." for the client with most connections there; "" if none has several."""
     names = Counter(
         entry.client_name or entry.get("ip")
@@ -227,23 +228,27 @@ def _most_connections(poll: Round, resource: Resource) -> str:
     )
 
 
-def _are(limit: Limit) -> str:
+def _is_or_are(limit: Limit) -> str:
     """Return "is" or "are", whichever agrees with `limit.refused`."""
     return "is" if limit.refused.startswith("what") else "are"
 
 
-def _about(poll: Round, resource: Resource, rule: str, sentence: str, evidence: Evidence) -> Finding:
+def _resource_finding(
+    poll: PollResult, resource: Resource, rule: str, sentence: str, evidence: Evidence
+) -> Finding:
     """Return a finding about a resource, built by the constructor for its scope."""
     if resource.scope == "server":
-        return about_server(resource.entry.server, rule, sentence, evidence)
+        return server_finding(resource.entry.server, rule, sentence, evidence)
     if resource.scope == "account":
-        return about_account(poll, resource.key.account, rule, sentence, evidence, resource.entry.get("tier"))
+        return account_finding(
+            poll, resource.key.account, rule, sentence, evidence, resource.entry.get("tier")
+        )
     if resource.scope == "client":
-        return about_client(poll, resource.entry, rule, sentence, evidence)
-    return about(poll, resource.key, resource.entry, rule, sentence, evidence)
+        return client_finding(poll, resource.entry, rule, sentence, evidence)
+    return asset_finding(poll, resource.key, resource.entry, rule, sentence, evidence)
 
 
-def _streams_in(poll: Round, resource: Resource, limit: Limit) -> list[Entry]:
+def _streams_in(poll: PollResult, resource: Resource, limit: Limit) -> list[Entry]:
     """Return the streams whose messages count towards a resource's byte limit."""
     if limit.storage == "own":
         return [resource.entry]
@@ -260,7 +265,7 @@ def _streams_in(poll: Round, resource: Resource, limit: Limit) -> list[Entry]:
     ]
 
 
-def _step(poll: Round, resource: Resource, limit: Limit) -> float:
+def _unit_cost(poll: PollResult, resource: Resource, limit: Limit) -> float:
     """Return how much of a limit one more item takes: 1, or the largest average message size in bytes."""
     if not limit.storage:
         return 1
@@ -273,18 +278,18 @@ def _step(poll: Round, resource: Resource, limit: Limit) -> float:
     return float(max([1, *sizes]))
 
 
-def _is_drained(poll: Round, resource: Resource) -> bool:
+def _is_drained(poll: PollResult, resource: Resource) -> bool:
     """Return whether acks keep freeing space in a work queue or interest stream (normal backpressure)."""
     if resource.entry.get("config.retention") not in ("workqueue", "interest"):
         return False
     consumers = [entry for _, entry in poll.consumers_of(resource.key) if entry.get("num_pending")]
     return bool(consumers) and all(
-        entry.get("ack_floor.last_active") and entry.age("ack_floor.last_active") < LATELY
+        entry.get("ack_floor.last_active") and entry.age("ack_floor.last_active") < MIN_SPAN
         for entry in consumers
     )
 
 
-def _requests_fail(poll: Round, resource: Resource) -> bool:
+def _requests_fail(poll: PollResult, resource: Resource) -> bool:
     """Return whether JetStream API requests of the resource's account, or to its server, just failed."""
     if resource.scope == "server":
         return resource.entry.delta(f"{_STATS}.api.errors") > 1
@@ -302,7 +307,7 @@ _LISTENERS = {
 }
 
 
-def expiry(poll: Round) -> Iterator[Suspicion]:
+def check_expiry(poll: PollResult) -> Iterator[Candidate]:
     """Yield findings for TLS certificates and account JWTs that have expired, or will within a week."""
     for entry in poll.server_stats.values():
         ends = [
@@ -310,17 +315,17 @@ def expiry(poll: Round) -> Iterator[Suspicion]:
         ]
         if any(end for end, _ in ends):
             end, peers = min(pair for pair in ends if pair[0])
-            finding = about_server(entry.server, "expiry", "", Evidence("", ""))
+            finding = server_finding(entry.server, "expiry", "", Evidence("", ""))
             finding.advice = "Renew the certificate, and reload the server."
-            yield from _expiring(finding, f"Its TLS certificate for {peers}", end - poll.at)
+            yield from _check_expiring(finding, f"Its TLS certificate for {peers}", end - poll.at)
     for (account, _, _), entry in poll.accounts.items():
         if end := entry.get("expires"):
-            finding = about_account(poll, account, "expiry", "", Evidence("", ""))
+            finding = account_finding(poll, account, "expiry", "", Evidence("", ""))
             finding.advice = "Issue the account's JWT with a later expiry, and push it."
-            yield from _expiring(finding, "Its JWT", end - poll.at)
+            yield from _check_expiring(finding, "Its JWT", end - poll.at)
 
 
-def _expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[Suspicion]:
+def _check_expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[Candidate]:
     """Fill in `finding` and yield it if `subject` has expired or does within a week; else yield nothing."""
     if seconds_left >= EXPIRY_NOTICE:
         return
@@ -331,4 +336,4 @@ def _expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[S
         finding.level, finding.sentence = "note", f"{subject} expires within a week."
     else:
         finding.sentence = f"{subject} has expired: new connections fail."
-    yield Suspicion(finding)
+    yield Candidate(finding)

@@ -10,16 +10,16 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_size, join_names, natural_key, pluralize
 from natslab.sources.diagnosis import servers
-from natslab.sources.diagnosis.reports import LATELY, Json, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
+from natslab.sources.diagnosis.reports import MIN_SPAN, Json, PollResult
+from natslab.sources.diagnosis.suspicion import Candidate, account_finding, client_finding, server_finding
 from natslab.tape.overview import Bar, Evidence, Finding
 
 _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 
 
-def routes(poll: Round) -> Iterator[Suspicion]:
+def check_routes(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each cluster in which a server has fewer route peers than it should."""
-    away = servers.absent(poll)
+    away = servers.find_absent_servers(poll)
     clusters: dict[str, list[str]] = {}
     for name in sorted(poll.varz, key=natural_key):
         if (poll.varz[name].get("cluster") or {}).get("cluster_port"):
@@ -28,7 +28,10 @@ def routes(poll: Round) -> Iterator[Suspicion]:
         # A server that is down has a finding of its own, which explains its missing routes.
         down = sum(absence.cluster == cluster for absence in away.values())
         counts = {
-            name: (poll.varz[name].get("remotes", 0), max(len(members) - 1, _peers(poll.varz[name]) - down))
+            name: (
+                poll.varz[name].get("remotes", 0),
+                max(len(members) - 1, _min_peers(poll.varz[name]) - down),
+            )
             for name in members
         }
         short = [name for name, (connected, expected) in counts.items() if connected < expected]
@@ -37,7 +40,7 @@ def routes(poll: Round) -> Iterator[Suspicion]:
         name = min(short, key=lambda name: counts[name][0])
         connected, expected = counts[name]
         urls = poll.varz[name]["cluster"].get("urls") or []
-        evidence = _evidence(connected, expected, "peers are connected", f"routes: {', '.join(urls)}")
+        evidence = _link_evidence(connected, expected, "peers are connected", f"routes: {', '.join(urls)}")
         peers = {link.peer for link in poll.links if link.server == name and link.kind == "route"}
         unreached = (
             [m for m in members if m != name and m not in peers]
@@ -46,12 +49,12 @@ def routes(poll: Round) -> Iterator[Suspicion]:
         )
         far_end = join_names(unreached[:3]) if unreached else "a server that its configuration names"
         sentence = f"Has no route to {far_end}, so some clients and streams of {cluster} are out of reach."
-        finding = about_server(name, "route down", sentence, evidence, "%nats server report routes")
+        finding = server_finding(name, "route down", sentence, evidence, "%nats server report routes")
         finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
-        yield Suspicion(finding, servers.RESTART)
+        yield Candidate(finding, servers.RESTART_GRACE)
 
 
-def _peers(varz: Json) -> int:
+def _min_peers(varz: Json) -> int:
     """Return the minimum number of other servers that a server's route URLs name; one may be its own."""
     cluster = varz["cluster"]
     addresses = set()
@@ -61,10 +64,10 @@ def _peers(varz: Json) -> int:
     return len(addresses) - any(port == str(cluster["cluster_port"]) for _, port in addresses)
 
 
-def gateways(now: Round) -> Iterator[Suspicion]:
+def check_gateways(now: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each configured gateway to which a server has no outbound connection."""
     responding = {server.get("cluster") for server in now.servers.values()}
-    down = {absence.cluster for absence in servers.absent(now).values()} - responding
+    down = {absence.cluster for absence in servers.find_absent_servers(now).values()} - responding
     lacking: dict[tuple[str, str], list[str]] = {}
     urls: dict[str, list[str]] = {}
     for name, varz in now.varz.items():
@@ -80,7 +83,7 @@ def gateways(now: Round) -> Iterator[Suspicion]:
     for (cluster, remote), names in lacking.items():
         members = sum(server.get("cluster") == cluster for server in now.servers.values())
         detail = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
-        evidence = _evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
+        evidence = _link_evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
         sentence = f"No gateway connection from {join_names(sorted(names, key=natural_key)[:3])}: "
         sentence += "its servers have stopped answering." if remote in down else "messages do not get there."
         line = "%nats server report gateways"
@@ -88,10 +91,10 @@ def gateways(now: Round) -> Iterator[Suspicion]:
         finding.advice = (
             "Check the gateway's name, URLs, TLS and credentials; the server's log has the error."
         )
-        yield Suspicion(finding, servers.RESTART)
+        yield Candidate(finding, servers.RESTART_GRACE)
 
 
-def gateway_members(poll: Round) -> Iterator[Suspicion]:
+def check_gateway_members(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server without a gateway in a cluster that has one.
 
     Its clients cannot reach other clusters, because a message crosses only one link.
@@ -102,12 +105,12 @@ def gateway_members(poll: Round) -> Iterator[Suspicion]:
         if cluster in joined and not (varz.get("gateway") or {}).get("name"):
             evidence = Evidence("No gateway", "in its configuration", f"other servers of {cluster} have one")
             sentence = "Is not part of the supercluster: its clients do not reach the other clusters."
-            finding = about_server(name, "gateway down", sentence, evidence, "%nats server report gateways")
+            finding = server_finding(name, "gateway down", sentence, evidence, "%nats server report gateways")
             finding.advice = "Give it the same gateway block as the rest of its cluster, and restart it."
-            yield Suspicion(finding, servers.RESTART)  # during a rollout some have it and some do not
+            yield Candidate(finding, servers.RESTART_GRACE)  # during a rollout some have it and some do not
 
 
-def duplicate_leafnodes(poll: Round) -> Iterator[Suspicion]:
+def check_duplicate_leafnodes(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each leafnode with several links for one account, which may duplicate messages."""
     hubs: dict[tuple[str, str, bool], list[str]] = {}
     for link in poll.links:
@@ -122,18 +125,20 @@ def duplicate_leafnodes(poll: Round) -> Iterator[Suspicion]:
         if leaf not in reported and (certain or (len(set(names)) > 1 and not any(clusters))):
             reported.add(leaf)
             evidence = Evidence(
-                str(len(names)), f"links of {poll.name_of(account)}", f"to {join_names(sorted(names))}"
+                str(len(names)), f"links of {poll.account_name(account)}", f"to {join_names(sorted(names))}"
             )
             sentence = (
                 "Has several links for one account. Into one cluster, they deliver every message twice."
             )
-            finding = about_server(leaf, "leafnode loop", sentence, evidence, "%nats server report leafnodes")
+            finding = server_finding(
+                leaf, "leafnode loop", sentence, evidence, "%nats server report leafnodes"
+            )
             finding.advice = "Use one remote for each cluster, with all its servers under `urls`."
             finding.level = "trouble" if certain else "note"
-            yield Suspicion(finding)
+            yield Candidate(finding)
 
 
-def leafnodes(now: Round) -> Iterator[Suspicion]:
+def check_leafnodes(now: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server with a leafnode remote that is not connected."""
     for name, varz in now.varz.items():
         remotes = (varz.get("leaf") or {}).get("remotes") or []
@@ -146,15 +151,15 @@ def leafnodes(now: Round) -> Iterator[Suspicion]:
         if connected >= len(remotes):
             continue
         urls = sorted({url for remote in suspects for url in remote.get("urls") or []})
-        accounts = sorted({now.name_of(remote.get("local_account") or "$G") for remote in suspects})
-        evidence = _evidence(connected, len(remotes), "remotes are connected", f"hub: {', '.join(urls)}")
+        accounts = sorted({now.account_name(remote.get("local_account") or "$G") for remote in suspects})
+        evidence = _link_evidence(connected, len(remotes), "remotes are connected", f"hub: {', '.join(urls)}")
         sentence = f"A leafnode remote of {' or '.join(accounts[:3])} is not connected to its hub."
-        finding = about_server(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")
+        finding = server_finding(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")
         finding.advice = "Check the remote's URL, TLS and credentials; this server's log has the hub's error."
-        yield Suspicion(finding, servers.RESTART)
+        yield Candidate(finding, servers.RESTART_GRACE)
 
 
-def imports(poll: Round) -> Iterator[Suspicion]:
+def check_imports(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each account whose JWT has an import that a server could not set up."""
     for account, claims in poll.claims.items():
         if claims.get("missing_imports"):
@@ -163,18 +168,18 @@ def imports(poll: Round) -> Iterator[Suspicion]:
                 pluralize(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200]
             )
             sentence = f"Its import of {subjects[0]} does not work, so those messages do not arrive."
-            finding = about_account(poll, account, "import broken", sentence, evidence)
+            finding = account_finding(poll, account, "import broken", sentence, evidence)
             finding.advice = (
                 "Check that the other account exports it, and the activation token of a private one."
             )
-            yield Suspicion(finding, servers.RESTART)
+            yield Candidate(finding, servers.RESTART_GRACE)
 
 
-def stalled(poll: Round) -> Iterator[Suspicion]:
+def check_stalled_connections(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client or leafnode whose pending data waited for a whole interval."""
     for entry in (*poll.leafnodes.values(), *poll.connections.values()):
         pending = entry.get("pending_bytes")
-        if not (pending and entry.before and entry.span >= LATELY and entry.before.get("pending_bytes")):
+        if not (pending and entry.before and entry.span >= MIN_SPAN and entry.before.get("pending_bytes")):
             continue
         limit = poll.varz.get(entry.server, {}).get("max_pending", 0)
         # out_bytes counts what was queued, so the difference is what the peer has read.
@@ -185,12 +190,12 @@ def stalled(poll: Round) -> Iterator[Suspicion]:
             format_size(pending), "wait in the server", f"max_pending is {format_size(limit)}" * bool(limit)
         )
         sentence = "Does not keep up with what it is sent. The server will close it as a slow consumer."
-        finding = about_client(poll, entry, "not reading", sentence, evidence)
+        finding = client_finding(poll, entry, "not reading", sentence, evidence)
         finding.advice = "Check its process and the network path, or let it subscribe to less."
-        yield Suspicion(finding)
+        yield Candidate(finding)
 
 
-def _evidence(connected: int, expected: int, label: str, detail: str) -> Evidence:
+def _link_evidence(connected: int, expected: int, label: str, detail: str) -> Evidence:
     """Return Evidence that `connected` of `expected` links are up, with a bar."""
     bars = [Bar([(connected, "done"), (expected - connected, "missing")])]
     return Evidence(f"{connected} of {expected}", label, detail[:200], bars)

@@ -9,34 +9,40 @@ from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Json, Key, Round, origin_key
-from natslab.sources.diagnosis.servers import ELECTION, RESTART, absent
-from natslab.sources.diagnosis.suspicion import Suspicion, about, about_server
-from natslab.sources.diagnosis.thresholds import overruled
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Json, Key, PollResult, origin_key
+from natslab.sources.diagnosis.servers import ELECTION_GRACE, RESTART_GRACE, find_absent_servers
+from natslab.sources.diagnosis.suspicion import Candidate, asset_finding, server_finding
+from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence
 
-SKEW = 5.0  # seconds by which the clocks of two servers may differ
-LAG = 1000  # entries of the RAFT log; one may hold many messages
+MAX_SKEW = 5.0  # seconds by which the clocks of two servers may differ
+MAX_LAG = 1000  # entries of the RAFT log; one may hold many messages
 CATCH_UP = 25.0  # seconds allowed for a copy to catch up after a restart
-CONTACT = 30.0  # seconds after which an origin counts as silent: it sends a heartbeat every second
+MAX_SILENCE = 30.0  # seconds after which an origin counts as silent: it sends a heartbeat every second
 
 
-def origins(poll: Round) -> Iterator[Suspicion]:
+def check_origins(poll: PollResult) -> Iterator[Candidate]:
     """Yield the first problem of each stream that mirrors or sources another."""
     for key, entry in poll.streams.items():
         copied = entry.origins
-        if not copied or overruled(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
+        if not copied or has_threshold(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
             continue
         problems = (
             check(poll, key, entry, origin)
-            for check in (_lost, _dead_filter, _stored_twice, _stuck, _behind)
+            for check in (
+                _check_origin_lost,
+                _check_origin_filter,
+                _check_stored_twice,
+                _check_copy_stalled,
+                _check_copy_behind,
+            )
             for origin in copied
         )
         if candidate := next(filter(None, problems), None):
             yield candidate
 
 
-def _lost(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _check_origin_lost(poll: PollResult, key: Key, entry: Entry, origin: Json) -> Candidate | None:
     """Return a candidate finding if a mirror or source's origin is failing, silent or missing, else None."""
     name, active = origin["name"], origin.get("active", 0) / 1e9
     hold = CATCH_UP
@@ -44,20 +50,20 @@ def _lost(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None
         evidence = Evidence(name, "cannot be read", origin["error"].get("description", ""))
     elif active < 0:
         evidence = Evidence(name, "has never answered", (origin.get("external") or {}).get("api", ""))
-    elif active > CONTACT:
+    elif active > MAX_SILENCE:
         evidence, hold = Evidence(name, f"has been silent for {format_elapsed(active, hours=True)}"), 0.0
     elif poll.complete and not origin.get("external") and not poll.has_stream(key._replace(stream=name)):
         evidence = Evidence(name, "does not exist")
     else:
         return None
-    finding = about(poll, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
+    finding = asset_finding(poll, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
     finding.advice = "Check the origin's name and domain, and the leafnode or imports that lead to it."
     if origin.get("external"):
         finding.advice += " Across accounts, the API, the deliver prefix and $JS.FC.> need an export each."
-    return Suspicion(finding, hold)
+    return Candidate(finding, hold)
 
 
-def _dead_filter(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _check_origin_filter(poll: PollResult, key: Key, entry: Entry, origin: Json) -> Candidate | None:
     """Return a candidate finding if a mirror or source's filter matches no origin subject, else None."""
     upstream = poll.streams.get(origin_key(key, origin) or Key("", "", ""))
     named = [origin.get("filter_subject"), *(t.get("src") for t in origin.get("subject_transforms") or [])]
@@ -69,16 +75,16 @@ def _dead_filter(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion
     )
     sentence = f"Its filter {filters[0]} can match no subject of {origin['name']}."
     advice = "Correct the filter of the mirror or source."
-    return Suspicion(about(poll, key, entry, "filter matches nothing", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "filter matches nothing", sentence, evidence, advice))
 
 
-def _stored_twice(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _check_stored_twice(poll: PollResult, key: Key, entry: Entry, origin: Json) -> Candidate | None:
     """Return a candidate finding if a stream stores messages both directly and from a source, else None.
 
     That happens when streams in two domains share subjects and one also sources the other.
     """
     upstream = poll.streams.get(origin_key(key, origin) or Key("", "", ""))
-    if upstream is None or not _takes_everything(entry, origin) or upstream.delta("state.last_seq") < 5:
+    if upstream is None or not _copies_everything(entry, origin) or upstream.delta("state.last_seq") < 5:
         return None
     upstream_subjects = upstream.get("config.subjects") or []
     shared = [s for s in entry.get("config.subjects") or [] if any(overlaps(s, t) for t in upstream_subjects)]
@@ -90,10 +96,10 @@ def _stored_twice(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicio
     )
     sentence = f"Stores messages twice: from its subject {shared[0]}, and from its source {origin['name']}."
     advice = "Remove that subject from this stream, or keep it off the leafnode link."
-    return Suspicion(about(poll, key, entry, "stored twice", sentence, evidence, advice))
+    return Candidate(asset_finding(poll, key, entry, "stored twice", sentence, evidence, advice))
 
 
-def _stuck(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _check_copy_stalled(poll: PollResult, key: Key, entry: Entry, origin: Json) -> Candidate | None:
     """Return a candidate finding if a mirror or source copies nothing or is ahead of its origin.
 
     Returns None otherwise. Such a copy is in contact with its origin, and often reports a lag of 0.
@@ -112,31 +118,33 @@ def _stuck(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | Non
             f"sequence {format_int(copied)}", f"while {name} is at {format_int(end)}", bars=bars
         )
         sentence = f"Is ahead of {name}, which was recreated or restored. It misses the new messages."
-        finding = about(poll, key, entry, "mirror ahead", sentence, evidence)
+        finding = asset_finding(poll, key, entry, "mirror ahead", sentence, evidence)
         finding.advice = "Save what the mirror holds, then delete and recreate it."
-        return Suspicion(finding, 0.0 if entry.before else RESTART)
-    if entry.span < LATELY or entry.delta("state.last_seq") or entry.before is None:
+        return Candidate(finding, 0.0 if entry.before else RESTART_GRACE)
+    if entry.span < MIN_SPAN or entry.delta("state.last_seq") or entry.before is None:
         return None
     missed = origin.get("lag", 0) if _lag(entry.before, origin) else 0
-    if upstream and _takes_everything(entry, origin):
+    if upstream and _copies_everything(entry, origin):
         # The newest messages may still be on their way.
         arrived = upstream.delta("state.last_seq")
-        if upstream.age("state.last_ts") > SKEW or (arrived >= 5 and _was_busy(upstream)):
+        if upstream.age("state.last_ts") > MAX_SKEW or (arrived >= 5 and _was_busy(upstream)):
             missed = max(missed, arrived)
     if missed <= 0:
         return None
     evidence = Evidence(
         pluralize(missed, "message"), f"of {name} not copied", f"for {format_elapsed(entry.span)}"
     )
-    finding = about(poll, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
+    finding = asset_finding(poll, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
     finding.advice = "Check this stream's limits, and whether the origin was recreated since it was added."
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
 def _was_busy(stream: Entry) -> bool:
     """Return whether a stream was already storing messages at its previous report, not only since."""
     return bool(
-        stream.before and stream.before.get("state.last_seq") and stream.before.age("state.last_ts") < SKEW
+        stream.before
+        and stream.before.get("state.last_seq")
+        and stream.before.age("state.last_ts") < MAX_SKEW
     )
 
 
@@ -147,7 +155,7 @@ def _lag(entry: Entry, origin: Json) -> int:
     )
 
 
-def _takes_everything(entry: Entry, origin: Json) -> bool:
+def _copies_everything(entry: Entry, origin: Json) -> bool:
     """Return whether the stream copies all of `origin`: no filter, transform or start position."""
     configured = [*filter(None, [entry.get("config.mirror")]), *(entry.get("config.sources") or [])]
     restrictions = ("filter_subject", "subject_transforms", "opt_start_seq", "opt_start_time")
@@ -155,7 +163,7 @@ def _takes_everything(entry: Entry, origin: Json) -> bool:
     return bool(configs) and not any(config.get(field) for config in configs for field in restrictions)
 
 
-def _behind(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _check_copy_behind(poll: PollResult, key: Key, entry: Entry, origin: Json) -> Candidate | None:
     """Return a candidate finding if a mirror or source is copying but lags behind, else None.
 
     Behind a slow link a mirror's `lag` is 0, so the timestamp of its newest message is checked too.
@@ -164,32 +172,32 @@ def _behind(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | No
         return None
     name, written = origin["name"], unix_time(entry.get("state.last_ts"))
     # A new mirror begins with old messages.
-    if entry.get("mirror") and unix_time(entry.get("created")) < written < entry.before.at - SKEW:
+    if entry.get("mirror") and unix_time(entry.get("created")) < written < entry.before.at - MAX_SKEW:
         age = entry.at - written
         evidence = Evidence(
             format_elapsed(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age
         )
         sentence = f"Is behind {name}: who reads the mirror reads the past."
-    elif entry.span >= LATELY and origin.get("lag", 0) > _lag(entry.before, origin) >= LAG:
+    elif entry.span >= MIN_SPAN and origin.get("lag", 0) > _lag(entry.before, origin) >= MAX_LAG:
         evidence = Evidence(format_int(origin["lag"]), f"messages of {name} not copied", "and growing")
         sentence = f"Falls further behind {name}."
     else:
         return None
-    finding = about(poll, key, entry, "mirror behind", sentence, evidence)
+    finding = asset_finding(poll, key, entry, "mirror behind", sentence, evidence)
     finding.advice = "Check the bandwidth to the origin, and this server's disk."
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
-def replicas(poll: Round) -> Iterator[Suspicion]:
+def check_replicas(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each stream with a replica that is missing, lags, or differs from the leader."""
-    away = absent(poll)
+    away = find_absent_servers(poll)
     for key, entry in poll.streams.items():
         peers = entry.get("cluster.replicas") or []
         lagging = [
-            p for p in peers if not p.get("current") and p.get("lag", 0) >= LAG and p["name"] not in away
+            p for p in peers if not p.get("current") and p.get("lag", 0) >= MAX_LAG and p["name"] not in away
         ]
         wanted = entry.get("config.num_replicas")
-        if lagging and not overruled(entry, "peer-lag-critical"):
+        if lagging and not has_threshold(entry, "peer-lag-critical"):
             name, lag = lagging[0]["name"], lagging[0]["lag"]
             total = max(lag, entry.get("state.last_seq"))
             bars = [
@@ -199,12 +207,12 @@ def replicas(poll: Round) -> Iterator[Suspicion]:
             rule, evidence = "replica lags", Evidence(format_int(lag), "operations are missing", bars=bars)
             sentence = f"{name} lags. If another server stops, writing may wait for it."
             advice = f"Check the disk, the network and the log of {name}."
-        elif len(peers) + 1 < wanted and not overruled(entry, "peer-expect"):
+        elif len(peers) + 1 < wanted and not has_threshold(entry, "peer-expect"):
             bars = [Bar([(len(peers) + 1, "done"), (wanted - len(peers) - 1, "missing")])]
             evidence = Evidence(f"{len(peers) + 1} of {wanted}", "replicas are assigned", bars=bars)
             rule, sentence = "replica missing", "Has fewer replicas than its configuration asks for."
             advice = "Add a server that matches its placement, or lower its number of replicas."
-        elif follower := _diverged(poll, key, entry):
+        elif follower := _find_diverged_follower(poll, key, entry):
             on_leader, on_follower = entry.get("state.messages"), follower.get("state.messages")
             bars = [
                 Bar([(on_leader, "stored")], entry.server),
@@ -220,12 +228,12 @@ def replicas(poll: Round) -> Iterator[Suspicion]:
             advice = "Find the complete replica, make it the leader, and replace the other (peer-remove)."
         else:
             continue
-        finding = about(poll, key, entry, rule, sentence, evidence)
+        finding = asset_finding(poll, key, entry, rule, sentence, evidence)
         finding.advice = advice
-        yield Suspicion(finding, CATCH_UP)
+        yield Candidate(finding, CATCH_UP)
 
 
-def _diverged(poll: Round, key: Key, leader: Entry) -> Entry | None:
+def _find_diverged_follower(poll: PollResult, key: Key, leader: Entry) -> Entry | None:
     """Return a follower that counts as current but holds other messages than the leader, or None.
 
     Reports are taken at different times, so only values that are not changing are compared.
@@ -246,9 +254,9 @@ def _diverged(poll: Round, key: Key, leader: Entry) -> Entry | None:
     return None
 
 
-def elections(poll: Round) -> Iterator[Suspicion]:
+def check_elections(poll: PollResult) -> Iterator[Candidate]:
     """Yield one finding for all streams that have had an election although every server kept running."""
-    if absent(poll) or not all(entry.before for entry in poll.server_stats.values()):
+    if find_absent_servers(poll) or not all(entry.before for entry in poll.server_stats.values()):
         return
     elected = [
         (key, entry)
@@ -265,33 +273,35 @@ def elections(poll: Round) -> Iterator[Suspicion]:
         )
         sentence = "Has had an election, during which it stored nothing."
         advice = "Unless a leader was asked to step down, look for CPU starvation, pauses or packet loss."
-        yield Suspicion(
-            about(poll, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
+        yield Candidate(
+            asset_finding(poll, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
         )
 
 
-def unresponsive_peers(poll: Round) -> Iterator[Suspicion]:
+def check_unresponsive_peers(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server that responds to monitoring but is silent in its RAFT groups."""
     quiet: dict[str, float] = {}
     for entry in (*poll.meta, *poll.streams.values()):
         if entry.get("cluster.leader") == entry.server:
             for peer in entry.get("cluster.replicas") or []:
                 seconds = peer.get("active", 0) / 1e9
-                if peer["name"] in poll.varz and not peer.get("current") and ELECTION < seconds < 1e9:
+                if peer["name"] in poll.varz and not peer.get("current") and ELECTION_GRACE < seconds < 1e9:
                     quiet[peer["name"]] = max(seconds, quiet.get(peer["name"], 0))
     for name, seconds in quiet.items():
         evidence = Evidence(format_elapsed(seconds, hours=True), "since a leader heard from it")
         sentence = "Runs, but its JetStream replicas are silent."
-        finding = about_server(name, "replica offline", sentence, evidence, "%nats server report jetstream")
+        finding = server_finding(name, "replica offline", sentence, evidence, "%nats server report jetstream")
         finding.advice = "Read its log: a server turns JetStream off when its disk is full or fails."
-        yield Suspicion(finding, RESTART)
+        yield Candidate(finding, RESTART_GRACE)
 
 
-def leaderless_consumers(poll: Round) -> Iterator[Suspicion]:
+def check_leaderless_consumers(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each consumer that only followers report, although its stream has a leader."""
     for key, entry in poll.leaderless.items():
         if key not in poll.consumers and key._replace(consumer="") in poll.streams and poll.complete:
             evidence = Evidence(pluralize(len(entry.members), "replica"), "without a leader")
-            finding = about(poll, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
+            finding = asset_finding(
+                poll, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence
+            )
             finding.advice = "Bring back a majority of its servers, or recreate the consumer."
-            yield Suspicion(finding, ELECTION)
+            yield Candidate(finding, ELECTION_GRACE)

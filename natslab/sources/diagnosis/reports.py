@@ -14,7 +14,7 @@ from natslab._util.times import (
 
 WINDOW = 10.0  # minimum seconds over which deltas are taken, once that much history exists
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
-LATELY = 9.0  # seconds of history from which deltas are more useful than lifetime counters
+MIN_SPAN = 9.0  # seconds of history from which deltas are more useful than lifetime counters
 
 Json = dict[str, Any]
 
@@ -44,7 +44,7 @@ class Entry:
     before: Entry | None = None  # the earlier report that deltas are taken against
     _next: Entry | None = None  # replaces `before` once it is old enough; None: this entry does
 
-    def follows(self, last: Entry | None) -> None:
+    def link_previous(self, last: Entry | None) -> None:
         """Set `before` from `last`, the previous poll's entry, and inherit its config if this has none.
 
         Does nothing if `last` is None or the resource was recreated. While `last` is less than WINDOW seconds
@@ -157,14 +157,14 @@ class Sample:
     account: str
     patterns: list[str]
     counts: dict[str, int]
-    unheard: list[str]  # subjects without a subscriber, before and after the sample
+    unsubscribed: list[str]  # subjects without a subscriber, before and after the sample
     #: Inbox subscription -> request subject, for clients whose requests had no subscriber.
-    askers: dict[str, str]
+    failed_requests: dict[str, str]
     inboxes: set[str]  # of all clients that sent requests
 
 
 @dataclass
-class Round:
+class PollResult:
     """The monitoring reports collected from a NATS system in one poll, linked to earlier ones."""
 
     at: float = 0.0  # by the servers' clocks
@@ -194,12 +194,12 @@ class Round:
     partial: set[tuple[str, str]] = field(default_factory=set)  # accounts and domains with unseen streams
     missing: dict[Key, str] = field(default_factory=dict)  # streams no leader reported -> last leader
     connections: dict[tuple[str, int], Entry] = field(default_factory=dict)  # by server and cid
-    listed: dict[str, float] = field(default_factory=dict)  # server -> time of its CONNZ report
+    connz_times: dict[str, float] = field(default_factory=dict)  # server -> time of its CONNZ report
     closed: dict[tuple[str, int, str], Entry] = field(default_factory=dict)  # in the last ten minutes
     #: Readings of queue group members, some seconds apart: time, messages received, messages sent.
-    members: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)
+    queue_readings: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)
     services: dict[str, Entry] = field(default_factory=dict)  # replies to $SRV.STATS, by id
-    services_asked: bool = False
+    services_polled: bool = False
     consumers_hidden: bool = False  # the credentials may not list all consumers
     closed_listed: bool = False
     answered: dict[str, float] = field(default_factory=dict)  # inboxes that had a message -> when last seen
@@ -210,11 +210,11 @@ class Round:
     seen: set[str] = field(default_factory=set)
     gaps: list[str] = field(default_factory=list)
     unchecked: list[str] = field(default_factory=list)  # what the credentials cannot see, and why
-    watched: float = 0.0  # seconds since the first poll
+    observed_for: float = 0.0  # seconds since the first poll
     complete: bool = True
     names: dict[str, str] = field(default_factory=dict)  # account public key -> name
 
-    def name_of(self, account: str) -> str:
+    def account_name(self, account: str) -> str:
         """Return an account's readable name, or `account` itself if none is known."""
         return self.names.get(account) or account
 

@@ -9,44 +9,44 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int
-from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbox
-from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client
+from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, Key, PollResult, is_inbox
+from natslab.sources.diagnosis.suspicion import Candidate, asset_finding, client_finding
 from natslab.tape.overview import Bar, Evidence
 
-_LEAST = 5  # since the previous report
-_PUB_ACK = 200  # bytes, including an error
+_MIN_REQUESTS = 5  # since the previous report
+_MAX_PUB_ACK_SIZE = 200  # bytes, including an error
 
 
-def _growing_streams(poll: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
+def _growing_streams(poll: PollResult, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
     """Yield (key, stream, sending clients of its account) for growing streams with this `no_ack` setting."""
-    minimum = 3 if no_ack else _LEAST  # a publisher that waits for each timeout sends few
+    minimum = 3 if no_ack else _MIN_REQUESTS  # a publisher that waits for each timeout sends few
     senders: dict[str, list[Entry]] = {}
     for client in poll.connections.values():
-        if client.span >= LATELY and client.delta("in_msgs") >= minimum:
+        if client.span >= MIN_SPAN and client.delta("in_msgs") >= minimum:
             senders.setdefault(client.get("account"), []).append(client)
     for key, stream in poll.streams.items() if senders else ():
         if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= minimum:
             yield key, stream, senders.get(key.account, [])
 
 
-def _is_about(count: float, expected: float) -> bool:
+def _is_close(count: float, expected: float) -> bool:
     """Return whether `count` is within 10 % plus one of `expected`."""
     return abs(count - expected) <= 1 + 0.1 * expected
 
 
-def _only_asks(client: Entry) -> bool:
+def _only_requests(client: Entry) -> bool:
     """Return whether a client has subscriptions, and all are wildcard inboxes for request replies."""
     subjects = [sub["subject"] for sub in client.subscriptions]
     return bool(subjects) and all(is_inbox(subject) and subject.endswith(".*") for subject in subjects)
 
 
-def captured(poll: Round) -> Iterator[Suspicion]:
+def check_captured_requests(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each stream that stores a service's requests, so callers get two replies."""
     for key, stream, clients in _growing_streams(poll, no_ack=False):
         callers = [
-            c for c in clients if _is_about(c.delta("out_msgs"), 2 * c.delta("in_msgs")) and _only_asks(c)
+            c for c in clients if _is_close(c.delta("out_msgs"), 2 * c.delta("in_msgs")) and _only_requests(c)
         ]
-        responders = [c for c in clients if callers and _is_about(c.delta("out_msgs"), c.delta("in_msgs"))]
+        responders = [c for c in clients if callers and _is_close(c.delta("out_msgs"), c.delta("in_msgs"))]
         for responder in responders:
             served = (sub["subject"] for sub in responder.subscriptions if sub.get("msgs"))
             stored = stream.get("config.subjects") or []
@@ -60,24 +60,26 @@ def captured(poll: Round) -> Iterator[Suspicion]:
                 )
                 sentence = f"Stores the requests on {subject}, so callers get its PubAck as the reply."
                 advice = "Take that subject out of the stream, or set no_ack if it has to record them."
-                yield Suspicion(about(poll, key, stream, "requests captured", sentence, evidence, advice))
+                yield Candidate(
+                    asset_finding(poll, key, stream, "requests captured", sentence, evidence, advice)
+                )
                 break
 
 
-def unacknowledged(poll: Round) -> Iterator[Suspicion]:
+def check_no_ack_streams(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each `no_ack` stream that grows in step with clients that never got a reply."""
     for key, stream, clients in _growing_streams(poll, no_ack=True):
         stored = stream.delta("state.last_seq")
-        waiting = [c for c in clients if _only_asks(c) and not c.get("out_msgs")]
-        if waiting and _is_about(sum(client.delta("in_msgs") for client in waiting), stored):
+        waiting = [c for c in clients if _only_requests(c) and not c.get("out_msgs")]
+        if waiting and _is_close(sum(client.delta("in_msgs") for client in waiting), stored):
             name = waiting[0].client_name or "a client"
             evidence = Evidence(format_int(stored), "messages stored", f"{name} has had no reply")
             sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
             advice = "Turn no_ack off, or publish without waiting for a PubAck."
-            yield Suspicion(about(poll, key, stream, "no PubAck", sentence, evidence, advice))
+            yield Candidate(asset_finding(poll, key, stream, "no PubAck", sentence, evidence, advice))
 
 
-def without_effect(poll: Round) -> Iterator[Suspicion]:
+def check_ineffective_requests(poll: PollResult) -> Iterator[Candidate]:
     """Yield a note for each client whose requests no stream, service or API call in its account explains.
 
     No report counts refused or duplicate publishes, so this is the only trace that they leave.
@@ -86,20 +88,26 @@ def without_effect(poll: Round) -> Iterator[Suspicion]:
     for client in poll.connections.values():
         accounts.setdefault(client.get("account"), []).append(client)
     for account, clients in accounts.items():
-        callers = [c for c in clients if c.span >= LATELY and c.delta("in_msgs") >= _LEAST and _only_asks(c)]
+        callers = [
+            c
+            for c in clients
+            if c.span >= MIN_SPAN and c.delta("in_msgs") >= _MIN_REQUESTS and _only_requests(c)
+        ]
         streams = [entry for key, entry in poll.streams.items() if key.account == account]
         if not callers or not streams or poll.missing or poll.leafnodes or not poll.complete:
             continue
         handled = sum(stream.delta("state.last_seq") for stream in streams)
-        handled += sum(client.delta("out_msgs") for client in clients if not _only_asks(client))
+        handled += sum(client.delta("out_msgs") for client in clients if not _only_requests(client))
         handled += sum(entry.delta("api.total") for key, entry in poll.accounts.items() if key[0] == account)
         for caller in callers:
             # natslab's own requests to the API count too.
-            if handled - _LEAST < 0.2 * caller.delta("in_msgs") and (candidate := _ineffective(poll, caller)):
+            if handled - _MIN_REQUESTS < 0.2 * caller.delta("in_msgs") and (
+                candidate := _check_caller(poll, caller)
+            ):
                 yield candidate
 
 
-def _ineffective(poll: Round, caller: Entry) -> Suspicion | None:
+def _check_caller(poll: PollResult, caller: Entry) -> Candidate | None:
     """Return a note if a caller's replies have stopped, or look like PubAcks without storage; else None."""
     sent, replies = caller.delta("in_msgs"), caller.delta("out_msgs")
     bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
@@ -108,18 +116,18 @@ def _ineffective(poll: Round, caller: Entry) -> Suspicion | None:
     )
     if not replies and caller.get("out_msgs") >= max(10, 0.3 * caller.get("in_msgs")):
         sentence = "Its requests used to be answered, and no longer are."
-        finding = about_client(poll, caller, "no longer answered", sentence, evidence)
+        finding = client_finding(poll, caller, "no longer answered", sentence, evidence)
         finding.advice = (
             "Check that its responder runs; for a stream, read the server's log for storage errors."
         )
-    elif replies and _is_about(replies, sent) and caller.delta("out_bytes") / replies < _PUB_ACK:
+    elif replies and _is_close(replies, sent) and caller.delta("out_bytes") / replies < _MAX_PUB_ACK_SIZE:
         sentence = (
             "Gets short replies while nothing is stored: a stream may refuse or deduplicate its messages."
         )
-        finding = about_client(poll, caller, "not stored", sentence, evidence)
+        finding = client_finding(poll, caller, "not stored", sentence, evidence)
         finding.advice = "Log its PubAcks: look for an error, or for a repeated Nats-Msg-Id."
     else:
         return None
     # It may have switched to plain publishing, or use a service of another account.
     finding.level = "note"
-    return Suspicion(finding)
+    return Candidate(finding)

@@ -12,14 +12,14 @@ from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import Round
-from natslab.sources.diagnosis.suspicion import Suspicion
+from natslab.sources.diagnosis.reports import PollResult
+from natslab.sources.diagnosis.suspicion import Candidate
 from natslab.tape.overview import Bar, Evidence, Finding
 
-RESTART = 10.0  # seconds that a server may be absent
-LAME_DUCK = 150.0  # seconds, in lame duck mode: two minutes by default, plus a restart
-ELECTION = 20.0  # seconds that a group may be without a leader; one election takes up to 11
-_HEARTBEATS = 3.0  # seconds; heartbeats are sent every second
+RESTART_GRACE = 10.0  # seconds that a server may be absent
+LAME_DUCK_GRACE = 150.0  # seconds, in lame duck mode: two minutes by default, plus a restart
+ELECTION_GRACE = 20.0  # seconds that a group may be without a leader; one election takes up to 11
+_HEARTBEAT_TIMEOUT = 3.0  # seconds; heartbeats are sent every second
 
 
 @dataclass
@@ -29,10 +29,10 @@ class Absence:
     cluster: str = ""
     seconds: float = 0.0  # lower bound on its absence
     peer: bool = False  # it is a JetStream peer
-    copies: int = 0  # streams that have a replica there
+    replicas: int = 0  # streams that have a replica there
 
 
-def absent(poll: Round) -> dict[str, Absence]:
+def find_absent_servers(poll: PollResult) -> dict[str, Absence]:
     """Return {name: Absence} for silent servers that responded before or that RAFT leaders list as peers."""
     absences = {name: Absence(info.get("cluster", "")) for name, info in poll.silent.items()}
     for entry in (*poll.meta, *poll.streams.values()):
@@ -40,20 +40,20 @@ def absent(poll: Round) -> dict[str, Absence]:
         for peer in (leads and entry.get("cluster.replicas")) or []:
             # A leader that never had contact with the peer reports 0.
             quiet = peer.get("active", 0) / 1e9 or entry.age("cluster.leader_since")
-            no_contact = not peer.get("current") and (quiet > _HEARTBEATS or not peer.get("active"))
+            no_contact = not peer.get("current") and (quiet > _HEARTBEAT_TIMEOUT or not peer.get("active"))
             if peer["name"] in poll.silent or (no_contact and peer["name"] not in poll.servers):
                 absence = absences.setdefault(peer["name"], Absence(entry.get("cluster.name") or ""))
                 # 2.10 counts from the year 1970 instead.
                 absence.seconds, absence.peer = max(absence.seconds, quiet if quiet < 1e9 else 0), True
-                absence.copies += "state" in entry.info
+                absence.replicas += "state" in entry.info
     for name, info in poll.silent.items():
         absences[name].peer |= bool(info.get("jetstream"))
     return absences
 
 
-def down(poll: Round) -> Iterator[Suspicion]:
+def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each absent server, and one for missing streams that no such server explains."""
-    away = absent(poll)
+    away = find_absent_servers(poll)
     unexplained = dict(poll.missing)
     for name, absence in away.items():
         streams = [
@@ -65,14 +65,14 @@ def down(poll: Round) -> Iterator[Suspicion]:
             del unexplained[key]
         sentence = "Does not answer."
         if streams:
-            names = _some([key.stream for key in streams])
+            names = _summarize_names([key.stream for key in streams])
             sentence += f" {names} {'is' if len(streams) == 1 else 'are'} out of reach."
-        if absence.copies:
-            sentence += f" {pluralize(absence.copies, 'stream has', 'streams have')} one copy less."
+        if absence.replicas:
+            sentence += f" {pluralize(absence.replicas, 'stream has', 'streams have')} one copy less."
         parts = [
             (len(streams), "dead"),
-            (absence.copies, "retry"),
-            (len(poll.streams) - absence.copies, "done"),
+            (absence.replicas, "retry"),
+            (len(poll.streams) - absence.replicas, "done"),
         ]
         since = absence.seconds or (
             poll.at - unix_time(poll.silent[name].get("time")) if name in poll.silent else 0
@@ -81,7 +81,7 @@ def down(poll: Round) -> Iterator[Suspicion]:
             format_elapsed(since, hours=True) if since else "No word",
             "since it was heard" if since else "to its leader",
         )
-        if streams or absence.copies:
+        if streams or absence.replicas:
             evidence.bars = [Bar([(float(n), state) for n, state in parts])]
             evidence.more = "streams: {} away, {} short, {} whole".format(*(format_int(n) for n, _ in parts))
         line = "%nats server list" if poll.varz else "%js stream report"
@@ -89,13 +89,14 @@ def down(poll: Round) -> Iterator[Suspicion]:
         finding.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
         if (
             not streams
-            and poll.lame_ducks.get(poll.silent.get(name, {}).get("id", ""), LAME_DUCK) < LAME_DUCK
+            and poll.lame_ducks.get(poll.silent.get(name, {}).get("id", ""), LAME_DUCK_GRACE)
+            < LAME_DUCK_GRACE
         ):
             finding.level, finding.sentence = (
                 "note",
                 "Was told to leave, and hands over its clients (lame duck).",
             )
-        yield Suspicion(finding, 0.0 if absence.seconds > RESTART else RESTART)
+        yield Candidate(finding, 0.0 if absence.seconds > RESTART_GRACE else RESTART_GRACE)
     if unexplained:
         evidence = Evidence(
             format_int(len(unexplained)), f"of {pluralize(len(unexplained) + len(poll.streams), 'stream')}"
@@ -104,13 +105,18 @@ def down(poll: Round) -> Iterator[Suspicion]:
         sentence = "No server answers for it: nothing is stored or delivered."
         line = "%js stream report" if poll.account else "%nats server report jetstream"
         finding = Finding(
-            "stream missing", _some([key.stream for key in unexplained]), "stream", sentence, line, evidence
+            "stream missing",
+            _summarize_names([key.stream for key in unexplained]),
+            "stream",
+            sentence,
+            line,
+            evidence,
         )
         finding.advice = "Bring back a majority of its servers, or restore it from a backup."
-        yield Suspicion(finding, ELECTION)
+        yield Candidate(finding, ELECTION_GRACE)
 
 
-def leaderless(poll: Round) -> Iterator[Suspicion]:
+def check_meta_leader(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each JetStream domain whose meta group has no leader."""
     for domain in sorted({entry.info["domain"] for entry in poll.meta}):
         group = [entry for entry in poll.meta if entry.info["domain"] == domain]
@@ -126,10 +132,10 @@ def leaderless(poll: Round) -> Iterator[Suspicion]:
                 "no meta leader", "JetStream", kind, sentence, "%nats server report jetstream", evidence
             )
             finding.advice = "Bring back a majority of the JetStream servers, and check their routes."
-            yield Suspicion(finding, ELECTION if len(group) > size // 2 else RESTART)
+            yield Candidate(finding, ELECTION_GRACE if len(group) > size // 2 else RESTART_GRACE)
 
 
-def _some(names: list[str]) -> str:
+def _summarize_names(names: list[str]) -> str:
     """Return one or two sorted names as a phrase; for three or more, "FIRST and N more"."""
     names = sorted(names)
     return join_names(names if len(names) < 3 else [names[0], f"{format_int(len(names) - 1)} more"])

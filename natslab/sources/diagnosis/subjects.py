@@ -8,16 +8,16 @@ from collections.abc import Iterator
 from rapidfuzz.distance import OSA
 
 from natslab._util.text import command, format_int
-from natslab.sources.diagnosis.reports import Round, is_inbox
-from natslab.sources.diagnosis.suspicion import Suspicion
+from natslab.sources.diagnosis.reports import PollResult, is_inbox
+from natslab.sources.diagnosis.suspicion import Candidate
 from natslab.tape.overview import Evidence, Finding
 from natslab.tape.subject import matches
 
-NEAR = 2  # edit distance of a near miss
-MOST = 50  # families of subjects that are checked
+MAX_EDITS = 2  # edit distance of a near miss
+MAX_FAMILIES = 50  # families of subjects that are checked
 
 
-def unheard(poll: Round) -> Iterator[Suspicion]:
+def check_unsubscribed_subjects(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each family of sampled subjects without a subscriber; none without a sample.
 
     An idle subscription with a similar subject is named as a near miss. An idle subscription alone is not
@@ -33,7 +33,9 @@ def unheard(poll: Round) -> Iterator[Suspicion]:
         for sub in entry.subscriptions
     ]
     requesters = {
-        sample.askers[sub["subject"]]: name for sub, name in subs if sub["subject"] in sample.askers
+        sample.failed_requests[sub["subject"]]: name
+        for sub, name in subs
+        if sub["subject"] in sample.failed_requests
     }
     stored = {
         s
@@ -44,9 +46,9 @@ def unheard(poll: Round) -> Iterator[Suspicion]:
     patterns = stored | {sub["subject"] for sub, _ in subs}
     idle = {sub["subject"]: name for sub, name in subs if not (sub.get("msgs") or is_inbox(sub["subject"]))}
     families = defaultdict(list)  # subjects that differ only in ids are one cause
-    for subject in sample.unheard:
+    for subject in sample.unsubscribed:
         families[".".join("*" if any(map(str.isdigit, t)) else t for t in subject.split("."))].append(subject)
-    for family, subjects in list(families.items())[:MOST]:
+    for family, subjects in list(families.items())[:MAX_FAMILIES]:
         first = subjects[0]
         if any(matches(pattern, first) for pattern in patterns):
             continue  # fixed since the sample
@@ -58,24 +60,24 @@ def unheard(poll: Round) -> Iterator[Suspicion]:
         )
         rule, sentence = "nobody hears", f"{sent}, and nobody in this account hears it."
         edits, closest = min(
-            ((_distance(first, pattern), pattern) for pattern in idle), default=(NEAR + 1, "")
+            ((_distance(first, pattern), pattern) for pattern in idle), default=(MAX_EDITS + 1, "")
         )
-        if edits <= NEAR:
+        if edits <= MAX_EDITS:
             rule, sentence = "near miss", f"{sent}, but {idle[closest]} waits for {closest} instead."
-            evidence.names.append(_filled(closest, first))
+            evidence.names.append(_fill_wildcards(closest, first))
         name = family if len(subjects) > 1 else first
         line = command("%nats trace", first)
         finding = Finding(rule, name, "subject", sentence, line, evidence, account=sample.account)
         finding.advice = "Correct the subject on one side, or start the subscriber."
-        yield Suspicion(finding)
+        yield Candidate(finding)
 
 
 def _distance(subject: str, pattern: str) -> int:
     """Return the edit distance from subject to pattern, ignoring wildcards; at most MAX_EDITS + 1."""
-    return OSA.distance(subject, _filled(pattern, subject), score_cutoff=NEAR)
+    return OSA.distance(subject, _fill_wildcards(pattern, subject), score_cutoff=MAX_EDITS)
 
 
-def _filled(pattern: str, subject: str) -> str:
+def _fill_wildcards(pattern: str, subject: str) -> str:
     """Return `pattern` with each wildcard replaced by the subject's tokens there, or "???" if it has none."""
     tokens = subject.split(".")
     filled = [

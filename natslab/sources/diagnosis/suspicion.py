@@ -6,19 +6,19 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from natslab._util.text import command, format_int
-from natslab.sources.diagnosis.reports import Entry, Key, Round
+from natslab.sources.diagnosis.reports import Entry, Key, PollResult
 from natslab.tape.overview import Evidence, Finding
 
 
-class Suspicion(NamedTuple):
+class Candidate(NamedTuple):
     """A candidate finding, reported once it has persisted for `hold` seconds (like `for` in an alert)."""
 
     finding: Finding
-    patience: float = 0.0
+    hold: float = 0.0
     note_for: float = 0.0  # seconds for which a problem is first reported as a note
 
 
-def most_urgent(candidates: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
+def most_urgent(candidates: Iterable[Candidate | None]) -> Iterator[Candidate]:
     """Yield the non-None candidates in order, stopping after the first problem that has no hold time.
 
     A candidate that is still on hold must not hide later ones. The RuleEngine reports the first that is
@@ -26,19 +26,19 @@ def most_urgent(candidates: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
     """
     for candidate in filter(None, candidates):
         yield candidate
-        if candidate.finding.level == "trouble" and not (candidate.patience or candidate.note_for):
+        if candidate.finding.level == "trouble" and not (candidate.hold or candidate.note_for):
             return
 
 
-def as_summary(finding: Finding, count: int) -> Suspicion:
+def as_summary(finding: Finding, count: int) -> Candidate:
     """Change `finding` into a note that represents `count` similar ones, and return it as a candidate."""
     finding.level = "note"
     finding.kind += f", and {format_int(count - 1)} more" if count > 1 else ""
-    return Suspicion(finding)
+    return Candidate(finding)
 
 
-def about(
-    poll: Round, key: Key, entry: Entry, rule: str, sentence: str, evidence: Evidence, advice: str = ""
+def asset_finding(
+    poll: PollResult, key: Key, entry: Entry, rule: str, sentence: str, evidence: Evidence, advice: str = ""
 ) -> Finding:
     """Return a finding about a stream or consumer, with an inspect command that suits the credentials."""
     kind = f"consumer on {key.stream}" if key.consumer else "stream"
@@ -46,7 +46,7 @@ def about(
     if domain:
         kind += f", domain {key.domain}"
     if key.account != poll.account:
-        kind += f" in {poll.name_of(key.account)}"
+        kind += f" in {poll.account_name(key.account)}"
         flags = "--consumer --config" if key.consumer else "--streams --config"
         line = command("%nats server request jetstream --account", key.account, flags=flags)
     elif key.consumer:
@@ -60,30 +60,30 @@ def about(
     )
 
 
-def about_server(name: str, rule: str, sentence: str, evidence: Evidence, line: str = "") -> Finding:
+def server_finding(name: str, rule: str, sentence: str, evidence: Evidence, line: str = "") -> Finding:
     """Return a finding about a server; its suggested command is `line`, or else `%nats server info`."""
     return Finding(rule, name, "server", sentence, line or command("%nats server info", name), evidence, name)
 
 
-def about_account(
-    poll: Round, account: str, rule: str, sentence: str, evidence: Evidence, tier: str = ""
+def account_finding(
+    poll: PollResult, account: str, rule: str, sentence: str, evidence: Evidence, tier: str = ""
 ) -> Finding:
     """Return a finding about an account, or about one tier of its JetStream limits."""
     line = "%nats account info"
     if account != poll.account:
         line = command("%nats server request jetstream --account", account)
     kind = f"account, tier {tier}" if tier else "account"
-    return Finding(rule, poll.name_of(account), kind, sentence, line, evidence, account=account)
+    return Finding(rule, poll.account_name(account), kind, sentence, line, evidence, account=account)
 
 
-def about_client(poll: Round, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
+def client_finding(poll: PollResult, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
     """Return a finding about an open or closed connection of a client or leafnode."""
     name, account = entry.client_name, entry.get("account")
     kind = "leafnode" if entry.is_leafnode else "MQTT client" if entry.get("type") == "mqtt" else "client"
     kind = kind if name else f"{kind}s without a name"
     # A refused connection is in no account, which the server reports as the global one.
     if account != poll.account and not str(entry.get("reason")).startswith(("Authentication", "TLS")):
-        kind += f" in {poll.name_of(account)}"
+        kind += f" in {poll.account_name(account)}"
     line = f"%nats {'server' if poll.varz else 'account'} report connections"
     line += " --state closed" if entry.get("stop") else ""
     return Finding(

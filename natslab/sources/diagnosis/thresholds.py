@@ -13,14 +13,14 @@ from natslab._util.text import format_int
 from natslab._util.times import (
     parse_duration,
 )
-from natslab.sources.diagnosis.reports import Entry, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about
+from natslab.sources.diagnosis.reports import Entry, PollResult
+from natslab.sources.diagnosis.suspicion import Candidate, asset_finding
 from natslab.tape.overview import Bar, Evidence
 
 PREFIX = "io.nats.monitor."
 
 
-def limits(entry: Entry) -> dict[str, float]:
+def read_thresholds(entry: Entry) -> dict[str, float]:
     """Return the positive thresholds in an asset's metadata, by unprefixed name; durations in seconds."""
     values = {}
     for key, text in (entry.config.get("metadata") or {}).items():
@@ -30,17 +30,17 @@ def limits(entry: Entry) -> dict[str, float]:
     return {name: value for name, value in values.items() if 0 < value < math.inf}
 
 
-def overruled(entry: Entry, *names: str) -> bool:
+def has_threshold(entry: Entry, *names: str) -> bool:
     """Return whether the stream or consumer's metadata sets any of the named thresholds."""
-    return not limits(entry).keys().isdisjoint(names)
+    return not read_thresholds(entry).keys().isdisjoint(names)
 
 
-def crossed(poll: Round) -> Iterator[Suspicion]:
+def check_thresholds(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for the first crossed user-defined threshold of each stream and consumer."""
     for key, entry in (*poll.streams.items(), *poll.consumers.items()):
-        if not (thresholds := limits(entry)):
+        if not (thresholds := read_thresholds(entry)):
             continue
-        measures = _consumer(entry) if key.consumer else _stream(entry, thresholds)
+        measures = _measure_consumer(entry) if key.consumer else _measure_stream(entry, thresholds)
         for name, (value, sign, label) in measures.items():
             limit = thresholds.get(name, 0)
             if limit and ("<" if value < limit else ">" if value > limit else "=") in sign:
@@ -48,12 +48,12 @@ def crossed(poll: Round) -> Iterator[Suspicion]:
                 evidence = Evidence(
                     format_int(round(value)), label, f"the threshold is {format_int(round(limit))}", bars
                 )
-                finding = about(
+                finding = asset_finding(
                     poll, key, entry, "threshold", f"Is past your own threshold {name}.", evidence
                 )
                 finding.advice = f"The threshold is in its metadata: {PREFIX}{name}"
                 finding.level = "note" if name.endswith("warn") else "trouble"
-                yield Suspicion(finding)
+                yield Candidate(finding)
                 break
 
 
@@ -61,7 +61,7 @@ def crossed(poll: Round) -> Iterator[Suspicion]:
 _Measures = dict[str, tuple[float, str, str]]
 
 
-def _consumer(entry: Entry) -> _Measures:
+def _measure_consumer(entry: Entry) -> _Measures:
     """Return {threshold name: (current value, comparison, label)} for a consumer."""
     return {
         "outstanding-ack-critical": (entry.get("num_ack_pending"), ">=", "wait for an ack"),
@@ -77,7 +77,7 @@ def _consumer(entry: Entry) -> _Measures:
     }
 
 
-def _stream(entry: Entry, thresholds: dict[str, float]) -> _Measures:
+def _measure_stream(entry: Entry, thresholds: dict[str, float]) -> _Measures:
     """Return {threshold name: (current value, comparison, label)} for a stream."""
     peers, sources = entry.get("cluster.replicas") or [], entry.get("sources") or []
     origins = entry.origins

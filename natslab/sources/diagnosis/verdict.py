@@ -19,52 +19,52 @@ from natslab.sources.diagnosis import (
     subjects,
     thresholds,
 )
-from natslab.sources.diagnosis.reports import BURST, Round
+from natslab.sources.diagnosis.reports import BURST, PollResult
 from natslab.tape.overview import Finding
 
 #: By urgency: outages, data loss, lost redundancy, delays, then individual clients.
 RULES = (
-    servers.leaderless,
-    servers.down,
-    replication.unresponsive_peers,
-    replication.leaderless_consumers,
-    links.routes,
-    links.gateways,
-    links.gateway_members,
-    links.leafnodes,
-    links.duplicate_leafnodes,
-    links.imports,
-    thresholds.crossed,
-    consumers.acks,
-    limits.headroom,
-    limits.expiry,
-    backlog.consumers,
-    backlog.uncovered,
-    replication.replicas,
-    replication.origins,
-    replication.elections,
-    subjects.unheard,
-    requests.captured,
-    requests.unacknowledged,
-    requests.without_effect,
-    clients.unanswered,
-    clients.failing,
-    error_counters.api_errors,
-    error_counters.closed_connections,
-    error_counters.unnamed_slow_consumers,
-    error_counters.server_counters,
-    links.stalled,
-    leaks.subscriptions,
-    leaks.consumers,
-    leaks.connections,
-    clients.slow_member,
-    clients.flapping,
-    backlog.unread,
-    leaks.messages,
+    servers.check_meta_leader,
+    servers.check_servers_down,
+    replication.check_unresponsive_peers,
+    replication.check_leaderless_consumers,
+    links.check_routes,
+    links.check_gateways,
+    links.check_gateway_members,
+    links.check_leafnodes,
+    links.check_duplicate_leafnodes,
+    links.check_imports,
+    thresholds.check_thresholds,
+    consumers.check_acks,
+    limits.check_headroom,
+    limits.check_expiry,
+    backlog.check_consumers,
+    backlog.check_uncovered_subjects,
+    replication.check_replicas,
+    replication.check_origins,
+    replication.check_elections,
+    subjects.check_unsubscribed_subjects,
+    requests.check_captured_requests,
+    requests.check_no_ack_streams,
+    requests.check_ineffective_requests,
+    clients.check_unanswered,
+    clients.check_service_errors,
+    error_counters.check_api_errors,
+    error_counters.check_closed_connections,
+    error_counters.check_slow_consumer_counts,
+    error_counters.check_server_counters,
+    links.check_stalled_connections,
+    leaks.check_subscriptions,
+    leaks.check_consumers,
+    leaks.check_connections,
+    clients.check_slow_members,
+    clients.check_flapping,
+    backlog.check_unread,
+    leaks.check_unlimited_streams,
 )
 
 
-class Verdict:
+class RuleEngine:
     """Runs the diagnosis rules, and remembers since when each candidate finding has persisted."""
 
     def __init__(self) -> None:
@@ -72,7 +72,7 @@ class Verdict:
         #: Seconds until the last candidate on hold would be reported; 0 if there is none.
         self.pending = 0.0
 
-    def of(self, poll: Round) -> list[Finding]:
+    def evaluate(self, poll: PollResult) -> list[Finding]:
         """Run all rules on a poll, and return the findings whose hold time has passed, most urgent first.
 
         Updates the hold timers and `pending`. Each stream or consumer gets at most one finding.

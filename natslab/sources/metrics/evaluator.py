@@ -10,7 +10,7 @@ from natslab.sources.metrics.samples import Scrape
 from natslab.tape.alerts import Evaluation, Reading
 
 _LEAVES = {leaf for rule in RULES for leaf in leaves(rule.value)}
-_LONGEST = max(leaf.offset for leaf in _LEAVES)
+_MAX_OFFSET = max(leaf.offset for leaf in _LEAVES)
 
 
 class Evaluator:
@@ -19,24 +19,24 @@ class Evaluator:
     def __init__(self, speed: float) -> None:
         self.speed = speed
         self.rules = {rule.name: rule for rule in RULES}
-        self._past: deque[tuple[float, dict[Aggregate, Vector]]] = deque()
+        self._history: deque[tuple[float, dict[Aggregate, Vector]]] = deque()
         self._since: dict[str, Vector] = {}  # rule -> since when each series is above its threshold
 
     def evaluate(self, now: float, scrape: Scrape) -> Evaluation:
         """Add a scrape taken at `now` (seconds) to the history, and return the state of every rule."""
-        self._past.append((now, {leaf: leaf.of(scrape) for leaf in _LEAVES}))
-        while len(self._past) > 1 and self._past[1][0] <= now - _LONGEST / self.speed:
-            self._past.popleft()
-        return Evaluation(self.speed, [self._reading(rule, now) for rule in self.rules.values()])
+        self._history.append((now, {leaf: leaf.evaluate(scrape) for leaf in _LEAVES}))
+        while len(self._history) > 1 and self._history[1][0] <= now - _MAX_OFFSET / self.speed:
+            self._history.popleft()
+        return Evaluation(self.speed, [self._evaluate_rule(rule, now) for rule in self.rules.values()])
 
-    def _read(self, leaf: Aggregate) -> Vector:
+    def _lookup(self, leaf: Aggregate) -> Vector:
         """Return an aggregate's values at its offset before the latest scrape; {} if history is too short."""
-        then = self._past[-1][0] - leaf.offset / self.speed
-        return next((values[leaf] for t, values in reversed(self._past) if t <= then), {})
+        then = self._history[-1][0] - leaf.offset / self.speed
+        return next((values[leaf] for t, values in reversed(self._history) if t <= then), {})
 
-    def _reading(self, rule: Rule, now: float) -> Reading:
+    def _evaluate_rule(self, rule: Rule, now: float) -> Reading:
         """Update a rule's pending timers, and return its highest value and the series that are firing."""
-        values = {key: v * (100 if rule.unit else 1) for key, v in evaluate(rule.value, self._read).items()}
+        values = {key: v * (100 if rule.unit else 1) for key, v in evaluate(rule.value, self._lookup).items()}
         before, hold = self._since.get(rule.name, {}), rule.hold / self.speed
         since = {key: before.get(key, now) for key, value in values.items() if value > rule.threshold}
         self._since[rule.name] = since

@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator
 
 from natslab.sources.diagnosis.reports import Json
-from natslab.sources.metrics.reports import Report, at
-from natslab.sources.metrics.samples import Labels, Sample, read
+from natslab.sources.metrics.reports import Report, get_path
+from natslab.sources.metrics.samples import Labels, Sample, extract_samples
 
 # The surveyor has these three tables too, under other prefixes.
 SERVER = {
@@ -45,68 +45,70 @@ _SKIPPED = re.compile(r"gnatsd_varz_(leaf|(cluster|gateway)_(\w*port|(tls|auth)_
 def samples(report: Report) -> Iterator[Sample]:
     """Yield the exporter's VARZ and JetStream samples for one server's report."""
     name, jsz = report.varz["server_name"], report.jsz
-    yield from _flattened("gnatsd_varz", report.varz, {"server_id": name})
+    yield from _flatten("gnatsd_varz", report.varz, {"server_id": name})
     if not jsz:
         return
     server = {
         "server_id": name,
         "server_name": name,
-        "cluster": at(jsz, "meta_cluster.name", ""),
-        "domain": at(jsz, "config.domain", ""),
-        **_leader("meta", jsz.get("meta_cluster"), name),
+        "cluster": get_path(jsz, "meta_cluster.name", ""),
+        "domain": get_path(jsz, "config.domain", ""),
+        **_leader_labels("meta", jsz.get("meta_cluster"), name),
     }
-    yield from read("jetstream_server", SERVER, jsz, server)
-    for details in at(jsz, "account_details", []):
+    yield from extract_samples("jetstream_server", SERVER, jsz, server)
+    for details in get_path(jsz, "account_details", []):
         account = server | {
             "account": details["name"],
             "account_name": details["name"],
             "account_id": details["id"],
         }
-        yield from read("jetstream_account", _ACCOUNT, details, account)
-        for stream in at(details, "stream_detail", []):
-            yield from _stream(stream, account)
+        yield from extract_samples("jetstream_account", _ACCOUNT, details, account)
+        for stream in get_path(details, "stream_detail", []):
+            yield from _stream_samples(stream, account)
 
 
-def _flattened(prefix: str, data: Json, labels: Labels) -> Iterator[Sample]:
+def _flatten(prefix: str, data: Json, labels: Labels) -> Iterator[Sample]:
     """Yield a sample for each number in nested JSON, named by its path; some texts become labels."""
     for key, value in data.items():
         name = f"{prefix}_{key}"
         if _SKIPPED.fullmatch(name) or not re.fullmatch(r"\w+", key, re.ASCII):
             continue
         if isinstance(value, dict):
-            yield from _flattened(name, value, labels)
+            yield from _flatten(name, value, labels)
         elif type(value) in (int, float):
             yield Sample(name, labels, value)
         elif key in _TEXTS:
             yield Sample(name, labels | {"value": str(value)}, 1)
 
 
-def _leader(kind: str, cluster: Json | None, server: str) -> Labels:
+def _leader_labels(kind: str, cluster: Json | None, server: str) -> Labels:
     """Return the labels `<kind>_leader` and `is_<kind>_leader`; an unclustered server counts as leader."""
-    leader = at(cluster, "leader", "")
+    leader = get_path(cluster, "leader", "")
     return {f"{kind}_leader": leader, f"is_{kind}_leader": str(cluster is None or leader == server).lower()}
 
 
-def _stream(stream: Json, account: Labels) -> Iterator[Sample]:
+def _stream_samples(stream: Json, account: Labels) -> Iterator[Sample]:
     """Yield the samples of a stream, its mirror or sources, and its consumers."""
     server = account["server_name"]
-    labels = account | _leader("stream", stream.get("cluster"), server)
-    labels |= {"stream_name": stream["name"], "stream_raft_group": at(stream, "stream_raft_group", "")}
-    yield from read("jetstream_stream", STREAM | _LIMITS, stream, labels)
+    labels = account | _leader_labels("stream", stream.get("cluster"), server)
+    labels |= {"stream_name": stream["name"], "stream_raft_group": get_path(stream, "stream_raft_group", "")}
+    yield from extract_samples("jetstream_stream", STREAM | _LIMITS, stream, labels)
     kind = "mirror" if stream.get("mirror") else "source"
-    origins = [stream["mirror"]] if kind == "mirror" else at(stream, "sources", [])
+    origins = [stream["mirror"]] if kind == "mirror" else get_path(stream, "sources", [])
     uses = Counter(origin["name"] for origin in origins)
     for origin in origins:
-        extra = {f"{kind}_{key}": at(origin, f"external.{key}", "") for key in ("api", "deliver")}
+        extra = {f"{kind}_{key}": get_path(origin, f"external.{key}", "") for key in ("api", "deliver")}
         extra[f"{kind}_name"] = origin["name"]
         if uses[origin["name"]] > 1:  # the exporter's own labels would be the same for these
             transforms = [
-                f"{at(transform, 'src', '>')} {at(transform, 'dest', '')}"
-                for transform in at(origin, "subject_transforms", [])
+                f"{get_path(transform, 'src', '>')} {get_path(transform, 'dest', '')}"
+                for transform in get_path(origin, "subject_transforms", [])
             ]
-            extra["source_filter"] = ", ".join(map(str.strip, transforms)) or at(origin, "filter_subject", "")
-        yield from read(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | extra)
-    for info in at(stream, "consumer_detail", []):
-        consumer = labels | _leader("consumer", info.get("cluster"), server)
-        consumer |= {"consumer_name": info["name"], "consumer_desc": at(info, "config.description", "")}
-        yield from read("jetstream_consumer", CONSUMER, info, consumer)
+            extra["source_filter"] = ", ".join(map(str.strip, transforms)) or get_path(
+                origin, "filter_subject", ""
+            )
+        yield from extract_samples(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | extra)
+    for info in get_path(stream, "consumer_detail", []):
+        consumer = labels | _leader_labels("consumer", info.get("cluster"), server)
+        consumer |= {"consumer_name": info["name"], "consumer_desc": get_path(info, "config.description", "")}
+        yield from extract_samples("jetstream_consumer", CONSUMER, info, consumer)

@@ -12,7 +12,7 @@ from natslab.sources.metrics.samples import Scrape
 Vector = dict[tuple[str, ...], float]  # by the values of the labels that are kept
 
 
-def scaled(seconds: float, speed: float) -> str:
+def format_scaled(seconds: float, speed: float) -> str:
     """Return `seconds / speed` as a Prometheus duration, in milliseconds if it is not whole seconds."""
     ms = round(1000 * seconds / speed)
     return f"{ms}ms" if ms % 1000 or not ms else format_ns(ms * 10**6)
@@ -28,25 +28,25 @@ class Aggregate:
     metric: str
     by: tuple[str, ...] = ()
     only: str = ""  # a label that has to be "true"
-    how: Literal["max", "min", "count"] = "max"
+    function: Literal["max", "min", "count"] = "max"
     offset: float = 0
     having: str = ""  # a label that may not be empty
 
-    def text(self, speed: float) -> str:
+    def to_promql(self, speed: float) -> str:
         """Return this aggregate as PromQL, with its offset divided by `speed`."""
         by = f" by ({', '.join(self.by)}) " if self.by else ""
         matchers = [name + test for name, test in ((self.only, '="true"'), (self.having, '!=""')) if name]
         selector = f"{{{','.join(matchers)}}}" if matchers else ""
-        offset = f" offset {scaled(self.offset, speed)}" if self.offset else ""
-        return f"{self.how}{by}({self.metric}{selector}{offset})"
+        offset = f" offset {format_scaled(self.offset, speed)}" if self.offset else ""
+        return f"{self.function}{by}({self.metric}{selector}{offset})"
 
-    def of(self, scrape: Scrape) -> Vector:
+    def evaluate(self, scrape: Scrape) -> Vector:
         """Return this aggregate's value for each label group in one scrape, ignoring its offset."""
         groups: dict[tuple[str, ...], list[float]] = {}
         for _, labels, value, _ in scrape.get(self.metric, ()):
             if (not self.only or labels[self.only] == "true") and (not self.having or labels[self.having]):
                 groups.setdefault(tuple(labels[name] for name in self.by), []).append(value)
-        return {key: _AGGREGATIONS[self.how](values) for key, values in groups.items()}
+        return {key: _AGGREGATIONS[self.function](values) for key, values in groups.items()}
 
 
 @dataclass(frozen=True)
@@ -57,9 +57,9 @@ class Binary:
     operator: Literal["-", "/", "==", "and", "unless"]
     right: Expression
 
-    def text(self, speed: float) -> str:
+    def to_promql(self, speed: float) -> str:
         """Return this operation as parenthesised PromQL, with offsets divided by `speed`."""
-        return f"({self.left.text(speed)} {self.operator} {self.right.text(speed)})"
+        return f"({self.left.to_promql(speed)} {self.operator} {self.right.to_promql(speed)})"
 
 
 Expression = Aggregate | Binary

@@ -7,15 +7,15 @@ from typing import Any, NamedTuple
 
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.sources.survey.observer import PATIENCE, Json, Observer, server_of
+from natslab.sources.survey.observer import TIMEOUT, Json, Observer, server_of
 
-_ASKED: dict[str, Json] = {
+_REQUESTS: dict[str, Json] = {
     "VARZ": {},
     "JSZ": dict.fromkeys(("accounts", "streams", "consumer", "config", "raft"), True),
     "STATSZ": {},
 }
 # Lab servers reply over client connections, where a reply may have any size, so one page is enough.
-_ASKED_IN_LAB = _ASKED | {"JSZ": _ASKED["JSZ"] | {"limit": 1_000_000}}
+_LAB_REQUESTS = _REQUESTS | {"JSZ": _REQUESTS["JSZ"] | {"limit": 1_000_000}}
 
 
 class Report(NamedTuple):
@@ -37,20 +37,20 @@ class Poll(NamedTuple):
     partial: tuple[str, ...] = ()
 
 
-def at(data: Any, path: str, default: Any = 0) -> Any:
+def get_path(data: Any, path: str, default: Any = 0) -> Any:
     """Return the value at a dotted path, or `default` if missing; servers omit zero and empty values."""
     for key in path.split("."):
         data = (data or {}).get(key)
     return default if data is None else data
 
 
-async def of_lab(fleet: Fleet) -> Poll:
+async def poll_lab(fleet: Fleet) -> Poll:
     """Request every lab server's reports, each over its own connection to cover both sides of a partition."""
 
     async def request(name: str) -> Report | None:
         """Return one server's reports, or None if it does not respond."""
         try:
-            return Report(*[await fleet.query(name, kind, **body) for kind, body in _ASKED_IN_LAB.items()])
+            return Report(*[await fleet.query(name, kind, **body) for kind, body in _LAB_REQUESTS.items()])
         except NatslabError:
             return None
 
@@ -58,7 +58,7 @@ async def of_lab(fleet: Fleet) -> Poll:
     return Poll([report for report in reports if report], len(reports))
 
 
-async def of_attached(system: Observer) -> Poll:
+async def poll_attached(system: Observer) -> Poll:
     """Request the reports of an attached system's servers.
 
     `expected` counts the servers that responded recently, and is at least the size of the meta group.
@@ -69,13 +69,13 @@ async def of_attached(system: Observer) -> Poll:
         return {server_of(reply): reply.get("data") or reply.get("statsz") or {} for reply in replies}
 
     varz = by_server(await system.gather("$SYS.REQ.SERVER.PING.VARZ", expect=system.servers))
-    pager = await system.pager("JSZ", varz, 3 * PATIENCE)
+    pager = await system.pager("JSZ", varz, 3 * TIMEOUT)
     replies = await asyncio.gather(
-        pager.request("JSZ", _ASKED["JSZ"]), system.gather("$SYS.REQ.SERVER.PING.STATSZ", expect=varz)
+        pager.request("JSZ", _REQUESTS["JSZ"]), system.gather("$SYS.REQ.SERVER.PING.STATSZ", expect=varz)
     )
     jsz, statsz = map(by_server, replies)
     reports = [Report(v, jsz.get(name, {}), statsz.get(name, {})) for name, v in sorted(varz.items()) if v]
-    sizes = [at(report.varz, "jetstream.meta.cluster_size") for report in reports]
+    sizes = [get_path(report.varz, "jetstream.meta.cluster_size") for report in reports]
     partial = tuple(
         name for name in varz if any(pager.is_partial(name, part) for part in ("consumers", "JSZ"))
     )

@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 import yaml
 
 from natslab.sources.diagnosis.backlog import BACKLOG
-from natslab.sources.diagnosis.consumers import STUCK
+from natslab.sources.diagnosis.consumers import STUCK_AFTER
 from natslab.sources.diagnosis.limits import NEARLY_FULL
-from natslab.sources.metrics.promql import Aggregate, Binary, Expression, scaled
+from natslab.sources.metrics.promql import Aggregate, Binary, Expression, format_scaled
 
 MINUTE = 60
 
@@ -35,12 +35,12 @@ class Rule:
     def expr(self, speed: float = 1) -> str:
         """Return the rule's condition as PromQL, with offsets divided by `speed`."""
         absent = f" or absent({self.absent})" if self.absent else ""
-        return f"{'100 * ' if self.unit else ''}{self.value.text(speed)} > {self.threshold:.12g}{absent}"
+        return f"{'100 * ' if self.unit else ''}{self.value.to_promql(speed)} > {self.threshold:.12g}{absent}"
 
 
 def _spread(highest: Aggregate) -> Binary:
     """Return the expression max - min for a max aggregate."""
-    return Binary(highest, "-", replace(highest, how="min"))
+    return Binary(highest, "-", replace(highest, function="min"))
 
 
 def _growth(current: Aggregate) -> Binary:
@@ -48,21 +48,21 @@ def _growth(current: Aggregate) -> Binary:
     return Binary(current, "-", replace(current, offset=5 * MINUTE))
 
 
-def _server(metric: str) -> Aggregate:
+def _server_metric(metric: str) -> Aggregate:
     """Return the aggregate of `nats_core_<metric>` by server."""
     return Aggregate(f"nats_core_{metric}", ("server_name",))
 
 
-def _consumer(metric: str) -> Aggregate:
+def _consumer_metric(metric: str) -> Aggregate:
     """Return the aggregate of `jetstream_consumer_<metric>` by consumer, from leaders only."""
     return Aggregate(f"jetstream_consumer_{metric}", (*_LAST.by, "consumer_name"), "is_consumer_leader")
 
 
 _LAST = Aggregate("jetstream_stream_last_seq", ("domain", "account", "stream_name"))
-_COPIES = replace(_LAST, how="count")
-_FLOOR = _consumer("ack_floor_stream_seq")
+_COPIES = replace(_LAST, function="count")
+_FLOOR = _consumer_metric("ack_floor_stream_seq")
 # The exporter calls each server outside a meta group its leader, which would hide a group without one.
-_PEERS = Aggregate("jetstream_server_total_streams", ("domain",), how="count", having="cluster")
+_PEERS = Aggregate("jetstream_server_total_streams", ("domain",), function="count", having="cluster")
 _CLIENTS = Aggregate("gnatsd_varz_connections", ("server_id",))
 
 RULES = (
@@ -104,14 +104,16 @@ RULES = (
     ),
     Rule(
         "acks-stalled",
-        Binary(_consumer("num_ack_pending"), "and", Binary(_FLOOR, "==", replace(_FLOOR, offset=MINUTE))),
+        Binary(
+            _consumer_metric("num_ack_pending"), "and", Binary(_FLOOR, "==", replace(_FLOOR, offset=MINUTE))
+        ),
         0,
-        STUCK,
+        STUCK_AFTER,
         "The oldest message that a consumer handed out is not acknowledged. Look: nats consumer info",
     ),
     Rule(
         "unprocessed",
-        _consumer("num_pending"),
+        _consumer_metric("num_pending"),
         BACKLOG,
         2 * MINUTE,
         "Many messages wait for a consumer. Look: nats consumer report",
@@ -119,28 +121,36 @@ RULES = (
     Rule(
         "redelivered",
         # Not num_redelivered: it keeps counting exhausted messages, so the alert would not clear.
-        Binary(_growth(_consumer("delivered_consumer_seq")), "-", _growth(_consumer("delivered_stream_seq"))),
+        Binary(
+            _growth(_consumer_metric("delivered_consumer_seq")),
+            "-",
+            _growth(_consumer_metric("delivered_stream_seq")),
+        ),
         100,
         MINUTE,
         "A consumer handed out many messages again within 5 minutes. Look: nats consumer info",
     ),
     Rule(
         "slow-consumer",
-        _growth(_server("slow_consumer_count")),
+        _growth(_server_metric("slow_consumer_count")),
         0,
         0,
         "A connection did not read in time. Look: nats server report connections --state closed",
     ),
     Rule(
         "reconnects",
-        _growth(_server("total_connection_count")),
+        _growth(_server_metric("total_connection_count")),
         300,
         MINUTE,
         "Many connections were made within 5 minutes. Look: nats server report connections --state closed",
     ),
     Rule(
         "storage",
-        Binary(_server("jetstream_filestore_used_bytes"), "/", _server("jetstream_filestore_size_bytes")),
+        Binary(
+            _server_metric("jetstream_filestore_used_bytes"),
+            "/",
+            _server_metric("jetstream_filestore_size_bytes"),
+        ),
         100 * NEARLY_FULL,
         2 * MINUTE,
         "A server is near max_file_store, where it refuses messages. Look: nats server report jetstream",
@@ -157,13 +167,13 @@ RULES = (
 )
 
 
-def rule_file(rules: Iterable[Rule], speed: float = 1) -> str:
+def format_rule_file(rules: Iterable[Rule], speed: float = 1) -> str:
     """Return the rules as the YAML text of a Prometheus rule file, with durations divided by `speed`."""
     entries = [
         {
             "alert": rule.alert,
             "expr": rule.expr(speed),
-            **({"for": scaled(rule.hold, speed)} if rule.hold else {}),
+            **({"for": format_scaled(rule.hold, speed)} if rule.hold else {}),
             "annotations": {"summary": rule.summary},
         }
         for rule in rules

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from natslab._util.escaping import prometheus_label
-from natslab.sources.metrics.reports import at
+from natslab.sources.metrics.reports import get_path
 
 Labels = dict[str, str]
 
@@ -28,15 +28,15 @@ class Sample(NamedTuple):
 Scrape = dict[str, list[Sample]]  # by the name of the metric
 
 
-def read(
+def extract_samples(
     prefix: str, paths: Mapping[str, str], report: Any, labels: Labels, type: str = "gauge"
 ) -> Iterator[Sample]:
     """Yield a sample `<prefix>_<name>` for each name -> dotted path in `paths`; 0 if the path is missing."""
     for name, path in paths.items():
-        yield Sample(f"{prefix}_{name}", labels, at(report, path), type)
+        yield Sample(f"{prefix}_{name}", labels, get_path(report, path), type)
 
 
-def grouped(samples: Iterable[Sample]) -> Scrape:
+def group_samples(samples: Iterable[Sample]) -> Scrape:
     """Return the samples grouped by metric name; of a repeated series only the first sample is kept."""
     series: dict[str, dict[frozenset[tuple[str, str]], Sample]] = {}
     labels, identity = None, frozenset[tuple[str, str]]()
@@ -49,7 +49,7 @@ def grouped(samples: Iterable[Sample]) -> Scrape:
     return {name: list(distinct.values()) for name, distinct in series.items()}
 
 
-def exposition(scrape: Scrape) -> str:
+def format_exposition(scrape: Scrape) -> str:
     """Return a scrape in Prometheus's text format, as served at /metrics."""
     lines = []
     for name, samples in sorted(scrape.items()):

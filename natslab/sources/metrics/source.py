@@ -13,13 +13,13 @@ from natslab._util.listeners import Listeners
 from natslab.sources.metrics import exporter, surveyor
 from natslab.sources.metrics.evaluator import Evaluator
 from natslab.sources.metrics.reports import Poll
-from natslab.sources.metrics.samples import Scrape, grouped
+from natslab.sources.metrics.samples import Scrape, group_samples
 from natslab.tape.alerts import ALERTS
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 INTERVAL = 15.0  # seconds between two scrapes, at speed 1
-NAMED = 5  # per alert, on the tape
+MAX_FIRING_SERIES = 5  # per alert, on the tape
 
 
 class Scraper:
@@ -31,7 +31,7 @@ class Scraper:
         self.firing: dict[str, list[str]] = {}
         self.scraped: Listeners[[float, Scrape]] = Listeners()
         self._tape, self._poll = tape, poll
-        self._one = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         self._expected = 0
 
@@ -44,14 +44,14 @@ class Scraper:
         """Scrape once, then start periodic scraping, replacing any earlier task."""
         await self.scrape()
         # Start the new task first: in a gap Prometheus would read no samples, and raise an alert.
-        before, self._task = self._task, asyncio.create_task(self._repeat())
+        before, self._task = self._task, asyncio.create_task(self._run())
         await _cancel(before)
 
     async def stop(self) -> None:
         """Stop periodic scraping."""
         await _cancel(self._task)
 
-    async def _repeat(self) -> None:
+    async def _run(self) -> None:
         """Scrape every INTERVAL / speed seconds, until cancelled."""
         while True:
             await asyncio.sleep(INTERVAL / self.evaluator.speed)
@@ -59,18 +59,20 @@ class Scraper:
 
     async def scrape(self) -> None:
         """Poll the servers, update `latest` and `firing`, append the Snap "alerts", and notify `scraped`."""
-        async with self._one:
+        async with self._lock:
             poll = await self._poll()
             if self._tape.foreign:  # the survey forgets a dead server, and that must not clear its alert
                 self._expected = max(self._expected, poll.expected)
                 poll = poll._replace(expected=self._expected)
             now = self._tape.now()
-            self.latest = grouped(
+            self.latest = group_samples(
                 itertools.chain(surveyor.samples(poll), *map(exporter.samples, poll.reports))
             )
             result = self.evaluator.evaluate(now, self.latest)
             self.firing = {reading.name: reading.firing for reading in result.readings if reading.firing}
-            result.readings = [replace(reading, firing=reading.firing[:NAMED]) for reading in result.readings]
+            result.readings = [
+                replace(reading, firing=reading.firing[:MAX_FIRING_SERIES]) for reading in result.readings
+            ]
             self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(result)))
             self.scraped.notify(now, self.latest)
 

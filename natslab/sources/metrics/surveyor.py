@@ -9,8 +9,8 @@ from natslab._util.times import (
 )
 from natslab.sources.diagnosis.reports import Json
 from natslab.sources.metrics.exporter import CONSUMER, SERVER, STREAM
-from natslab.sources.metrics.reports import Poll, Report, at
-from natslab.sources.metrics.samples import Labels, Sample, read
+from natslab.sources.metrics.reports import Poll, Report, get_path
+from natslab.sources.metrics.samples import Labels, Sample, extract_samples
 
 _GAUGES = {
     "mem_bytes": "mem",
@@ -59,72 +59,76 @@ def samples(poll: Poll) -> Iterator[Sample]:
     yield from (Sample("natslab_jsz_partial", {"server_name": name}, 1) for name in poll.partial)
     for report in poll.reports:
         labels = {key: report.varz[key] for key in ("server_name", "server_id")}
-        cluster = at(report.varz, "cluster.name", "")
-        yield from _core(report, labels | {"server_cluster": cluster})
-        yield from _jetstream(at(report.varz, "jetstream", {}), labels | {"cluster_name": cluster})
+        cluster = get_path(report.varz, "cluster.name", "")
+        yield from _core_samples(report, labels | {"server_cluster": cluster})
+        yield from _jetstream_samples(
+            get_path(report.varz, "jetstream", {}), labels | {"cluster_name": cluster}
+        )
         if report.jsz:
-            yield from _streams(report.jsz, labels | {"cluster_name": cluster})
+            yield from _stream_samples(report.jsz, labels | {"cluster_name": cluster})
 
 
-def _core(report: Report, labels: Labels) -> Iterator[Sample]:
+def _core_samples(report: Report, labels: Labels) -> Iterator[Sample]:
     """Yield one server's `nats_core_*` samples from VARZ, and from STATSZ for routes and gateways."""
     varz, _, statsz = report
     yield Sample("nats_core_info", labels | {"server_version": varz["version"]}, 1)
     yield Sample("nats_core_start_time", labels, unix_time(varz["start"]) * 1e9)
     yield Sample("nats_core_uptime", labels, unix_time(varz["now"]) - unix_time(varz["start"]))
-    yield from read("nats_core", _GAUGES, varz, labels)
-    yield from read("nats_core", _COUNTERS, varz, labels, "counter")
+    yield from extract_samples("nats_core", _GAUGES, varz, labels)
+    yield from extract_samples("nats_core", _COUNTERS, varz, labels, "counter")
     if not statsz:
         return
-    yield Sample("nats_core_active_account_count", labels, at(statsz, "active_accounts"))
-    yield Sample("nats_core_gateway_count", labels, len(at(statsz, "gateways", [])))
+    yield Sample("nats_core_active_account_count", labels, get_path(statsz, "active_accounts"))
+    yield Sample("nats_core_gateway_count", labels, len(get_path(statsz, "gateways", [])))
     for kind, (counters, gauges) in _LINKS.items():
-        for link in at(statsz, f"{kind}s", []):
+        for link in get_path(statsz, f"{kind}s", []):
             number = str(link.get("rid") or link.get("gwid"))
             link_labels = labels | {
-                f"server_{kind}_name": at(link, "name", ""),
+                f"server_{kind}_name": get_path(link, "name", ""),
                 f"server_{kind}_name_id": number,
             }
-            yield from read(f"nats_core_{kind}", counters, link, link_labels, "counter")
-            yield from read(f"nats_core_{kind}", gauges, link, link_labels)
+            yield from extract_samples(f"nats_core_{kind}", counters, link, link_labels, "counter")
+            yield from extract_samples(f"nats_core_{kind}", gauges, link, link_labels)
 
 
-def _jetstream(info: Json, labels: Labels) -> Iterator[Sample]:
+def _jetstream_samples(info: Json, labels: Labels) -> Iterator[Sample]:
     """Yield one server's JetStream storage, API and meta group samples from VARZ's "jetstream" block."""
     yield Sample(f"{_JS}_enabled", labels, int("config" in info))
     if "config" in info:
-        yield from read(_JS, _STORES, info, labels)
-        yield from read(_JS, _API, info, labels, "counter")
+        yield from extract_samples(_JS, _STORES, info, labels)
+        yield from extract_samples(_JS, _API, info, labels, "counter")
     if meta := info.get("meta"):
-        leader, peers = at(meta, "leader", ""), at(meta, "replicas", [])
-        group = {"jetstream_domain": at(info, "config.domain", "Default"), "raft_group": "_meta_"}
-        yield Sample(f"{_JS}_api_pending", labels, at(meta, "pending"))
+        leader, peers = get_path(meta, "leader", ""), get_path(meta, "replicas", [])
+        group = {"jetstream_domain": get_path(info, "config.domain", "Default"), "raft_group": "_meta_"}
+        yield Sample(f"{_JS}_api_pending", labels, get_path(meta, "pending"))
         yield Sample(f"{_GROUP}_info", labels | group | {"leader": leader}, 1)
-        yield Sample(f"{_GROUP}_size", labels, at(meta, "cluster_size"))
+        yield Sample(f"{_GROUP}_size", labels, get_path(meta, "cluster_size"))
         yield Sample(f"{_GROUP}_leader", labels, int(leader == labels["server_name"]))
         yield Sample(f"{_GROUP}_replicas", labels, len(peers))
         for peer in peers:
-            yield from read(f"{_GROUP}_replica_peer", _PEER, peer, labels | {"peer": peer["name"]})
+            yield from extract_samples(f"{_GROUP}_replica_peer", _PEER, peer, labels | {"peer": peer["name"]})
 
 
-def _streams(jsz: Json, server: Labels) -> Iterator[Sample]:
+def _stream_samples(jsz: Json, server: Labels) -> Iterator[Sample]:
     """Yield one server's JetStream totals and its per-stream and per-consumer samples from JSZ."""
-    yield from read(f"{_JS}_server", SERVER, jsz, server)
-    for account in at(jsz, "account_details", []):
-        for stream in at(account, "stream_detail", []):
+    yield from extract_samples(f"{_JS}_server", SERVER, jsz, server)
+    for account in get_path(jsz, "account_details", []):
+        for stream in get_path(account, "stream_detail", []):
             labels = server | {
                 "account": account["id"],
                 "account_name": account["name"],
                 "stream": stream["name"],
-                "stream_leader": at(stream, "cluster.leader", ""),
-                "raft_group": at(stream, "stream_raft_group", ""),
+                "stream_leader": get_path(stream, "cluster.leader", ""),
+                "raft_group": get_path(stream, "stream_raft_group", ""),
             }
-            yield from read("nats_stream", STREAM, stream, labels)
-            groups = {g["name"]: at(g, "raft_group", "") for g in at(stream, "consumer_raft_groups", [])}
-            for info in at(stream, "consumer_detail", []):
+            yield from extract_samples("nats_stream", STREAM, stream, labels)
+            groups = {
+                g["name"]: get_path(g, "raft_group", "") for g in get_path(stream, "consumer_raft_groups", [])
+            }
+            for info in get_path(stream, "consumer_detail", []):
                 consumer = {
                     "consumer_name": info["name"],
-                    "consumer_leader": at(info, "cluster.leader", ""),
+                    "consumer_leader": get_path(info, "cluster.leader", ""),
                     "raft_group": groups.get(info["name"], ""),
                 }
-                yield from read("nats_consumer", CONSUMER, info, labels | consumer)
+                yield from extract_samples("nats_consumer", CONSUMER, info, labels | consumer)

@@ -10,13 +10,13 @@ from natslab._util.subjects import covers
 from natslab._util.text import command, pluralize
 from natslab.clients.usage import MAX_SUBJECTS, Usage
 from natslab.errors import LabError
-from natslab.sources.permissions.patterns import lasting, merged
-from natslab.sources.permissions.trial import Trial, trials
+from natslab.sources.permissions.patterns import generalize, merge_families
+from natslab.sources.permissions.trial import Trial, open_trials
 from natslab.sources.permissions.users import User
 from natslab.sources.permissions.violations import private_inbox
 from natslab.tape.permissions import INBOX, OPERATIONS, Operation, Permissions, Right
 
-_PROVABLE = 100  # verifying each one takes a connection
+_MAX_PERMISSIONS = 100  # verifying each one takes a connection
 
 
 @dataclass(frozen=True, repr=False)
@@ -60,7 +60,7 @@ class Needs:
         )
 
 
-async def needs(client: str, usage: Usage) -> Needs:
+async def derive_needs(client: str, usage: Usage) -> Needs:
     """Derive a client's minimal permissions, and verify them on a temporary server.
 
     Its activity is replayed with all of them, and then without each. Raises LabError if there are too many,
@@ -73,15 +73,17 @@ async def needs(client: str, usage: Usage) -> Needs:
         *(Right("subscribe", *sub) for sub in subscribed),
         *(Right("subscribe", inbox) for inbox in inboxes.values()),
     ]
-    patterns = {lasting(subject) for subject, queue in subscribed if not queue} | {
+    patterns = {generalize(subject) for subject, queue in subscribed if not queue} | {
         f"{prefix}.>" for prefix in inboxes
     }
-    queues = sorted({f"{lasting(subject)} {queue}" for subject, queue in subscribed if queue})
+    queues = sorted({f"{generalize(subject)} {queue}" for subject, queue in subscribed if queue})
     minimal = Permissions(responses=responses)
-    minimal = _only(minimal, "publish", _widest({lasting(subject, published) for subject in published}))
-    minimal = _only(minimal, "subscribe", [*_widest(patterns), *queues])
-    without = _without(minimal)
-    if len(without) > _PROVABLE:
+    minimal = _allow_only(
+        minimal, "publish", _minimize({generalize(subject, published) for subject in published})
+    )
+    minimal = _allow_only(minimal, "subscribe", [*_minimize(patterns), *queues])
+    without = _leave_one_out(minimal)
+    if len(without) > _MAX_PERMISSIONS:
         raise LabError(
             f"{client} would need {len(without)} permissions, too many to try.",
             "Give its subjects a common beginning, and allow that with a wildcard.",
@@ -89,11 +91,11 @@ async def needs(client: str, usage: Usage) -> Needs:
 
     async def works(trial: Trial) -> bool:
         """Return whether the server accepts all of the client's activity, and its replies, in this trial."""
-        if await trial.refusal(*rights):
+        if await trial.first_refusal(*rights):
             return False
-        return not responses or await trial.answers(f"{INBOX}.asker", responses)
+        return not responses or await trial.can_reply(f"{INBOX}.asker", responses)
 
-    async with trials([minimal, *without.values()]) as (full, *others):
+    async with open_trials([minimal, *without.values()]) as (full, *others):
         if not await works(full):
             raise LabError(
                 f"The server refuses what {client} did, even with a permission for each subject on record.",
@@ -103,9 +105,9 @@ async def needs(client: str, usage: Usage) -> Needs:
     return Needs(client, minimal, without, spare, _notes(client, usage))
 
 
-def _widest(subjects: set[str]) -> list[str]:
+def _minimize(subjects: set[str]) -> list[str]:
     """Return the subjects sorted, with large families merged and those covered by a wildcard removed."""
-    unique = merged(subjects)
+    unique = merge_families(subjects)
     patterns = [subject for subject in unique if "*" in subject or ">" in subject]
     return sorted(
         subject
@@ -114,7 +116,7 @@ def _widest(subjects: set[str]) -> list[str]:
     )
 
 
-def _only(permissions: Permissions, operation: Operation, entries: list[str]) -> Permissions:
+def _allow_only(permissions: Permissions, operation: Operation, entries: list[str]) -> Permissions:
     """Return permissions that allow exactly `entries` for an operation; with none, deny ">".
 
     An empty allow list would allow everything.
@@ -122,13 +124,13 @@ def _only(permissions: Permissions, operation: Operation, entries: list[str]) ->
     return permissions.with_rules(operation, entries, () if entries else (">",))
 
 
-def _without(minimal: Permissions) -> dict[str, Permissions]:
+def _leave_one_out(minimal: Permissions) -> dict[str, Permissions]:
     """Return {description of one permission: the permissions without it}, for each in `minimal`."""
     variants = {}
     for operation in OPERATIONS:
         allow = minimal.rules(operation).allow
         for entry in allow:
-            variants[str(Right.of(operation, entry))] = _only(
+            variants[str(Right.of(operation, entry))] = _allow_only(
                 minimal, operation, [e for e in allow if e != entry]
             )
     return variants | ({"allow_responses": replace(minimal, responses=0)} if minimal.responses else {})

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass
 
 from natslab.servers.process.server import Server
-from natslab.sources.permissions.violations import QUOTED, unquoted
+from natslab.sources.permissions.violations import QUOTED, unquote
 
 _LINE = re.compile(
     rf"\S+ - [cwm]id:(?P<cid>\d+) - (?:(?P<client>{QUOTED}) - )?(?P<login>{QUOTED}) - "
@@ -18,24 +18,26 @@ _LIBRARY = re.compile(r"^v[^:]*:[^:]*:?")  # the library's version and language 
 
 
 @dataclass(frozen=True)
-class Logged:
+class LoggedViolation:
     """A logged violation. `identity` is a user name or public key; `error` is what the client got."""
 
     time: float
     cid: int
     client: str
     identity: str
-    said: str
+    error: str
 
 
-def logged(server: Server, after: float) -> list[Logged]:
+def read_violations(server: Server, after: float) -> list[LoggedViolation]:
     """Return the permissions violations in a server's log after unix time `after`, oldest first."""
     violations = []
     for line in server.log(grep=" Violation - "):
         if line.time > after and (parts := _LINE.match(line.text)):
-            login = _LOGIN.search(unquoted(parts["login"]))
-            client = _LIBRARY.sub("", unquoted(parts["client"] or '""'))
+            login = _LOGIN.search(unquote(parts["login"]))
+            client = _LIBRARY.sub("", unquote(parts["client"] or '""'))
             queue = f" using queue {parts['queue']}" if parts["queue"] else ""
             error = f"Permissions Violation for {parts['operation']} to {parts['subject']}{queue}"
-            violations.append(Logged(line.time, int(parts["cid"]), client, login[1] if login else "", error))
+            violations.append(
+                LoggedViolation(line.time, int(parts["cid"]), client, login[1] if login else "", error)
+            )
     return violations

@@ -6,7 +6,7 @@ import re
 from collections import defaultdict
 from collections.abc import Collection
 
-FAMILY = 10  # this many subjects that differ in one token are merged into a pattern
+MIN_FAMILY_SIZE = 10  # this many subjects that differ in one token are merged into a pattern
 
 # An id of an inbox, a consumer or a chunk: a NUID (a word that long has few capitals), or hexadecimal.
 _UNIQUE = re.compile(r"(?=.*[a-z])(?=(?:[a-z]*[A-Z0-9]){5})[A-Za-z0-9]{22}(?:[0-9a-f]{4})?|[0-9a-f]{16,}")
@@ -19,7 +19,7 @@ _NAMED_BY_SERVER = re.compile(
 )
 
 
-def lasting(subject: str, published: Collection[str] = ()) -> str:
+def generalize(subject: str, published: Collection[str] = ()) -> str:
     """Return `subject` with wildcards for the tokens that differ in each run, such as ids and counters.
 
     `published` holds the client's other subjects, which reveal server-generated consumer names.
@@ -36,13 +36,13 @@ def lasting(subject: str, published: Collection[str] = ()) -> str:
     )
 
 
-def inbox_of(subject: str) -> str:
+def inbox_pattern(subject: str) -> str:
     """Return "<prefix>.>" for an inbox subject, cut before its unique token; unchanged if it has none."""
-    prefix, unique, _ = lasting(subject).partition(".*")
+    prefix, unique, _ = generalize(subject).partition(".*")
     return f"{prefix}.>" if unique else subject
 
 
-def merged(subjects: Collection[str]) -> set[str]:
+def merge_families(subjects: Collection[str]) -> set[str]:
     """Return the subjects with each family of ten or more that differ in one token replaced by a pattern.
 
     JetStream API subjects and different buckets are never merged.
@@ -52,15 +52,15 @@ def merged(subjects: Collection[str]) -> set[str]:
         families = defaultdict(set)
         for subject in result:
             tokens = subject.split(".")
-            if _fixed(tokens) <= position < len(tokens) and tokens[position] != ">":
+            if _fixed_token_count(tokens) <= position < len(tokens) and tokens[position] != ">":
                 families[".".join([*tokens[:position], "*", *tokens[position + 1 :]])].add(subject)
         for pattern, family in families.items():
-            if len(family) >= FAMILY:
+            if len(family) >= MIN_FAMILY_SIZE:
                 result = (result - family) | {pattern}
     return result
 
 
-def _fixed(tokens: list[str]) -> int:
+def _fixed_token_count(tokens: list[str]) -> int:
     """Return how many leading tokens of a subject must never become a wildcard."""
     for bucket in ("$KV", "$O"):
         if bucket in tokens:

@@ -22,15 +22,15 @@ from natslab.loop import loop, run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import TRACES
 from natslab.sources.permissions import least, trial
-from natslab.sources.permissions.logged import logged
-from natslab.sources.permissions.users import NAMELESS, User, of_client, of_lab
-from natslab.sources.permissions.violations import changed, explain, explain_logged, refused
+from natslab.sources.permissions.logged import read_violations
+from natslab.sources.permissions.users import NAMELESS, User, client_user, lab_users
+from natslab.sources.permissions.violations import explain, explain_logged, fix_permissions, parse_violation
 from natslab.tape.event import Snap
 from natslab.tape.permissions import INBOX, OPERATIONS, Matrix, Permissions, Violation
 from natslab.tape.tape import Tape
 
-CELLS = 200  # users times subjects that fit in one picture
-LOGGED = 20  # violations taken from one log at a time
+MAX_CELLS = 200  # users times subjects that fit in one picture
+MAX_LOGGED = 20  # violations taken from one log at a time
 
 
 class Authorization:
@@ -46,14 +46,14 @@ class Authorization:
 
     def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, attended: Callable[[], bool]) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._registry = hub
         self._tape = tape
         self._attended = attended
         self._violations: deque[Violation] = deque(maxlen=200)
-        self._tried: tuple[Sequence[str], Sequence[str]] | None = None
+        self._last_matrix_args: tuple[Sequence[str], Sequence[str]] | None = None
         # (server id, cid) of clients that reported their own violations
-        self._told: deque[tuple[str, int]] = deque(maxlen=1000)
-        self._read: dict[str, float] = {}  # server -> time of the last log line read
+        self._self_reported: deque[tuple[str, int]] = deque(maxlen=1000)
+        self._log_positions: dict[str, float] = {}  # server -> time of the last log line read
 
     @property
     def violations(self) -> list[Violation]:
@@ -66,7 +66,7 @@ class Authorization:
     @property
     def users(self) -> dict[str, Permissions]:
         """The permissions of each of the lab's users, by user name; natslab's internal users are left out."""
-        return {name: user.permissions or Permissions() for name, user in of_lab(self._fleet).items()}
+        return {name: user.permissions or Permissions() for name, user in lab_users(self._fleet).items()}
 
     def explain(self, client: BaseClient, said: str, unheard: bool) -> str:
         """Record a permissions violation that a client received, and return its explanation as text.
@@ -80,10 +80,10 @@ class Authorization:
         unheard: True if the client has no `error_cb`. A new violation is then also logged as a warning, if a
             user is watching.
         """
-        violation = explain(said, client, of_client(client, self._fleet))
+        violation = explain(said, client, client_user(client, self._fleet))
         connection = client._server_info.get("server_id", ""), client._server_info.get("client_id", 0)
-        if connection not in tuple(self._told):
-            self._told.append(connection)
+        if connection not in tuple(self._self_reported):
+            self._self_reported.append(connection)
         repeated = any(
             (earlier.client, earlier.what) == (violation.client, violation.what)
             for earlier in self.violations[-20:]
@@ -101,19 +101,19 @@ class Authorization:
         This covers external clients, such as plain nats-py connections, which do not report to the lab. Each
         call takes at most the latest 20 from each server.
         """
-        users, self_reported = of_lab(self._fleet), set(self._told)
+        users, self_reported = lab_users(self._fleet), set(self._self_reported)
         recorded = {(violation.user, violation.said) for violation in self.violations}
         for server in self._fleet.servers.values():
-            lines = logged(server, self._read.get(server.name, 0))
+            lines = read_violations(server, self._log_positions.get(server.name, 0))
             if lines:
-                self._read[server.name] = lines[-1].time
+                self._log_positions[server.name] = lines[-1].time
             external = {
-                (self._fleet.names.to_name(line.identity) or NAMELESS, line.said): line.client
+                (self._fleet.names.to_name(line.identity) or NAMELESS, line.error): line.client
                 for line in lines
                 if (server.id, line.cid) not in self_reported
-                and not matches(TRACES, refused(line.said).subject)
+                and not matches(TRACES, parse_violation(line.error).subject)
             }
-            for (name, error), client in list(external.items())[-LOGGED:]:
+            for (name, error), client in list(external.items())[-MAX_LOGGED:]:
                 if (name, error) not in recorded:
                     self.record(explain_logged(error, client, users.get(name, User(name))))
 
@@ -125,7 +125,7 @@ class Authorization:
         with contextlib.suppress(ValueError, IndexError):  # absent, or another thread is appending
             self._violations.remove(found)
         self._violations.append(found)
-        self._snap("violation", found)
+        self._emit("violation", found)
 
     def matrix(self, subjects: Sequence[str] = (), users: Sequence[str] = ()) -> Matrix:
         """Test whether each user may publish and subscribe to each subject, and return the outcomes.
@@ -144,25 +144,26 @@ class Authorization:
         200 cells, and ServerError if the temporary server does not start.
         """
         subjects, users = ([value] if isinstance(value, str) else list(value) for value in (subjects, users))
-        all_users = of_lab(self._fleet)
+        all_users = lab_users(self._fleet)
         added = [name for name in all_users if name != "app" and name.partition("-")[0] != "leaf"]
         chosen = {
-            name: _named(all_users, name).permissions or Permissions() for name in users or added or ["app"]
+            name: _get_user(all_users, name).permissions or Permissions()
+            for name in users or added or ["app"]
         }
         for subject in subjects:
             for part in subject.split(" ", 1):
                 check_subject(part, wildcards=True)
         rows = list(dict.fromkeys(subjects)) or sorted(
-            self._subjects(chosen)[: max(1, CELLS // len(chosen))], key=_order
+            self._default_subjects(chosen)[: max(1, MAX_CELLS // len(chosen))], key=_sort_key
         )
-        if len(rows) * len(chosen) > CELLS:
+        if len(rows) * len(chosen) > MAX_CELLS:
             raise CommandError(
-                f"{len(chosen)} users times {len(rows)} subjects are more than the {CELLS} of one matrix.",
+                f"{len(chosen)} users times {len(rows)} subjects are more than the {MAX_CELLS} of one matrix.",
                 "Name fewer subjects, or some of the users: --user NAME",
             )
-        result = run(trial.matrix(chosen, rows))
-        self._tried = subjects, users
-        self._snap("permissions", result)
+        result = run(trial.run_matrix(chosen, rows))
+        self._last_matrix_args = subjects, users
+        self._emit("permissions", result)
         return result
 
     def again(self) -> Matrix:
@@ -171,7 +172,7 @@ class Authorization:
 
         Raises the same errors as `matrix`.
         """
-        return self.matrix(*self._tried or ())
+        return self.matrix(*self._last_matrix_args or ())
 
     def allow(self, user: str) -> tuple[Violation, Permissions]:
         """Grant `user` the smallest change that fixes its latest unresolved violation, and rerun the matrix.
@@ -179,18 +180,18 @@ class Authorization:
         Returns (that violation, the user's new permissions). Raises CommandError for an unknown user, and
         LabError if nothing is lacking or the permissions were not set by `%natslab user add`.
         """
-        lab_user = _named(of_lab(self._fleet), user)
+        lab_user = _get_user(lab_users(self._fleet), user)
         before = lab_user.permissions or Permissions()
         lacking = [
             violation
             for violation in self.violations
-            if violation.user == user and changed(before, violation) != before
+            if violation.user == user and fix_permissions(before, violation) != before
         ]
         if not lacking:
             raise LabError(f"{user} was refused nothing that it still lacks.", "Run what fails first.")
         if not lab_user.editable:
             raise LabError(f"The permissions of {user} are not those of %natslab user add.", lacking[-1].hint)
-        after = changed(before, lacking[-1])
+        after = fix_permissions(before, lacking[-1])
         self.assign(user, after)
         self.again()
         return lacking[-1], after
@@ -221,7 +222,7 @@ class Authorization:
         CommandError if no such client has connected, and LabError if there are too many permissions or the
         verification fails.
         """
-        return run(least.needs(client, self._usage(client)))
+        return run(least.derive_needs(client, self._usage(client)))
 
     def forget(self, client: str) -> None:
         """Clear the activity that `needs` has recorded for the clients named `client`.
@@ -230,20 +231,22 @@ class Authorization:
         """
         usage = self._usage(client)
         usage.clear()
-        for connection in tuple(self._hub.clients.values()):
+        for connection in tuple(self._registry.clients.values()):
             for sub in tuple(connection._subs.values()) if connection.usage is usage else ():
                 usage.record_subscription(sub.subject, sub.queue, connection.inbox_prefix)
 
     def _usage(self, client: str) -> Usage:
         """Return the recorded activity of the clients with this name, or raise CommandError."""
-        if client not in self._hub.usage:
+        if client not in self._registry.usage:
             hint = (
-                available_hint(self._hub.usage) if self._hub.usage else "Let it work first, under that name."
+                available_hint(self._registry.usage)
+                if self._registry.usage
+                else "Let it work first, under that name."
             )
             raise CommandError(f"No client called {client[:60]!r} has connected to this lab.", hint)
-        return self._hub.usage[client]
+        return self._registry.usage[client]
 
-    def _subjects(self, users: dict[str, Permissions]) -> list[str]:
+    def _default_subjects(self, users: dict[str, Permissions]) -> list[str]:
         """Return subjects to test: "_INBOX.>", then the users' recent violations, then their rules."""
         newest = [violation for violation in reversed(self.violations) if violation.user in users]
         rules = [permissions.rules(operation) for permissions in users.values() for operation in OPERATIONS]
@@ -254,19 +257,19 @@ class Authorization:
         ]
         return [subject for subject in dict.fromkeys(subjects) if subject not in ("", ">")]
 
-    def _snap(self, kind: str, data: Matrix | Violation) -> None:
+    def _emit(self, kind: str, data: Matrix | Violation) -> None:
         """Schedule a Snap with `data` as plain JSON to be appended to the tape on the lab's loop."""
         plain = msgspec.json.decode(msgspec.json.encode(data))  # as if loaded from a saved tape
         loop().post(self._tape.append, Snap(t=self._tape.now(), source="permissions", what=kind, data=plain))
 
 
-def _named(users: dict[str, User], name: str) -> User:
+def _get_user(users: dict[str, User], name: str) -> User:
     """Return the user with this name. Raises CommandError, listing the available users, if there is none."""
     if name not in users:
         raise CommandError(f"There is no user {name[:60]!r} in this lab.", available_hint(users))
     return users[name]
 
 
-def _order(subject: str) -> tuple[bool, bool, str]:
+def _sort_key(subject: str) -> tuple[bool, bool, str]:
     """Return a sort key that puts ordinary subjects first, then those starting with "_", then "$"."""
     return subject.startswith("$"), subject.startswith("_"), subject

@@ -20,11 +20,11 @@ class Trial:
     def __init__(self, permissions: Permissions, client: BaseClient, requester: BaseClient) -> None:
         self._permissions = permissions
         self._client = client
-        self._asker = requester
+        self._requester = requester
         self._refusals: list[str] = []
         client.refused.add(lambda _, error: self._refusals.append(error))
 
-    async def refusal(self, *rights: Right) -> str:
+    async def first_refusal(self, *rights: Right) -> str:
         """Publish or subscribe for each right, and return the server's first error text; "" if all pass."""
         client = self._client
         self._refusals.clear()
@@ -33,20 +33,20 @@ class Trial:
                 await client.publish(right.subject)
             else:
                 await (await client.subscribe(right.subject, right.queue)).unsubscribe()
-        await _processed(client)
+        await _sync(client)
         return next(iter(self._refusals), "")
 
-    async def answers(self, reply: str, count: int = 1) -> bool:
+    async def can_reply(self, reply: str, count: int = 1) -> bool:
         """Send the client a request, and return whether it may then publish `count` times to `reply`."""
         for entry in self._permissions.subscribe.allow or ("request",):
             right = Right.of("subscribe", entry)
             subject = example(right.subject)
             sub = await self._client.subscribe(subject, example(right.queue))
-            await _processed(self._client)
-            await self._asker.publish(subject, reply=reply)
-            await _processed(self._asker)
+            await _sync(self._client)
+            await self._requester.publish(subject, reply=reply)
+            await _sync(self._requester)
             await sub.unsubscribe()
-            if not await self.refusal(*[Right("publish", reply)] * count):
+            if not await self.first_refusal(*[Right("publish", reply)] * count):
                 return True
         return False
 
@@ -57,24 +57,24 @@ class Trial:
         """
         right = Right.of("subscribe", entry)
         publish: Outcome = "allowed"
-        if await self.refusal(Right("publish", right.subject)):
-            as_reply = entry.startswith(INBOX) and await self.answers(example(right.subject))
+        if await self.first_refusal(Right("publish", right.subject)):
+            as_reply = entry.startswith(INBOX) and await self.can_reply(example(right.subject))
             publish = "answer" if as_reply and self._permissions.responses else "refused"
-        return publish, "refused" if await self.refusal(right) else "allowed"
+        return publish, "refused" if await self.first_refusal(right) else "allowed"
 
 
-async def _processed(client: BaseClient) -> None:
+async def _sync(client: BaseClient) -> None:
     """Wait until the server has processed everything that the client has sent."""
     for _ in range(2):  # the first PING overtakes what is still buffered
         await client.flush()
 
 
-async def _expected(error: Exception) -> None:
+async def _ignore_error(error: Exception) -> None:
     """Ignore a client error, so that nats-py does not log the expected violations."""
 
 
 @contextlib.asynccontextmanager
-async def trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]]:
+async def open_trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]]:
     """Start a temporary server, yield one Trial for each set of permissions, and stop it on exit.
 
     Raises ServerError if the server does not start.
@@ -94,7 +94,7 @@ async def trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]
         requester, *clients = (BaseClient() for _ in users)
         for n, client in enumerate([requester, *clients]):
             login = {**fleet.login(), "user": f"u{n}", "password": password}
-            await client.connect(**login, error_cb=_expected, allow_reconnect=False)
+            await client.connect(**login, error_cb=_ignore_error, allow_reconnect=False)
             stack.push_async_callback(client.close)
         yield [
             Trial(permissions, client, requester)
@@ -102,10 +102,10 @@ async def trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]
         ]
 
 
-async def matrix(users: Mapping[str, Permissions], subjects: Sequence[str]) -> Matrix:
+async def run_matrix(users: Mapping[str, Permissions], subjects: Sequence[str]) -> Matrix:
     """Let each user publish and subscribe to each subject on a temporary server; return the outcomes."""
     outcomes = {}
-    async with trials(list(users.values())) as sessions:
+    async with open_trials(list(users.values())) as sessions:
         for name, trial in zip(users, sessions, strict=True):
             outcomes[name] = {subject: await trial.outcomes(subject) for subject in subjects}
     return Matrix(dict(users), list(subjects), outcomes)

@@ -37,23 +37,27 @@ class User(Struct, frozen=True):
     editable: bool = False  # they were set by `%natslab user add`
 
 
-def of_lab(fleet: Fleet) -> dict[str, User]:
+def lab_users(fleet: Fleet) -> dict[str, User]:
     """Return {name: User} for the lab's users with readable permissions, without natslab's internal ones."""
     server = next(iter(fleet.servers.values()))
     if fleet.operator is None:
         internal = (SYS, LAB, callout.ACCOUNT) if fleet.callout else (SYS, LAB)
-        users = [user for account, user in _configured(fleet, server) if account not in internal]
+        users = [user for account, user in _configured_users(fleet, server) if account not in internal]
     else:
         tokens = [signed.token for signed in fleet.operator.iter_entities() if signed.kind == "user"]
-        users = [user for token in tokens if (user := _signed(token, server)).name not in ("sys", "watcher")]
+        users = [
+            user for token in tokens if (user := _user_from_jwt(token, server)).name not in ("sys", "watcher")
+        ]
     if fleet.callout:
         users += [
-            _granted(decision) for decision in tuple(fleet.callout.decisions) if decision.outcome == "granted"
+            _user_from_grant(decision)
+            for decision in tuple(fleet.callout.decisions)
+            if decision.outcome == "granted"
         ]
     return {user.name: _as_written(user, fleet) for user in users if user.permissions is not None}
 
 
-def of_client(client: BaseClient, fleet: Fleet | None) -> User:
+def client_user(client: BaseClient, fleet: Fleet | None) -> User:
     """Return the user that a client is logged in as, with its permissions if they can be read.
 
     On a server outside the lab, only the client's own JWT can provide them.
@@ -63,19 +67,21 @@ def of_client(client: BaseClient, fleet: Fleet | None) -> User:
         (process for process in servers if process.id == client._server_info.get("server_id")), None
     )
     identity = client.identity
-    current = _signed(identity["jwt"], server) if "jwt" in identity else User(identity.get("user", NAMELESS))
+    current = (
+        _user_from_jwt(identity["jwt"], server) if "jwt" in identity else User(identity.get("user", NAMELESS))
+    )
     if fleet is None or server is None:
         return current
     decision = fleet.callout.decision(server.id, client._server_info["client_id"]) if fleet.callout else None
     if decision is not None:
-        return _as_written(_granted(decision), fleet)
+        return _as_written(_user_from_grant(decision), fleet)
     if "jwt" not in identity:
         name = (
             identity.get("user")
             or fleet.names.to_name(identity.get("nkey", ""))
             or server.settings.get("no_auth_user")
         )
-        current = next((user for _, user in _configured(fleet, server) if user.name == name), current)
+        current = next((user for _, user in _configured_users(fleet, server) if user.name == name), current)
     return _as_written(current, fleet)
 
 
@@ -96,12 +102,12 @@ def _as_written(user: User, fleet: Fleet) -> User:
     return replace(user, permissions=permissions, editable=permissions == added)
 
 
-def _granted(decision: Decision) -> User:
+def _user_from_grant(decision: Decision) -> User:
     """Return the user and permissions that an auth callout decision granted."""
     return User(decision.user, Permissions.read(decision.permissions), " (in the auth callout's grant)")
 
 
-def _configured(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
+def _configured_users(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
     """Yield (account name, user) for each user in a server's configuration, applying default permissions."""
     settings = server.settings
     blocks = {"": first(settings, "authorization"), **(first(settings, "accounts") or {})}
@@ -116,7 +122,7 @@ def _configured(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
                 yield account, User(name, Permissions.read(explicit))
 
 
-def _signed(token: str, server: Server | None) -> User:
+def _user_from_jwt(token: str, server: Server | None) -> User:
     """Return the user in a JWT, with its own permissions, else its signing key's or account's defaults.
 
     `permissions` is None if the JWT, or the account JWT that it depends on, cannot be read.
@@ -139,13 +145,13 @@ def _signed(token: str, server: Server | None) -> User:
         return User(name)
     for scope in account["nats"].get("signing_keys") or ():
         if isinstance(scope, dict) and scope["key"] == user["iss"]:
-            scoped = _scoped(Permissions.read(scope.get("template")), user, account)
+            scoped = _expand_template(Permissions.read(scope.get("template")), user, account)
             return User(name, scoped, f" (in the scoped signing key {scope.get('role', 'that signed it')})")
     default = Permissions.read(account["nats"].get("default_permissions"))
     return User(name, default, "" if default == explicit else " (in the account's default permissions)")
 
 
-def _scoped(template: Permissions, user: Json, account: Json) -> Permissions:
+def _expand_template(template: Permissions, user: Json, account: Json) -> Permissions:
     """Return a scoped signing key's permissions with {{name()}}, {{tag(x)}} etc. filled in for the user."""
 
     def values(match: re.Match[str]) -> list[str]:

@@ -13,23 +13,23 @@ from natslab._util.text import command, join_names
 from natslab.clients.connection import BaseClient
 from natslab.clients.usage import Usage
 from natslab.servers.config.server import TRACES
-from natslab.sources.permissions.patterns import inbox_of, lasting
+from natslab.sources.permissions.patterns import generalize, inbox_pattern
 from natslab.sources.permissions.users import NAMELESS, User
 from natslab.tape.permissions import INBOX, Permissions, Right, Violation
 
 QUOTED = r'("(?:[^"\\]|\\.)*")'
-_SAID = re.compile(rf"for (Publish|Subscription) to {QUOTED}(?: using queue {QUOTED})?", re.IGNORECASE)
+_VIOLATION = re.compile(rf"for (Publish|Subscription) to {QUOTED}(?: using queue {QUOTED})?", re.IGNORECASE)
 
 
-def refused(error: str) -> Right:
+def parse_violation(error: str) -> Right:
     """Return the right (operation, subject, queue) named in a server's permissions violation text."""
-    match = _SAID.search(error)
+    match = _VIOLATION.search(error)
     assert match is not None, "clients keep only these"
-    subject, queue = (unquoted(text or '""') for text in match.groups()[1:])
+    subject, queue = (unquote(text or '""') for text in match.groups()[1:])
     return Right("publish" if match[1].lower() == "publish" else "subscribe", subject, queue)
 
 
-def unquoted(text: str) -> str:
+def unquote(text: str) -> str:
     """Return a quoted string from a server's message without its quotes and escapes."""
     with contextlib.suppress(ValueError):
         return str(load_json(text))
@@ -38,7 +38,7 @@ def unquoted(text: str) -> str:
 
 def explain(error: str, client: BaseClient, user: User) -> Violation:
     """Return the explained Violation for the error text that a server sent to `client`."""
-    return _explained(error, user, getattr(client, "label", ""), client.usage, client.inbox_prefix)
+    return _build_violation(error, user, getattr(client, "label", ""), client.usage, client.inbox_prefix)
 
 
 def explain_logged(error: str, client: str, user: User) -> Violation:
@@ -46,14 +46,14 @@ def explain_logged(error: str, client: str, user: User) -> Violation:
 
     The client's inbox prefix is guessed from the subject's first token.
     """
-    first = refused(error).subject.partition(".")[0]
-    return _explained(error, user, client, Usage(), first if first.startswith(INBOX) else INBOX)
+    first = parse_violation(error).subject.partition(".")[0]
+    return _build_violation(error, user, client, Usage(), first if first.startswith(INBOX) else INBOX)
 
 
-def _explained(error: str, user: User, client: str, usage: Usage, inbox_prefix: str) -> Violation:
+def _build_violation(error: str, user: User, client: str, usage: Usage, inbox_prefix: str) -> Violation:
     """Return a Violation with the generalised subject, the refusing rule, its kind and a suggested fix."""
-    exact = refused(error)
-    right = replace(exact, subject=lasting(exact.subject, usage.published))
+    exact = parse_violation(error)
+    right = replace(exact, subject=generalize(exact.subject, usage.published))
     rule = user.permissions.rule(exact) if user.permissions else ""
     violation = Violation(
         user=user.name,
@@ -65,11 +65,11 @@ def _explained(error: str, user: User, client: str, usage: Usage, inbox_prefix: 
     )
     if exact.operation == "subscribe" and matches(TRACES, exact.subject):
         return replace(violation, rule=f"a lab keeps {TRACES} for its traces", change="take another subject")
-    inbox = replace(exact, subject=inbox_of(exact.subject))
+    inbox = replace(exact, subject=inbox_pattern(exact.subject))
     unique = right != exact
     if exact.operation == "subscribe" and unique and exact.subject.startswith(f"{inbox_prefix}."):
         violation = replace(
-            violation, kind="inbox", right=inbox, wanted=inbox, request=lasting(usage.last_request)
+            violation, kind="inbox", right=inbox, wanted=inbox, request=generalize(usage.last_request)
         )
     elif exact.subject in usage.inboxes.values():  # its own inbox, as a trace destination: not a reply
         violation = replace(violation, right=inbox, wanted=inbox)
@@ -77,10 +77,10 @@ def _explained(error: str, user: User, client: str, usage: Usage, inbox_prefix: 
         usage.is_reply(exact.subject) or (unique and exact.subject.startswith(INBOX))
     ):
         violation = replace(violation, kind="answer", right=inbox, wanted=inbox)
-    return advised(violation, user if rule else replace(user, permissions=None))
+    return with_advice(violation, user if rule else replace(user, permissions=None))
 
 
-def advised(violation: Violation, user: User) -> Violation:
+def with_advice(violation: Violation, user: User) -> Violation:
     """Return a copy of `violation` with the smallest fix for `user`: `change`, `avoid` and a command."""
     before, steps = user.permissions, []
     if violation.kind == "inbox" and violation.right.subject == f"{INBOX}.>":
@@ -100,14 +100,14 @@ def advised(violation: Violation, user: User) -> Violation:
     if before is None:
         allow = [] if violation.kind == "answer" else [f"allow it to {violation.wanted}"]
         return replace(violation, change=join_names([*allow, *steps]))
-    after = changed(before, violation)
+    after = fix_permissions(before, violation)
     line = command("natslab permissions allow", user.name) if user.editable and after != before else ""
     return replace(
-        violation, change=join_names([*_steps(before, after, violation.wanted), *steps]), line=line
+        violation, change=join_names([*_describe_changes(before, after, violation.wanted), *steps]), line=line
     )
 
 
-def changed(before: Permissions, violation: Violation) -> Permissions:
+def fix_permissions(before: Permissions, violation: Violation) -> Permissions:
     """Return `before` with the smallest change that fixes the violation; unchanged if none is needed."""
     if violation.kind != "answer":
         return before.allowing(violation.wanted)
@@ -126,7 +126,7 @@ def private_inbox(user: User) -> str:
     return next(prefixes, f"{INBOX}_" + re.sub(r"[^\w-]", "_", "me" if user.name == NAMELESS else user.name))
 
 
-def _steps(before: Permissions, after: Permissions, right: Right) -> list[str]:
+def _describe_changes(before: Permissions, after: Permissions, right: Right) -> list[str]:
     """Return instructions, as phrases, for changing the lists of `right`'s operation from before to after."""
     operation = right.operation
     old, new = before.rules(operation), after.rules(operation)

@@ -25,7 +25,7 @@ from struct import Struct
 from typing import NamedTuple, TypeAlias
 
 PREFIX = "$NRG."
-MOST = 8  # entry kinds that are listed for one append
+MAX_OPS = 8  # entry kinds that are listed for one append
 
 _VOTE = Struct("<QQQ8s")
 _VOTED = Struct("<Q8sB")
@@ -35,7 +35,7 @@ _LENGTH = Struct("<I")
 _PEERS = Struct("<II")
 
 _DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-_MAPPED = "_GR_"  # of a reply that crossed a gateway: _GR_.<cluster>.<server>.<subject>
+_GATEWAY_PREFIX = "_GR_"  # of a reply that crossed a gateway: _GR_.<cluster>.<server>.<subject>
 
 _NORMAL, _PEER_STATE = 0, 2
 _TYPES = {
@@ -69,7 +69,7 @@ _OPS = {
 }
 
 
-class Vote(NamedTuple):
+class VoteRequest(NamedTuple):
     """A candidate's request for a vote."""
 
     term: int
@@ -78,7 +78,7 @@ class Vote(NamedTuple):
     candidate: str  # a peer id, as are voter, leader and peer below
 
 
-class Voted(NamedTuple):
+class VoteResponse(NamedTuple):
     """A peer's response to a vote request."""
 
     term: int
@@ -105,7 +105,7 @@ class Append(NamedTuple):
         return self.prev_index + 1 if self.entries else self.prev_index
 
 
-class Appended(NamedTuple):
+class AppendResponse(NamedTuple):
     """A follower's response to an AppendEntries request."""
 
     term: int
@@ -120,10 +120,10 @@ class Proposal(NamedTuple):
     op: str
 
 
-Message: TypeAlias = Vote | Voted | Append | Appended | Proposal
+Message: TypeAlias = VoteRequest | VoteResponse | Append | AppendResponse | Proposal
 
 
-def known(version: str) -> bool:
+def is_supported(version: str) -> bool:
     """Return whether this codec can read the RAFT messages of a server version, e.g. "2.15.1"."""
     return version.split(".")[:2] == ["2", "15"]
 
@@ -133,9 +133,9 @@ def peer_id(name: str) -> str:
     return "".join(_DIGITS[b % len(_DIGITS)] for b in hashlib.sha256(name.encode()).digest()[:8])
 
 
-def plain(subject: str) -> str:
+def strip_gateway_prefix(subject: str) -> str:
     """Return a subject without the _GR_.<cluster>.<server>. prefix of gateways; unchanged if it has none."""
-    if subject[:1] == "_" and subject.startswith(_MAPPED):
+    if subject[:1] == "_" and subject.startswith(_GATEWAY_PREFIX):
         parts = subject.split(".", 3)
         return parts[3] if len(parts) == 4 else subject
     return subject
@@ -148,34 +148,36 @@ def decode(subject: str, payload: bytes | bytearray | memoryview) -> Message | N
         return None
     size = len(payload)
     if kind in ("AE", "CR"):
-        return _append(payload, size)
+        return _decode_append(payload, size)
     if kind == "R":
         if size == _APPENDED.size:
             term, index, peer, ok = _APPENDED.unpack_from(payload)
-            return Appended(term, index, name, ok == 1) if (name := _id(peer)) and ok < 2 else None
+            return (
+                AppendResponse(term, index, name, ok == 1) if (name := _decode_id(peer)) and ok < 2 else None
+            )
         if size == _VOTED.size:
             term, voter, bits = _VOTED.unpack_from(payload)
-            name = _id(voter)
-            return Voted(term, name, bool(bits & 1), bool(bits & 2)) if name and bits < 4 else None
+            name = _decode_id(voter)
+            return VoteResponse(term, name, bool(bits & 1), bool(bits & 2)) if name and bits < 4 else None
         return None
     if kind == "V":
         if size != _VOTE.size:
             return None
         term, last_term, last_index, candidate = _VOTE.unpack_from(payload)
-        return Vote(term, last_term, last_index, name) if (name := _id(candidate)) else None
+        return VoteRequest(term, last_term, last_index, name) if (name := _decode_id(candidate)) else None
     if kind == "P":
-        return Proposal(_op(payload[0])) if size else None
+        return Proposal(_op_name(payload[0])) if size else None
     if kind == "RP":
-        return Proposal("remove peer") if size == 8 and _id(bytes(payload)) else None
+        return Proposal("remove peer") if size == 8 and _decode_id(bytes(payload)) else None
     return None
 
 
-def _append(payload: bytes | bytearray | memoryview, size: int) -> Append | None:
+def _decode_append(payload: bytes | bytearray | memoryview, size: int) -> Append | None:
     """Decode an AppendEntries payload of `size` bytes; return None if it is malformed."""
     if size < _APPEND.size:
         return None
     leader, term, commit, prev_term, prev_index, count = _APPEND.unpack_from(payload)
-    name = _id(leader)
+    name = _decode_id(leader)
     if not name:
         return None
     offset = _APPEND.size
@@ -190,20 +192,20 @@ def _append(payload: bytes | bytearray | memoryview, size: int) -> Append | None
         if length < 1 or end > size:
             return None
         kind = payload[offset + 4]
-        if i < MOST:
+        if i < MAX_OPS:
             if kind != _NORMAL:
                 ops.append(_TYPES.get(kind) or f"type {kind}")
             else:
-                ops.append(_op(payload[data]) if end > data else "empty")
+                ops.append(_op_name(payload[data]) if end > data else "empty")
         if kind == _PEER_STATE:
-            peers = _peers(payload, data, end)
+            peers = _decode_peers(payload, data, end)
         offset = end
-    if not _number(payload, offset, size):
+    if not _is_varint_or_empty(payload, offset, size):
         return None
     return Append(name, term, commit, prev_term, prev_index, count, tuple(ops), peers)
 
 
-def _peers(payload: bytes | bytearray | memoryview, offset: int, end: int) -> tuple[str, ...]:
+def _decode_peers(payload: bytes | bytearray | memoryview, offset: int, end: int) -> tuple[str, ...]:
     """Return the peer ids in the peer-state entry at payload[offset:end]; () if it is malformed."""
     if end - offset < _PEERS.size:
         return ()
@@ -211,11 +213,11 @@ def _peers(payload: bytes | bytearray | memoryview, offset: int, end: int) -> tu
     offset += _PEERS.size
     if count > (end - offset) // 8:
         return ()
-    ids = tuple(_id(bytes(payload[offset + 8 * i : offset + 8 * i + 8])) for i in range(count))
+    ids = tuple(_decode_id(bytes(payload[offset + 8 * i : offset + 8 * i + 8])) for i in range(count))
     return ids if all(ids) else ()
 
 
-def _number(payload: bytes | bytearray | memoryview, offset: int, size: int) -> bool:
+def _is_varint_or_empty(payload: bytes | bytearray | memoryview, offset: int, size: int) -> bool:
     """Return whether payload[offset:size] is empty or exactly one variable-length integer."""
     if offset == size:
         return True
@@ -224,7 +226,7 @@ def _number(payload: bytes | bytearray | memoryview, offset: int, size: int) -> 
     return payload[size - 1] < 0x80 and all(payload[i] >= 0x80 for i in range(offset, size - 1))
 
 
-def _op(code: int) -> str:
+def _op_name(code: int) -> str:
     """Return the name of a JetStream entry's op code, e.g. "ack"; "op N" if unknown."""
     return _OPS.get(code) or f"op {code}"
 
@@ -232,7 +234,7 @@ def _op(code: int) -> str:
 _ids: dict[bytes, str] = {}
 
 
-def _id(raw: bytes) -> str:
+def _decode_id(raw: bytes) -> str:
     """Return a peer id as text (cached); "" unless `raw` is eight letters and digits."""
     text = _ids.get(raw)
     if text is None:

@@ -21,27 +21,27 @@ from natslab._util.times import (
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER, SYS
-from natslab.sources.monitor import PATIENCE, QUICK, SLOW, Monitor
+from natslab.sources.monitor import IDLE_INTERVAL, LIVE_INTERVAL, TIMEOUT, Monitor
 from natslab.sources.raft.codec import peer_id
-from natslab.sources.raft.conversation import META, Talk
+from natslab.sources.raft.conversation import META, RaftTracker
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-By: TypeAlias = Literal["wire", "system account", "monitoring"]
+CaptureMode: TypeAlias = Literal["wire", "system account", "monitoring"]
 
-DEAD = 10.0  # seconds of silence after which nats-server itself counts a peer as lost
-STEPS = (2.5, 5.0, DEAD)  # seconds of a peer's silence at which a report counts as changed
+PEER_TIMEOUT = 10.0  # seconds of silence after which nats-server itself counts a peer as lost
+SILENCE_STEPS = (2.5, 5.0, PEER_TIMEOUT)  # seconds of a peer's silence at which a report counts as changed
 
 
 @dataclass
-class _Known:
+class _GroupReports:
     """The servers' latest RAFTZ reports of one group, and the stream or consumer that it belongs to."""
 
     reports: dict[str, dict[str, Any]] = field(default_factory=dict)  # server -> its latest report
     stream: str = ""
     consumer: str = ""
-    told: dict[str, Any] = field(default_factory=dict)
-    headless: float | None = None  # since when no server claims the lead
+    emitted: dict[str, Any] = field(default_factory=dict)
+    leaderless_since: float | None = None  # since when no server claims the lead
 
 
 class RaftReports:
@@ -51,16 +51,16 @@ class RaftReports:
     Leaders and quorums are reported to `tracker`.
     """
 
-    def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor, tracker: Talk) -> None:
-        self.by: By = "monitoring"
+    def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor, tracker: RaftTracker) -> None:
+        self.by: CaptureMode = "monitoring"
         self._fleet = fleet
         self._tape = tape
         self._monitor = monitor
-        self._talk = tracker
-        self._known: dict[str, _Known] = {}
-        self._told: dict[tuple[str, str], tuple[Any, ...]] = {}
+        self._tracker = tracker
+        self._groups_by_name: dict[str, _GroupReports] = {}
+        self._fingerprints: dict[tuple[str, str], tuple[Any, ...]] = {}
         self._wake = asyncio.Event()
-        self._one = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
 
@@ -68,7 +68,7 @@ class RaftReports:
         """Start polling in the background, with an immediate first poll."""
         self._stopped = False
         self._wake.set()
-        self._task = asyncio.create_task(self._follow())
+        self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
         """Stop polling."""
@@ -85,7 +85,7 @@ class RaftReports:
 
     def group_of(self, stream: str, consumer: str = "") -> str:
         """Return the name of a stream's or consumer's RAFT group; "" if it has none or it is unknown."""
-        for name, state in self._known.items():
+        for name, state in self._groups_by_name.items():
             if (state.stream, state.consumer) == (stream, consumer):
                 return name
         return ""
@@ -95,48 +95,52 @@ class RaftReports:
 
         Servers that do not reply in time are skipped.
         """
-        async with self._one:
+        async with self._lock:
             names = [
                 name for name, process in self._fleet.servers.items() if process.state in ("up", "lame duck")
             ]
             began = self._tape.now()
-            results = await asyncio.gather(*(self._groups(name) for name in names))
+            results = await asyncio.gather(*(self._fetch_groups(name) for name in names))
             await self._fleet.sync_links()  # emit the messages that led to a report before it
             replies = {
                 name: result for name, result in zip(names, results, strict=True) if result is not None
             }
-            new = [name for name, groups in replies.items() if not groups.keys() <= self._known.keys()]
-            if new or any(not state.stream for group, state in self._known.items() if group != META):
-                await asyncio.gather(*(self._purposes(name) for name in replies))
+            new = [
+                name for name, groups in replies.items() if not groups.keys() <= self._groups_by_name.keys()
+            ]
+            if new or any(not state.stream for group, state in self._groups_by_name.items() if group != META):
+                await asyncio.gather(*(self._fetch_group_assets(name) for name in replies))
             for server, groups in replies.items():
                 for group, report in groups.items():
-                    self._known.setdefault(group, _Known()).reports[server] = report
-            self._gone(replies)
-            for group in sorted(self._known, key=lambda g: (g != META, g)):
-                self._tell(group, replies)
-                self._conclude(group, replies, began)
+                    self._groups_by_name.setdefault(group, _GroupReports()).reports[server] = report
+            self._remove_departed(replies)
+            for group in sorted(self._groups_by_name, key=lambda g: (g != META, g)):
+                self._emit_group(group, replies)
+                self._infer_leader(group, replies, began)
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Poll at the monitor's interval, or sooner when woken, until stopped."""
         cost = 0.0
         while not self._stopped:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(QUICK if self._monitor.watching else SLOW, 5 * cost)):
+                async with asyncio.timeout(
+                    max(LIVE_INTERVAL if self._monitor.watching else IDLE_INTERVAL, 5 * cost)
+                ):
                     await self._wake.wait()
                 await asyncio.sleep(max(0.02, 2 * cost))
             self._wake.clear()
             began = time.monotonic()
             await self.poll()
-            cost = min(PATIENCE, time.monotonic() - began)
+            cost = min(TIMEOUT, time.monotonic() - began)
 
-    async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
+    async def _request(self, server: str, endpoint: str, **body: Any) -> dict[str, Any] | None:
         """Return a server's monitoring report of this kind (e.g. "raftz"), or None on an error or timeout."""
         try:
-            return await asyncio.wait_for(self._fleet.query(server, what, **body), PATIENCE)
+            return await asyncio.wait_for(self._fleet.query(server, endpoint, **body), TIMEOUT)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None
 
-    async def _groups(self, server: str) -> dict[str, dict[str, Any]] | None:
+    async def _fetch_groups(self, server: str) -> dict[str, dict[str, Any]] | None:
         """Return {group: RAFTZ report} for a server's meta and learner groups; None if it does not reply."""
         system, learner = await asyncio.gather(
             self._request(server, "raftz"), self._request(server, "raftz", account=LEARNER)
@@ -147,7 +151,7 @@ class RaftReports:
         groups = dict(learner.get(LEARNER) or {})
         return (groups | {META: meta}) if meta else groups
 
-    async def _purposes(self, server: str) -> None:
+    async def _fetch_group_assets(self, server: str) -> None:
         """Request JSZ from a server, and record the stream and consumer of each RAFT group."""
         jsz = await self._request(
             server, "jsz", account=LEARNER, accounts=True, streams=True, consumer=True, raft=True
@@ -161,40 +165,40 @@ class RaftReports:
                     for info in stream.get("consumer_raft_groups") or []
                 ]
                 for group, consumer in assets:
-                    state = self._known.get(group)
+                    state = self._groups_by_name.get(group)
                     # a single replica has no RAFT group
                     if state is None and group and "-R1" not in group:
-                        state = self._known[group] = _Known()
+                        state = self._groups_by_name[group] = _GroupReports()
                     if state is not None:
                         state.stream, state.consumer = name, consumer
 
     # --- Snaps --------------------------------------------------------------------------------
 
-    def _gone(self, replies: dict[str, dict[str, dict[str, Any]]]) -> None:
+    def _remove_departed(self, replies: dict[str, dict[str, dict[str, Any]]]) -> None:
         """Forget groups that no server has any more and servers that left a group; append "gone" Snaps."""
-        for group, state in list(self._known.items()):
+        for group, state in list(self._groups_by_name.items()):
             members = {name for name, groups in replies.items() if group in groups}
             departed = [name for name in state.reports if name in replies and name not in members]
             if not members and (departed or not state.reports):
-                del self._known[group]
-                for server in [s for s, g in self._told if g == group]:
-                    del self._told[server, group]
-                if state.told:
-                    self._snap("", "group", {"group": group, "gone": True})
-                self._talk.forget(group)
+                del self._groups_by_name[group]
+                for server in [s for s, g in self._fingerprints if g == group]:
+                    del self._fingerprints[server, group]
+                if state.emitted:
+                    self._emit("", "group", {"group": group, "gone": True})
+                self._tracker.forget(group)
                 continue
             for name in departed:
                 del state.reports[name]
-                self._told.pop((name, group), None)
-                self._snap(name, "raft", {"group": group, "gone": True})
+                self._fingerprints.pop((name, group), None)
+                self._emit(name, "raft", {"group": group, "gone": True})
 
-    def _tell(self, group: str, said: dict[str, dict[str, dict[str, Any]]]) -> None:
+    def _emit_group(self, group: str, reports: dict[str, dict[str, dict[str, Any]]]) -> None:
         """Update a group's peers in the tracker, and append its "group" and "raft" Snaps if they changed."""
-        state = self._known[group]
+        state = self._groups_by_name[group]
         if not state.reports:
             return
         peers = self._peers(state)
-        self._talk.group(group).peers = frozenset(peers)
+        self._tracker.group(group).peers = frozenset(peers)
         data = {
             "group": group,
             "type": "meta" if group == META else "consumer" if group.startswith("C-") else "stream",
@@ -203,18 +207,18 @@ class RaftReports:
             "peers": peers,
             "by": self.by,
         }
-        if data != state.told:
-            state.told = data
-            self._snap(self._speaker(state), "group", data)
+        if data != state.emitted:
+            state.emitted = data
+            self._emit(self._best_reporter(state), "group", data)
         for server, report in state.reports.items():
-            if server in said:
-                summary = self._report(group, server, report)
-                fingerprint = _mark(summary)
-                if self._told.get((server, group)) != fingerprint:
-                    self._told[server, group] = fingerprint
-                    self._snap(server, "raft", summary)
+            if server in reports:
+                summary = self._summarize(group, server, report)
+                fingerprint = _fingerprint(summary)
+                if self._fingerprints.get((server, group)) != fingerprint:
+                    self._fingerprints[server, group] = fingerprint
+                    self._emit(server, "raft", summary)
 
-    def _report(self, group: str, server: str, raw: dict[str, Any]) -> dict[str, Any]:
+    def _summarize(self, group: str, server: str, raw: dict[str, Any]) -> dict[str, Any]:
         """Return the data of a Snap "raft" for a server's raw RAFTZ report, with names in place of ids."""
         peers: dict[str, Any] = raw.get("peers") or {}
         names = {id: str(peer.get("name") or self._name(id)) for id, peer in peers.items()}
@@ -224,8 +228,8 @@ class RaftReports:
             "group": group,
             "state": str(raw.get("state", "")),
             "term": int(raw.get("term", 0)),
-            "voted_for": self._called(names, raw.get("voted_for")),
-            "leader": self._called(names, raw.get("leader")),
+            "voted_for": self._resolve_name(names, raw.get("voted_for")),
+            "leader": self._resolve_name(names, raw.get("leader")),
             "committed": int(raw.get("committed", 0)),
             "applied": int(raw.get("applied", 0)),
             "pindex": int(raw.get("pindex", 0)),
@@ -237,14 +241,14 @@ class RaftReports:
             "peers": {
                 names[id]: {
                     "index": int(peer.get("last_replicated_index", 0)),
-                    "seen": seconds(peer.get("last_seen")),
+                    "seen": parse_seconds(peer.get("last_seen")),
                     "known": bool(peer.get("known", False)),
                 }
                 for id, peer in sorted(peers.items(), key=lambda item: names[item[0]])
             },
         }
 
-    def _called(self, names: dict[str, str], id: object) -> str:
+    def _resolve_name(self, names: dict[str, str], id: object) -> str:
         """Return the server name for a peer id, from `names` or the lab; the id if unknown, "" if empty."""
         return (names.get(str(id)) or self._name(str(id))) if id else ""
 
@@ -252,7 +256,7 @@ class RaftReports:
         """Return the name of the lab server with this RAFT peer id, or the id if there is none."""
         return next((name for name in self._fleet.servers if peer_id(name) == id), id)
 
-    def _speaker(self, state: _Known) -> str:
+    def _best_reporter(self, state: _GroupReports) -> str:
         """Return the server whose report to trust: leaders first, then by highest term."""
         return max(
             state.reports,
@@ -262,9 +266,9 @@ class RaftReports:
             ),
         )
 
-    def _peers(self, state: _Known) -> list[str]:
+    def _peers(self, state: _GroupReports) -> list[str]:
         """Return the names of a group's members according to its best reporter, in the lab's server order."""
-        reporter = self._speaker(state)
+        reporter = self._best_reporter(state)
         raw = state.reports[reporter].get("peers") or {}
         members = {str(peer.get("name") or self._name(id)) for id, peer in raw.items() if peer.get("known")}
         order = list(self._fleet.servers)
@@ -272,15 +276,15 @@ class RaftReports:
             members | {reporter}, key=lambda name: (order.index(name) if name in order else len(order), name)
         )
 
-    def _snap(self, place: str, kind: str, data: dict[str, Any]) -> None:
+    def _emit(self, place: str, kind: str, data: dict[str, Any]) -> None:
         """Append a Snap of this kind to the tape."""
         self._tape.append(Snap(t=self._tape.now(), source="raft", place=place, what=kind, data=data))
 
     # --- leader and quorum --------------------------------------------------------------------
 
-    def _conclude(self, group: str, replies: dict[str, dict[str, dict[str, Any]]], t: float) -> None:
+    def _infer_leader(self, group: str, replies: dict[str, dict[str, dict[str, Any]]], t: float) -> None:
         """Infer a group's leader and quorum from the reports of time `t`, and update the tracker."""
-        stored, tracker = self._known[group], self._talk
+        stored, tracker = self._groups_by_name[group], self._tracker
         fresh = {name: stored.reports[name] for name in replies if name in stored.reports}
         if not fresh:
             return
@@ -291,52 +295,59 @@ class RaftReports:
             leader = max(leaders, key=lambda name: int(fresh[name].get("term", 0)))
             report = fresh[leader]
             state.needed = int(report.get("quorum_needed", 0))
-            tracker.claimed(group, leader, int(report.get("term", 0)), t)
-            stored.headless = None
+            tracker.report_leader(group, leader, int(report.get("term", 0)), t)
+            stored.leaderless_since = None
             if state.leader == leader:
-                self._quorum(group, leader, report, t)
+                self._infer_quorum(group, leader, report, t)
             return
         if any(report.get("leader") for report in fresh.values()):
-            stored.headless = None
+            stored.leaderless_since = None
             return
-        tracker.leaderless(group, term, t)
-        stored.headless = t if stored.headless is None else stored.headless
-        if t - stored.headless > DEAD:
-            tracker.quorum(group, True, t, "inferred")
+        tracker.report_leaderless(group, term, t)
+        stored.leaderless_since = t if stored.leaderless_since is None else stored.leaderless_since
+        if t - stored.leaderless_since > PEER_TIMEOUT:
+            tracker.report_quorum(group, True, t, "inferred")
 
-    def _quorum(self, group: str, leader: str, report: dict[str, Any], t: float) -> None:
+    def _infer_quorum(self, group: str, leader: str, report: dict[str, Any], t: float) -> None:
         """Report to the tracker that the quorum is held or lost, by when the leader last saw its peers.
 
         Reports nothing while that is unclear.
         """
         ages = [
-            seconds(peer.get("last_seen"))
+            parse_seconds(peer.get("last_seen"))
             for peer in (report.get("peers") or {}).values()
             if peer.get("known")
         ]
         needed = int(report.get("quorum_needed", 0))
-        since = _since(report.get("leader_since"), t + self._tape.started)
-        if 1 + sum(age is not None and age < STEPS[0] for age in ages) >= needed:
-            self._talk.quorum(group, False, t, "inferred", leader)
-        elif since > DEAD and 1 + sum(age is not None and age <= DEAD for age in ages) < needed:
-            self._talk.quorum(group, True, t, "inferred", leader)
+        since = _seconds_since(report.get("leader_since"), t + self._tape.started)
+        if 1 + sum(age is not None and age < SILENCE_STEPS[0] for age in ages) >= needed:
+            self._tracker.report_quorum(group, False, t, "inferred", leader)
+        elif (
+            since > PEER_TIMEOUT and 1 + sum(age is not None and age <= PEER_TIMEOUT for age in ages) < needed
+        ):
+            self._tracker.report_quorum(group, True, t, "inferred", leader)
 
 
-def seconds(duration: object) -> float | None:
+def parse_seconds(duration: object) -> float | None:
     """Return a Go duration such as "1m2.5s" in seconds, rounded to milliseconds; None if it is not one."""
     value = parse_duration(str(duration))
     return None if value is None else round(value, 3)
 
 
-def _since(stamp: object, now: float) -> float:
+def _seconds_since(stamp: object, now: float) -> float:
     """Return the seconds from a server timestamp to unix time `now`; 0 if the timestamp is missing."""
     return now - (unix_time(stamp) or now)
 
 
-def _mark(report: dict[str, Any]) -> tuple[Any, ...]:
+def _fingerprint(report: dict[str, Any]) -> tuple[Any, ...]:
     """Return a tuple for detecting changes in a report; silences count only by the steps they passed."""
     peers = tuple(
-        (name, peer["index"], peer["known"], peer["seen"] is None or sum(peer["seen"] > s for s in STEPS))
+        (
+            name,
+            peer["index"],
+            peer["known"],
+            peer["seen"] is None or sum(peer["seen"] > s for s in SILENCE_STEPS),
+        )
         for name, peer in report["peers"].items()
     )
     return (*(value for key, value in report.items() if key != "peers"), peers)

@@ -42,19 +42,19 @@ from natslab.servers.proxy.framing import Frame, account_prefix
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.sampling import WINDOW
 from natslab.sources.monitor import Monitor
-from natslab.sources.raft.codec import PREFIX, known, peer_id
-from natslab.sources.raft.conversation import PATIENCE, Talk
-from natslab.sources.raft.raftz import By, RaftReports
+from natslab.sources.raft.codec import PREFIX, is_supported, peer_id
+from natslab.sources.raft.conversation import REORDER_WAIT, RaftTracker
+from natslab.sources.raft.raftz import CaptureMode, RaftReports
 from natslab.tape.event import Leader, Quorum, Raft
 from natslab.tape.tape import Tape
 
-_WIRE = (PREFIX, "_GR_.")
-_ANNOUNCED = ("$JS.EVENT.ADVISORY.*.LEADER_ELECTED.>", "$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED")
-_QUORUM = "$JS.EVENT.ADVISORY.*.QUORUM_LOST.>"
-_PENDING = 64 * 1024 * 1024  # of RAFT messages buffered by a subscription
+_RAFT_PREFIXES = (PREFIX, "_GR_.")
+_ELECTION_SUBJECTS = ("$JS.EVENT.ADVISORY.*.LEADER_ELECTED.>", "$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED")
+_QUORUM_SUBJECT = "$JS.EVENT.ADVISORY.*.QUORUM_LOST.>"
+_MAX_PENDING_BYTES = 64 * 1024 * 1024  # of RAFT messages buffered by a subscription
 
 
-class RaftWire:
+class RaftSource:
     """Event source that appends Raft, Leader and Quorum events, and the servers' RAFTZ reports."""
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
@@ -62,43 +62,43 @@ class RaftWire:
         self._system = fleet.names.to_key(SYS)
         self._tape = tape
         self._names: dict[str, str] = {}
-        self.talk = Talk(self._tell, self._name)
-        self._reports = RaftReports(fleet, tape, monitor, self.talk)
+        self.tracker = RaftTracker(self._emit, self._name)
+        self._reports = RaftReports(fleet, tape, monitor, self.tracker)
         self._links: dict[Link, Callable[[], None]] = {}
         self._subs: dict[str, list[Subscription]] = {}  # by server
-        self._announced: deque[str] = deque(maxlen=1_000)  # ids of recent advisories
+        self._advisory_ids: deque[str] = deque(maxlen=1_000)  # ids of recent advisories
         self._timer: asyncio.TimerHandle | None = None
-        self._stops: list[Callable[[], None]] = []
+        self._cleanups: list[Callable[[], None]] = []
         self._opening: set[asyncio.Task[None]] = set()
 
     @property
-    def by(self) -> By:
+    def by(self) -> CaptureMode:
         """How RAFT messages are captured: "wire", "system account", or "monitoring" (reports only)."""
         return self._reports.by
 
     async def start(self) -> None:
         """Choose the capture mode, start listening on links and servers, and start polling RAFTZ."""
         versions = [server.version for server in self._fleet.servers.values() if server.version]
-        if all(known(version) for version in versions):
+        if all(is_supported(version) for version in versions):
             self._reports.by = "wire" if self._fleet.links else "system account"
         if self.by == "wire":
             for link in self._fleet.links.values():
-                self._changed_link(link)
-            self._stops.append(self._fleet.listen_links(self._changed_link))
+                self._on_link_change(link)
+            self._cleanups.append(self._fleet.listen_links(self._on_link_change))
         elif self.by == "system account":
-            self.talk.patience = PATIENCE
-        self._stops.append(self._fleet.listen(self._changed))
+            self.tracker.reorder_wait = REORDER_WAIT
+        self._cleanups.append(self._fleet.listen(self._on_server_change))
         for server in self._fleet.servers.values():
             if server.state == "up":
-                self._open(server.name)
+                self._start_subscribing(server.name)
         await self._reports.start()
 
     async def stop(self) -> None:
         """Stop polling and listening, and append all remaining messages to the tape."""
         await self._reports.stop()
-        for stop in (*self._stops, *self._links.values()):
+        for stop in (*self._cleanups, *self._links.values()):
             stop()
-        self._stops.clear()
+        self._cleanups.clear()
         self._links.clear()
         for task in tuple(self._opening):
             task.cancel()
@@ -111,17 +111,17 @@ class RaftWire:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self.talk.flush()
+        self.tracker.flush()
 
     def flush(self) -> None:
         """Append the messages received so far to the tape, except those still waiting for their cause."""
-        self.talk.flush(self._tape.now(), merged=True)
+        self.tracker.flush(self._tape.now(), merged=True)
 
     async def poll(self) -> None:
         """Poll RAFTZ now and append what changed, after the messages already captured on the links."""
         await self._reports.poll()
 
-    def _tell(self, event: Raft | Leader | Quorum) -> None:
+    def _emit(self, event: Raft | Leader | Quorum) -> None:
         """Append an event to the tape."""
         self._tape.append(event)
 
@@ -135,7 +135,7 @@ class RaftWire:
 
     # --- proxied links ------------------------------------------------------------------------
 
-    def _changed_link(self, link: Link) -> None:
+    def _on_link_change(self, link: Link) -> None:
         """Listen on a new link, stop on a removed one, and drop the open requests of a disconnected one."""
         if link.state == "removed":
             stop = self._links.pop(link, None)
@@ -143,15 +143,15 @@ class RaftWire:
                 stop()
             return
         if not link.connected:
-            self.talk.parted(link.a, link.b)
+            self.tracker.drop_requests(link.a, link.b)
         if link not in self._links:
-            self._links[link] = link.listen(self._framed, account_prefix(self._system), sampled=True)
+            self._links[link] = link.listen(self._on_frame, account_prefix(self._system), sampled=True)
 
-    def _framed(self, frame: Frame) -> None:
+    def _on_frame(self, frame: Frame) -> None:
         """Pass a frame captured on a link to the tracker, if it may be a RAFT message."""
-        if self.by != "wire" or frame.account != self._system or not frame.subject.startswith(_WIRE):
+        if self.by != "wire" or frame.account != self._system or not frame.subject.startswith(_RAFT_PREFIXES):
             return
-        self.talk.hear(
+        self.tracker.receive(
             frame.src,
             frame.dst,
             frame.subject,
@@ -159,47 +159,47 @@ class RaftWire:
             frame.payload,
             frame.at - self._tape.started,
             lost="held" if frame.link.state == "held" else "",
-            sure=frame.link.type == "route",
+            routed=frame.link.type == "route",
             count=frame.count,
         )
-        self._later()
+        self._schedule_flush()
 
-    def _later(self) -> None:
+    def _schedule_flush(self) -> None:
         """Schedule `_on_timer` if the tracker has waiting messages and no timer is set."""
-        if self._timer is None and self.talk.waiting:
-            self._timer = asyncio.get_running_loop().call_later(WINDOW / 2, self._due)
+        if self._timer is None and self.tracker.waiting:
+            self._timer = asyncio.get_running_loop().call_later(WINDOW / 2, self._on_timer)
 
-    def _due(self) -> None:
+    def _on_timer(self) -> None:
         """Emit the tracker's messages that are due, and reschedule if any remain."""
         self._timer = None
-        self.talk.flush(self._tape.now())
-        self._later()
+        self.tracker.flush(self._tape.now())
+        self._schedule_flush()
 
     # --- the system account -------------------------------------------------------------------
 
-    def _changed(self, change: StateChange) -> None:
+    def _on_server_change(self, change: StateChange) -> None:
         """Request a poll; drop a stopped server's open requests, or subscribe on one that came up.
 
         A server with an unsupported version switches the mode to "monitoring".
         """
         self._reports.wake()
         if change.state in ("down", "removed"):
-            self.talk.parted(change.name)
+            self.tracker.drop_requests(change.name)
         if change.state == "removed":
             self._subs.pop(change.name, None)
         elif change.state == "up":
-            if change.version and not known(change.version):  # a downgrade
+            if change.version and not is_supported(change.version):  # a downgrade
                 self._reports.by = "monitoring"
-            self._open(change.name)
+            self._start_subscribing(change.name)
 
-    def _open(self, server: str) -> None:
+    def _start_subscribing(self, server: str) -> None:
         """Start a background task that subscribes on `server`, unless it is already subscribed to."""
         if server not in self._subs:
-            task = asyncio.get_running_loop().create_task(self._listen(server))
+            task = asyncio.get_running_loop().create_task(self._subscribe(server))
             self._opening.add(task)
             task.add_done_callback(self._opening.discard)
 
-    async def _listen(self, server: str) -> None:
+    async def _subscribe(self, server: str) -> None:
         """Subscribe on a server to election and quorum advisories, and to $NRG.> in "system account" mode."""
         with contextlib.suppress(NatslabError, nats.errors.Error, OSError, TimeoutError):
             client: Client = await self._fleet.system_client(server)
@@ -213,31 +213,37 @@ class RaftWire:
                     if self.by == "monitoring":
                         return
                     now = self._tape.now()
-                    self.talk.hear("", server, msg.subject, msg.reply, msg.data, now, "inferred", sure=False)
-                    self._later()
+                    self.tracker.receive(
+                        "", server, msg.subject, msg.reply, msg.data, now, "inferred", routed=False
+                    )
+                    self._schedule_flush()
 
-                subs.append(await client.subscribe(PREFIX + ">", cb=on_message, pending_bytes_limit=_PENDING))
-            for subject in _ANNOUNCED:
-                subs.append(await client.subscribe(subject, cb=self._elected))
-            subs.append(await client.subscribe(_QUORUM, cb=self._lost))
+                subs.append(
+                    await client.subscribe(
+                        PREFIX + ">", cb=on_message, pending_bytes_limit=_MAX_PENDING_BYTES
+                    )
+                )
+            for subject in _ELECTION_SUBJECTS:
+                subs.append(await client.subscribe(subject, cb=self._on_leader_elected))
+            subs.append(await client.subscribe(_QUORUM_SUBJECT, cb=self._on_quorum_lost))
 
-    def _said(self, msg: Msg) -> dict[str, Any] | None:
+    def _parse_new_advisory(self, msg: Msg) -> dict[str, Any] | None:
         """Return an advisory's JSON and remember its id; None if invalid or already received elsewhere."""
         with contextlib.suppress(ValueError):
             advisory = load_json(msg.data)
-            if isinstance(advisory, dict) and str(advisory.get("id")) not in self._announced:
-                self._announced.append(str(advisory.get("id")))
+            if isinstance(advisory, dict) and str(advisory.get("id")) not in self._advisory_ids:
+                self._advisory_ids.append(str(advisory.get("id")))
                 return advisory
         return None
 
-    async def _elected(self, msg: Msg) -> None:
+    async def _on_leader_elected(self, msg: Msg) -> None:
         """Request a RAFTZ poll for a new election advisory, which names the leader but not the term."""
-        if self._said(msg) is not None:
+        if self._parse_new_advisory(msg) is not None:
             self._reports.wake()
 
-    async def _lost(self, msg: Msg) -> None:
+    async def _on_quorum_lost(self, msg: Msg) -> None:
         """Report a new QUORUM_LOST advisory to the tracker, polling first if its group is unknown."""
-        advisory = self._said(msg)
+        advisory = self._parse_new_advisory(msg)
         if advisory is None:
             return
         asset = str(advisory.get("stream", "")), str(advisory.get("consumer", ""))
@@ -245,4 +251,4 @@ class RaftWire:
         if not self._reports.group_of(*asset):
             await self._reports.poll()
         if group := self._reports.group_of(*asset):
-            self.talk.quorum(group, True, t, "observed")
+            self.tracker.report_quorum(group, True, t, "observed")

@@ -13,7 +13,7 @@ from collections import Counter
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import Entry, Json, Round
+from natslab.sources.diagnosis.reports import Entry, Json, PollResult
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
 
@@ -30,7 +30,7 @@ _CLAIMS = {
 }
 
 
-def add_from_jsz(poll: Round, server: str, domain: str, at: float, detail: Json) -> None:
+def add_from_jsz(poll: PollResult, server: str, domain: str, at: float, detail: Json) -> None:
     """Add an account's usage and limits from one server's JSZ to `poll.accounts`.
 
     Each server reports the account's totals, so only one server's usage is kept, with the strictest limits.
@@ -56,9 +56,9 @@ def _strictest(*limits: Json) -> Json:
     return strictest
 
 
-async def add_own(account: Observer, prefix: str, poll: Round) -> None:
+async def add_own_account(account: Observer, prefix: str, poll: PollResult) -> None:
     """Request $JS.API.INFO, and add the observer's own account's limits and tiers to `poll.accounts`."""
-    info = await account.ask(f"{prefix}.INFO", timeout=1.0) or {}
+    info = await account.request(f"{prefix}.INFO", timeout=1.0) or {}
     if "limits" not in info:
         return
     key = (account.account, poll.domain)
@@ -72,7 +72,7 @@ async def add_own(account: Observer, prefix: str, poll: Round) -> None:
         _add_tier(poll, key, tier, usage)
 
 
-def _add_tier(poll: Round, key: tuple[str, str], tier: str, usage: Json) -> None:
+def _add_tier(poll: PollResult, key: tuple[str, str], tier: str, usage: Json) -> None:
     """Add a tier to `poll.accounts`, with its storage quotas and reservations times its replica count.
 
     A tier's quota is for one replica, while its usage counts all of them.
@@ -84,7 +84,7 @@ def _add_tier(poll: Round, key: tuple[str, str], tier: str, usage: Json) -> None
     poll.accounts[*key, tier] = Entry("", time.time(), usage | reserved | {"limits": limits, "tier": tier})
 
 
-async def read_claims(system: Observer, pager: Pager, poll: Round) -> None:
+async def read_claims(system: Observer, pager: Pager, poll: PollResult) -> None:
     """In operator mode, request the busiest accounts' JWTs, and fill `poll.claims` from them."""
     if not any(varz.get("trusted_operators_jwt") for varz in poll.varz.values()):
         return
@@ -116,13 +116,13 @@ async def read_claims(system: Observer, pager: Pager, poll: Round) -> None:
         poll.unchecked.append(f"the JWTs of all but the {MAX_CLAIMS} busiest accounts")
 
 
-def apply_claims(poll: Round) -> None:
+def apply_claims(poll: PollResult) -> None:
     """Add the limits in `poll.claims` to `poll.accounts`, with the usage that the other reports show."""
     for account, claims in poll.claims.items():
         key = (account, poll.domain)
         entry = poll.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
         streams = [stream for name, stream in poll.streams.items() if name[:2] == key]
-        entry.info["limits"] = _strictest(_limits(claims), entry.info["limits"])
+        entry.info["limits"] = _strictest(_limits_from_claims(claims), entry.info["limits"])
         entry.info.setdefault("streams", len(streams))
         entry.info["expires"] = claims["exp"]
         entry.info["connections"] = sum(c.get("account") == account for c in poll.connections.values())
@@ -131,24 +131,24 @@ def apply_claims(poll: Round) -> None:
                 in_tier = [stream for stream in streams if tier == f"R{stream.get('config.num_replicas')}"]
                 usage = {
                     "streams": len(in_tier),
-                    "storage": _used(in_tier, "file"),
-                    "memory": _used(in_tier, "memory"),
+                    "storage": _used_bytes(in_tier, "file"),
+                    "memory": _used_bytes(in_tier, "memory"),
                 }
-                _add_tier(poll, key, tier, usage | {"limits": _limits(limits)})
+                _add_tier(poll, key, tier, usage | {"limits": _limits_from_claims(limits)})
 
 
-def _limits(claims: Json) -> Json:
+def _limits_from_claims(claims: Json) -> Json:
     """Return the limits in JWT claims under their $JS.API.INFO names."""
     return {name: claims[claim] for claim, name in _CLAIMS.items() if claim in claims}
 
 
-def _used(streams: list[Entry], storage: str) -> int:
+def _used_bytes(streams: list[Entry], storage: str) -> int:
     """Return the bytes that the streams with this storage type use, counting all replicas."""
     matching = (stream for stream in streams if stream.get("config.storage") == storage)
     return sum(stream.get("state.bytes") * stream.get("config.num_replicas") for stream in matching)
 
 
-async def read_statistics(account: Observer, poll: Round, last: Round) -> None:
+async def read_statistics(account: Observer, poll: PollResult, last: PollResult) -> None:
     """Request the observer's account's STATZ from each server, and store it in `poll.account_stats`."""
     for reply in await account.gather(_STATZ, timeout=1.0):
         for stats in (reply.get("data") or {}).get("account_statz") or []:
@@ -156,5 +156,5 @@ async def read_statistics(account: Observer, poll: Round, last: Round) -> None:
             entry = Entry(
                 server, unix_time(reply["data"].get("now")), stats | {"start": reply["server"].get("id")}
             )
-            entry.follows(last.account_stats.get(server))
+            entry.link_previous(last.account_stats.get(server))
             poll.account_stats[server] = entry

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 import time
 
-from natslab.sources.diagnosis.reports import Round
-from natslab.sources.diagnosis.servers import absent
+from natslab.sources.diagnosis.reports import PollResult
+from natslab.sources.diagnosis.servers import find_absent_servers
 from natslab.sources.survey import accounts, connections, jetstream, links
-from natslab.sources.survey.observer import PATIENCE, Observer
+from natslab.sources.survey.observer import TIMEOUT, Observer
 from natslab.sources.survey.paging import Pager
 
-CONFIG = 300.0  # seconds for which account JWTs, and a large system's configurations, are cached
-LARGE = 500  # from this count on, a system is large
+CONFIG_TTL = 300.0  # seconds for which account JWTs, and a large system's configurations, are cached
+MANY_CONSUMERS = 500  # from this count on, a system is large
 
 
 class Collector:
@@ -26,9 +26,9 @@ class Collector:
         self._observers = [observer for observer in (system, account) if observer is not None]
         self._pagers: list[Pager] = []
         self._config_read = self._claims_read = float("-inf")
-        self._first_round = float("inf")
+        self._first_poll = float("inf")
 
-    async def collect(self, poll: Round, last: Round, full: bool) -> None:
+    async def collect(self, poll: PollResult, last: PollResult, full: bool) -> None:
         """Request all reports and fill `poll`, with `last` as its history.
 
         Unless `full`, data that rarely changes is reused. Connection failures mark `poll` as incomplete.
@@ -37,16 +37,20 @@ class Collector:
         for observer in self._observers:
             await observer.refresh()
         if self._system:
-            await connections.servers(self._system, poll, last)
-        await asyncio.gather(self._clients(poll, last), self._links(poll), self._jetstream(poll, last, full))
-        await self._claims(poll, last, full)
+            await connections.collect_servers(self._system, poll, last)
+        await asyncio.gather(
+            self._collect_clients(poll, last),
+            self._collect_links(poll),
+            self._collect_jetstream(poll, last, full),
+        )
+        await self._collect_claims(poll, last, full)
         for key, entry in poll.accounts.items():
-            entry.follows(last.accounts.get(key))
+            entry.link_previous(last.accounts.get(key))
         poll.gaps += [gap for pager in self._pagers for gap in pager.omitted]
         if poll.seen:
-            self._first_round = min(self._first_round, time.monotonic())
-            poll.watched = time.monotonic() - self._first_round
-        if last.sample and poll.at - last.sample.at < connections.REMEMBERED:
+            self._first_poll = min(self._first_poll, time.monotonic())
+            poll.observed_for = time.monotonic() - self._first_poll
+        if last.sample and poll.at - last.sample.at < connections.RETENTION:
             poll.sample = last.sample
         if any(observer.client.is_closed for observer in self._observers):
             poll.complete, poll.gaps = False, ["The server has ended this login. Attach again."]
@@ -55,33 +59,35 @@ class Collector:
         elif not poll.seen:
             poll.complete, poll.gaps = False, poll.gaps or ["No server answers."]
 
-    async def _pager(self, observer: Observer, report: str, poll: Round, timeout: float = PATIENCE) -> Pager:
+    async def _make_pager(
+        self, observer: Observer, report: str, poll: PollResult, timeout: float = TIMEOUT
+    ) -> Pager:
         """Return a new pager for a report, and keep it so that its omissions are added to the poll's gaps."""
         pager = await observer.pager(report, poll.varz if observer.system else None, timeout)
         self._pagers.append(pager)
         return pager
 
-    async def _clients(self, poll: Round, last: Round) -> None:
+    async def _collect_clients(self, poll: PollResult, last: PollResult) -> None:
         """Fill `poll` with open and closed connections, services and, for $G, account statistics."""
         system, account = self._system, self._account
         observer = system if system and system.may("$SYS.REQ.SERVER.PING.CONNZ") else self._observers[-1]
-        pager = await self._pager(observer, "CONNZ", poll)
+        pager = await self._make_pager(observer, "CONNZ", poll)
         work = [
-            connections.connections(observer, pager, poll, last),
-            connections.closed(observer, pager, poll, last),
+            connections.collect_connections(observer, pager, poll, last),
+            connections.collect_closed(observer, pager, poll, last),
         ]
         if account:
-            work.append(connections.services(account, poll, last))
+            work.append(connections.collect_services(account, poll, last))
         if observer.account == "$G":
             work.append(accounts.read_statistics(observer, poll, last))
         await asyncio.gather(*work)
 
-    async def _links(self, poll: Round) -> None:
+    async def _collect_links(self, poll: PollResult) -> None:
         """Fill `poll.links`, if the system account is available and servers responded."""
         if self._system and poll.varz:
-            await links.collect(self._system, await self._pager(self._system, "LEAFZ", poll), poll)
+            await links.collect(self._system, await self._make_pager(self._system, "LEAFZ", poll), poll)
 
-    async def _jetstream(self, poll: Round, last: Round, full: bool) -> None:
+    async def _collect_jetstream(self, poll: PollResult, last: PollResult, full: bool) -> None:
         """Fill `poll` with streams, consumers and account limits, from JSZ if allowed, else the JetStream
         API.
         """
@@ -89,16 +95,20 @@ class Collector:
         # A leafnode's domain may have a system account of its own.
         reached = any(server.get("domain", "") == poll.domain for server in poll.servers.values())
         if system and system.may(jetstream.JSZ) and (reached or not account):
-            config = full or len(last.consumers) < LARGE or time.monotonic() - self._config_read > CONFIG
+            config = (
+                full
+                or len(last.consumers) < MANY_CONSUMERS
+                or time.monotonic() - self._config_read > CONFIG_TTL
+            )
             self._config_read = time.monotonic() if config else self._config_read
-            pager = await self._pager(system, "JSZ", poll, jetstream.PATIENCE)
-            await jetstream.from_jsz(pager, poll, last, config=config)
-            if account and poll.complete and absent(poll):
-                await jetstream.missing(account, self._prefix, poll)
+            pager = await self._make_pager(system, "JSZ", poll, jetstream.TIMEOUT)
+            await jetstream.collect_from_jsz(pager, poll, last, config=config)
+            if account and poll.complete and find_absent_servers(poll):
+                await jetstream.collect_missing_streams(account, self._prefix, poll)
             # Where the account has no JetStream, each request would count as an API error.
             enabled = account is not None and (account.account, poll.domain, "") in poll.accounts
         elif account:
-            await jetstream.from_api(account, self._prefix, poll, last, whole=full)
+            await jetstream.collect_from_api(account, self._prefix, poll, last, full=full)
             enabled = "streams" in poll.seen
         else:
             poll.consumers_hidden = True
@@ -106,19 +116,21 @@ class Collector:
             return
         if account and enabled and poll.complete:
             await asyncio.gather(
-                accounts.add_own(account, self._prefix, poll),
+                accounts.add_own_account(account, self._prefix, poll),
                 jetstream.count_subjects(account, self._prefix, poll, last),
             )
 
-    async def _claims(self, poll: Round, last: Round, full: bool) -> None:
+    async def _collect_claims(self, poll: PollResult, last: PollResult, full: bool) -> None:
         """Fill `poll.claims` from account JWTs or the cache, and apply their limits; needs the system
         account.
         """
         if not (self._system and poll.varz):
             return
-        if full or not last.claims or time.monotonic() - self._claims_read > CONFIG:
+        if full or not last.claims or time.monotonic() - self._claims_read > CONFIG_TTL:
             self._claims_read = time.monotonic()
-            await accounts.read_claims(self._system, await self._pager(self._system, "ACCOUNTZ", poll), poll)
+            await accounts.read_claims(
+                self._system, await self._make_pager(self._system, "ACCOUNTZ", poll), poll
+            )
         else:
             poll.claims = last.claims
         accounts.apply_claims(poll)

@@ -13,14 +13,14 @@ from natslab._util.text import format_int, join_names
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import Entry, Json, Round, is_inbox
+from natslab.sources.diagnosis.reports import Entry, Json, PollResult, is_inbox
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
 
 _DOMAIN_API = re.compile(r"\$JS\.([^.*>]+)\.API\.STREAM\.>")
-REMEMBERED = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
-MOST = 4096  # per server
-APART = 8.0  # seconds between two readings of a queue member
+RETENTION = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
+MAX_CONNECTIONS = 4096  # per server
+READING_INTERVAL = 8.0  # seconds between two readings of a queue member
 #: An old server names a token as the user.
 _SECRET = ("authorized_user", "jwt", "tls_peer_certs")
 
@@ -41,7 +41,7 @@ class _Stats(msgspec.Struct):
     endpoints: list[_Endpoint] | None = None
 
 
-async def servers(system: Observer, poll: Round, last: Round) -> None:
+async def collect_servers(system: Observer, poll: PollResult, last: PollResult) -> None:
     """Request VARZ from all servers, and fill in the poll's responding, silent and lame duck servers.
 
     A server that was already silent is not waited for, since that would cost every poll the timeout.
@@ -49,19 +49,19 @@ async def servers(system: Observer, poll: Round, last: Round) -> None:
     subject = "$SYS.REQ.SERVER.PING.VARZ"
     expected = {name for name, info in system.servers.items() if info != last.silent.get(name)}
     for reply in await system.gather(subject, expect=expected):
-        name = answered(poll, reply)
+        name = record_server(poll, reply)
         varz = poll.varz[name] = reply.get("data") or {}
         poll.server_stats[name] = Entry(name, unix_time(varz.get("now")), varz)
-        poll.server_stats[name].follows(last.server_stats.get(name))
+        poll.server_stats[name].link_previous(last.server_stats.get(name))
     poll.lame_ducks = {server: time.monotonic() - at for server, at in system.lame_ducks.items()}
     for name, info in tuple(system.servers.items()):
         if poll.servers and name not in poll.servers:
             poll.silent[name] = info
-            if poll.at - unix_time(info.get("time")) > REMEMBERED:
+            if poll.at - unix_time(info.get("time")) > RETENTION:
                 del system.servers[name]
 
 
-def answered(poll: Round, reply: Json) -> str:
+def record_server(poll: PollResult, reply: Json) -> str:
     """Record a reply's server as responding, advance `poll.at`, and return its name ("" if it has none)."""
     name = server_of(reply)
     if name:
@@ -71,7 +71,7 @@ def answered(poll: Round, reply: Json) -> str:
     return name
 
 
-async def connz(observer: Observer, pager: Pager, poll: Round, body: Json) -> list[Json]:
+async def request_connz(observer: Observer, pager: Pager, poll: PollResult, body: Json) -> list[Json]:
     """Return the servers' CONNZ replies: for all accounts as the system account, else for the observer's.
 
     Records the responding servers in `poll`. Without permission, adds a gap and returns [].
@@ -81,10 +81,10 @@ async def connz(observer: Observer, pager: Pager, poll: Round, body: Json) -> li
         poll.gaps.append(f"No connections: this login may not ask {subject}.")
         return []
     replies = await pager.request("CONNZ", {"auth": True, **body})
-    return [reply for reply in replies if answered(poll, reply) and reply.get("data")]
+    return [reply for reply in replies if record_server(poll, reply) and reply.get("data")]
 
 
-def entries(observer: Observer, replies: list[Json]) -> Iterator[Entry]:
+def iter_connections(observer: Observer, replies: list[Json]) -> Iterator[Entry]:
     """Yield an Entry for each connection in CONNZ replies, removing its secrets and setting its account."""
     for reply in replies:
         at = unix_time(reply["data"].get("now"))
@@ -95,56 +95,62 @@ def entries(observer: Observer, replies: list[Json]) -> Iterator[Entry]:
             yield Entry(server_of(reply), at, conn)
 
 
-def _theirs(entry: Entry) -> bool:
+def _is_user_client(entry: Entry) -> bool:
     """Return whether a connection is a client other than natslab's own observers."""
     return entry.get("kind") == "Client" and not str(entry.get("name")).startswith("natslab ")
 
 
-async def connections(observer: Observer, pager: Pager, poll: Round, last: Round) -> None:
+async def collect_connections(observer: Observer, pager: Pager, poll: PollResult, last: PollResult) -> None:
     """Request the open connections with their subscriptions, and store clients and leafnodes in `poll`."""
-    replies = await connz(observer, pager, poll, {"subscriptions_detail": True, "limit": MOST})
-    poll.listed = {server_of(r): unix_time(r["data"].get("now")) for r in replies}
+    replies = await request_connz(
+        observer, pager, poll, {"subscriptions_detail": True, "limit": MAX_CONNECTIONS}
+    )
+    poll.connz_times = {server_of(r): unix_time(r["data"].get("now")) for r in replies}
     if replies:
         poll.seen.add("connections")
-    if truncated := [server_of(r) for r in replies if r["data"].get("total", 0) > MOST]:
-        poll.gaps.append(f"Of {join_names(truncated)} only {format_int(MOST)} connections are read.")
-    if 0 < len(replies) < servers_named(observer) and not observer.system:
+    if truncated := [server_of(r) for r in replies if r["data"].get("total", 0) > MAX_CONNECTIONS]:
+        poll.gaps.append(
+            f"Of {join_names(truncated)} only {format_int(MAX_CONNECTIONS)} connections are read."
+        )
+    if 0 < len(replies) < min_server_count(observer) and not observer.system:
         # After a reload, only one server replies to an account (2.10 to 2.15).
         poll.gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} told of connections.")
-    all_entries = list(entries(observer, replies))
+    all_entries = list(iter_connections(observer, replies))
     poll.names |= {
         entry.get("account"): entry.get("name_tag") for entry in all_entries if entry.get("name_tag")
     }
     # A client keeps its inbox when it reconnects, but the server counts from 0.
-    poll.answered = {inbox: at for inbox, at in last.answered.items() if poll.at - at < REMEMBERED}
+    poll.answered = {inbox: at for inbox, at in last.answered.items() if poll.at - at < RETENTION}
     for entry in (entry for entry in all_entries if entry.is_leafnode):
         # all interest behind the leafnode
         subs = entry.info.pop("subscriptions_list_detail", None) or []
         entry.info["domains"] = sorted({m[1] for sub in subs if (m := _DOMAIN_API.match(sub["subject"]))})
-        entry.follows(last.leafnodes.get((entry.server, entry.get("cid"))))
+        entry.link_previous(last.leafnodes.get((entry.server, entry.get("cid"))))
         poll.leafnodes[entry.server, entry.get("cid")] = entry
-    for entry in filter(_theirs, all_entries):
+    for entry in filter(_is_user_client, all_entries):
         for sub in entry.subscriptions:
             inbox = sub["subject"]
             if inbox in poll.answered or (sub.get("msgs") and inbox.endswith(".*") and is_inbox(inbox)):
                 poll.answered[inbox] = poll.at
         key = (entry.server, entry.get("cid"))
-        entry.follows(last.connections.get(key))
+        entry.link_previous(last.connections.get(key))
         poll.connections[key] = entry
         if any(sub.get("qgroup") for sub in entry.subscriptions):
-            readings = poll.members[key] = (entry.before and last.members.get(key)) or deque(maxlen=12)
-            if not readings or entry.at - readings[-1][0] >= APART:
+            readings = poll.queue_readings[key] = (entry.before and last.queue_readings.get(key)) or deque(
+                maxlen=12
+            )
+            if not readings or entry.at - readings[-1][0] >= READING_INTERVAL:
                 readings.append((entry.at, entry.get("out_msgs"), entry.get("in_msgs")))
 
 
-def servers_named(observer: Observer) -> int:
+def min_server_count(observer: Observer) -> int:
     """Return a lower bound on the number of servers: those that replied, or two if INFO shows a cluster."""
     return max(
         len(observer.servers), 2 if observer.info.get("cluster") and observer.info.get("connect_urls") else 1
     )
 
 
-async def closed(observer: Observer, pager: Pager, poll: Round, last: Round) -> None:
+async def collect_closed(observer: Observer, pager: Pager, poll: PollResult, last: PollResult) -> None:
     """Request recently closed connections, and store them in `poll.closed` with those of earlier polls.
 
     They accumulate for RETENTION seconds, because one flapping client soon fills the newest hundred.
@@ -154,16 +160,18 @@ async def closed(observer: Observer, pager: Pager, poll: Round, last: Round) -> 
         poll.unchecked.append("closed connections, which the account $G cannot list")
         return
     body = {"state": 1, "sort": "stop", "limit": 100 if last.seen else 1000}
-    replies = await connz(observer, pager, poll, body)
+    replies = await request_connz(observer, pager, poll, body)
     poll.closed_listed = bool(replies)
-    latest = (entry for entry in entries(observer, replies) if entry.is_leafnode or _theirs(entry))
+    latest = (
+        entry for entry in iter_connections(observer, replies) if entry.is_leafnode or _is_user_client(entry)
+    )
     merged = last.closed | {(e.server, e.get("cid"), e.get("start")): e for e in latest}
-    poll.closed = {key: e for key, e in merged.items() if poll.at - unix_time(e.get("stop")) < REMEMBERED}
+    poll.closed = {key: e for key, e in merged.items() if poll.at - unix_time(e.get("stop")) < RETENTION}
 
 
-async def services(account: Observer, poll: Round, last: Round) -> None:
+async def collect_services(account: Observer, poll: PollResult, last: PollResult) -> None:
     """Request $SRV.STATS (ADR-32), and store each valid instance's totals in `poll.services`."""
-    poll.services_asked = account.may("$SRV.STATS")
+    poll.services_polled = account.may("$SRV.STATS")
     for reply in await account.gather("$SRV.STATS", timeout=0.5):
         try:
             stats = msgspec.convert(reply, _Stats)
@@ -174,4 +182,4 @@ async def services(account: Observer, poll: Round, last: Round) -> None:
         reply["num_errors"] = sum(endpoint.num_errors for endpoint in endpoints)
         reply["last_error"] = next((endpoint.last_error for endpoint in endpoints if endpoint.last_error), "")
         entry = poll.services[stats.id] = Entry("", poll.at, reply)
-        entry.follows(last.services.get(stats.id))
+        entry.link_previous(last.services.get(stats.id))

@@ -10,15 +10,15 @@ import dataclasses
 
 import nats.errors
 
-from natslab.sources.diagnosis.reports import Round
+from natslab.sources.diagnosis.reports import PollResult
 from natslab.sources.survey import jetstream
-from natslab.sources.survey.observer import PATIENCE, Observer
+from natslab.sources.survey.observer import TIMEOUT, Observer
 
 #: In a chain of leafnodes, replies pass through servers whose `max_payload` an account cannot read.
 _MAX_REPLY = 32 * 1024
 
 
-def reachable(reports: Round, account: str) -> set[str]:
+def reachable_domains(reports: PollResult, account: str) -> set[str]:
     """Return the domains whose API `account` may reach: those of the servers, and behind its leafnodes."""
     domains = {server.get("domain", "") for server in reports.servers.values()}
     for leafnode in reports.leafnodes.values():
@@ -27,10 +27,10 @@ def reachable(reports: Round, account: str) -> set[str]:
     return domains - {""}
 
 
-async def with_all_consumers(observer: Observer, poll: Round, domains: set[str]) -> Round:
+async def with_all_consumers(observer: Observer, poll: PollResult, domains: set[str]) -> PollResult:
     """Return a copy of `poll` with the account's consumers in `domains` added, requesting those it lacks."""
     covered = {domain for _, domain, _ in poll.accounts} | {poll.domain}
-    reports = await asyncio.gather(*(_read(observer, domain) for domain in domains - covered))
+    reports = await asyncio.gather(*(_poll_domain(observer, domain) for domain in domains - covered))
     return dataclasses.replace(
         poll,
         consumers={key: entry for report in (*reports, poll) for key, entry in report.consumers.items()},
@@ -38,19 +38,19 @@ async def with_all_consumers(observer: Observer, poll: Round, domains: set[str])
     )
 
 
-async def _read(observer: Observer, domain: str) -> Round:
+async def _poll_domain(observer: Observer, domain: str) -> PollResult:
     """Return one domain's streams and consumers from its JetStream API; empty if it is unreachable.
 
     The result has `consumers_hidden` set without permission, and is incomplete after an error.
     """
-    report, prefix = Round(domain=domain), f"$JS.{domain}.API"
+    report, prefix = PollResult(domain=domain), f"$JS.{domain}.API"
     if not all(observer.may(f"{prefix}.STREAM.{request}") for request in ("NAMES", "LIST")):
-        return Round(consumers_hidden=True)
+        return PollResult(consumers_hidden=True)
     try:  # request an empty page: only "no responders" distinguishes unreachable from slow
-        await observer.client.request(f"{prefix}.STREAM.NAMES", b'{"offset": 1000000000}', PATIENCE)
+        await observer.client.request(f"{prefix}.STREAM.NAMES", b'{"offset": 1000000000}', TIMEOUT)
     except nats.errors.NoRespondersError:
         return report
     except nats.errors.Error:
-        return Round(complete=False)
-    await jetstream.from_api(observer, prefix, report, Round(), whole=True, max_reply=_MAX_REPLY)
+        return PollResult(complete=False)
+    await jetstream.collect_from_api(observer, prefix, report, PollResult(), full=True, max_reply=_MAX_REPLY)
     return report

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from natslab._util.subjects import matches, overlaps
-from natslab.sources.diagnosis.reports import Key, Round
+from natslab.sources.diagnosis.reports import Key, PollResult
 
 
-def push_consumers(poll: Round, account: str | None, subjects: Sequence[str]) -> list[Key]:
+def push_consumers(poll: PollResult, account: str | None, subjects: Sequence[str]) -> list[Key]:
     """Return the push consumers that could deliver to a subscription of `account` on one of `subjects`.
 
     `account` is None where it is not known. Another account's consumer can be reached through an import,
@@ -30,7 +30,7 @@ def push_consumers(poll: Round, account: str | None, subjects: Sequence[str]) ->
     ]
 
 
-def with_push_consumers(poll: Round, account: str | None, subjects: Sequence[str]) -> str:
+def push_consumer_risk(poll: PollResult, account: str | None, subjects: Sequence[str]) -> str:
     """Return why a subscription to `subjects` may take a push consumer's messages; "" if it cannot."""
     if keys := push_consumers(poll, account, subjects):
         target = poll.consumers[keys[0]].get("config.deliver_subject")
@@ -41,7 +41,7 @@ def with_push_consumers(poll: Round, account: str | None, subjects: Sequence[str
     return ""
 
 
-def with_retention(poll: Round, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
+def retention_risk(poll: PollResult, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
     """Return why a temporary consumer may change a stream, named or found by `subjects`; "" if it cannot."""
     matched = False
     for key, entry in poll.streams.items():

@@ -13,20 +13,20 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.clients.jsapi import is_behind_leafnode, list_singly
-from natslab.sources.diagnosis.reports import Entry, Json, Key, Round
+from natslab.sources.diagnosis.reports import Entry, Json, Key, PollResult
 from natslab.sources.survey import accounts
-from natslab.sources.survey.connections import answered
+from natslab.sources.survey.connections import record_server
 from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.paging import Pager
 
 JSZ = "$SYS.REQ.SERVER.PING.JSZ"
-PATIENCE = 6.0  # seconds; a list takes 4 while one of its streams is on a dead server
-TURN = 3  # streams whose consumers are listed in a background poll
-AT_ONCE = 8  # requests to the API
+TIMEOUT = 6.0  # seconds; a list takes 4 while one of its streams is on a dead server
+STREAMS_PER_POLL = 3  # streams whose consumers are listed in a background poll
+MAX_CONCURRENT = 8  # requests to the API
 COUNTED_STREAMS, COUNTED_SUBJECTS = 20, 2000  # subject counts: streams per poll, subjects per stream
 
 
-async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> None:
+async def collect_from_jsz(pager: Pager, poll: PollResult, last: PollResult, *, config: bool) -> None:
     """Request JSZ, and fill `poll` with all accounts' streams, consumers, meta groups and usage.
 
     Without `config`, which triples the cost, the previous configurations are reused.
@@ -35,7 +35,7 @@ async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> N
     replies = await pager.request("JSZ", body)
     followed: set[Key] = set()
     for reply in replies:
-        server, data = answered(poll, reply), reply.get("data") or {}
+        server, data = record_server(poll, reply), reply.get("data") or {}
         at, domain = unix_time(data.get("now")), str(poll.servers.get(server, {}).get("domain", ""))
         if data and not data.get("disabled"):
             poll.seen |= {"streams", "consumers"}
@@ -49,8 +49,8 @@ async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> N
             for stream in account.get("stream_detail") or []:
                 key = Key(account["id"], domain, stream["name"])
                 for info in stream.pop("consumer_detail", None) or []:
-                    if _leads(server, info):
-                        _keep(
+                    if _is_leader(server, info):
+                        _store_entry(
                             poll.consumers,
                             last.consumers,
                             key._replace(consumer=info["name"]),
@@ -60,8 +60,8 @@ async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> N
                         )
                     elif not info["cluster"].get("leader"):
                         poll.leaderless[key._replace(consumer=info["name"])] = Entry(server, at, info)
-                if _leads(server, stream):
-                    _keep(poll.streams, last.streams, key, server, at, stream)
+                if _is_leader(server, stream):
+                    _store_entry(poll.streams, last.streams, key, server, at, stream)
                 else:
                     followed.add(key)
                     poll.followers.setdefault(key, []).append(
@@ -72,7 +72,7 @@ async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> N
     poll.missing = {key: leaders.get(key, "") for key in (followed | lost) - poll.streams.keys()}
     if len(replies) < max(1, len(poll.varz)):
         poll.missing.clear()
-        _unanswered(poll, "Not every server told of its streams in time.")
+        _mark_incomplete(poll, "Not every server told of its streams in time.")
     elif any(pager.is_partial(server, "consumers") for server in poll.servers):
         poll.missing.clear()
         poll.complete = False  # the pager names what it left out
@@ -80,40 +80,46 @@ async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> N
         poll.gaps.append("No streams: JetStream is not enabled.")
 
 
-def _leads(server: str, info: Json) -> bool:
+def _is_leader(server: str, info: Json) -> bool:
     """Return whether `server` leads the reported asset, or the asset has neither leader nor replicas."""
     cluster = info.get("cluster") or {}
     return cluster.get("leader") == server or not (cluster.get("leader") or cluster.get("replicas"))
 
 
-def _keep(
+def _store_entry(
     table: dict[Key, Entry], last: dict[Key, Entry], key: Key, server: str, at: float, info: Json
 ) -> None:
     """Store a report in `table` under `key`, linked to its entry in `last` as history."""
     table[key] = Entry(server, at, info)
-    table[key].follows(last.get(key))
+    table[key].link_previous(last.get(key))
 
 
-def _unanswered(poll: Round, gap: str) -> None:
+def _mark_incomplete(poll: PollResult, gap: str) -> None:
     """Mark the poll as incomplete, and add `gap` as the reason."""
     poll.complete = False
     poll.gaps.append(gap)
 
 
-async def missing(account: Observer, prefix: str, poll: Round) -> None:
+async def collect_missing_streams(account: Observer, prefix: str, poll: PollResult) -> None:
     """Add streams that STREAM.NAMES lists but no server reported to `poll.missing`.
 
     For a stream whose server died before the first poll, only the name is left.
     """
-    async for page in _pages(account, prefix, "STREAM.NAMES", timeout=0.5):
+    async for page in _iter_pages(account, prefix, "STREAM.NAMES", timeout=0.5):
         for name in page.get("streams") or []:
             key = Key(account.account, poll.domain, name)
             if key not in poll.streams:
                 poll.missing.setdefault(key, "")
 
 
-async def from_api(
-    account: Observer, prefix: str, poll: Round, last: Round, *, whole: bool, max_reply: int | None = None
+async def collect_from_api(
+    account: Observer,
+    prefix: str,
+    poll: PollResult,
+    last: PollResult,
+    *,
+    full: bool,
+    max_reply: int | None = None,
 ) -> None:
     """Fill `poll` with one account's streams and consumers from its JetStream API.
 
@@ -125,27 +131,29 @@ async def from_api(
         poll.gaps.append(f"No streams: this login may not ask {subject}.")
         poll.complete &= not account.info.get("jetstream")
         return
-    async for page in _pages(account, prefix, "STREAM.LIST", max_reply=max_reply):
+    async for page in _iter_pages(account, prefix, "STREAM.LIST", max_reply=max_reply):
         why = (page.get("error") or {}).get("description", "")
         if "not enabled" in why or not (page or account.info.get("jetstream") or last.streams or poll.domain):
             poll.gaps.append("No streams: JetStream is not enabled for this account.")
             return
         if why or not page:
-            _unanswered(poll, f"No streams: {why or f'nobody answers {subject}'}.")
+            _mark_incomplete(poll, f"No streams: {why or f'nobody answers {subject}'}.")
             return
         poll.seen |= {"streams", "consumers"}
         for info in page.get("streams") or []:
             key = Key(account.account, poll.domain, info["config"]["name"])
-            _keep(poll.streams, last.streams, key, _leader(account, info), unix_time(info.get("ts")), info)
+            _store_entry(
+                poll.streams, last.streams, key, _leader_name(account, info), unix_time(info.get("ts")), info
+            )
             if (info.get("cluster") or {}).get("replicas") and not info["cluster"].get("leader"):
                 del poll.streams[key]
                 poll.missing[key] = ""
         poll.missing |= {Key(account.account, poll.domain, name): "" for name in page.get("missing") or []}
-    await _consumers(account, prefix, poll, last, whole, max_reply)
+    await _collect_consumers(account, prefix, poll, last, full, max_reply)
 
 
-async def _consumers(
-    account: Observer, prefix: str, poll: Round, last: Round, full: bool, max_reply: int | None
+async def _collect_consumers(
+    account: Observer, prefix: str, poll: PollResult, last: PollResult, full: bool, max_reply: int | None
 ) -> None:
     """Fill `poll.consumers` by CONSUMER.LIST; unless `full`, refresh only the stalest streams' consumers."""
     with_consumers = [key for key, entry in poll.streams.items() if entry.get("state.consumer_count")]
@@ -153,27 +161,29 @@ async def _consumers(
     if len(allowed) < len(with_consumers):
         poll.consumers_hidden = True
         poll.gaps.append(f"Not all consumers: this login may not ask {prefix}.CONSUMER.LIST.*")
-    if len(allowed) > TURN:
+    if len(allowed) > STREAMS_PER_POLL:
         poll.gaps.append("Consumers are read in turns; with a login of the system account, all at once.")
     listed = {key.stream: entry.at for key, entry in last.consumers.items()}
     allowed.sort(key=lambda key: listed.get(key.stream, 0.0))
-    later = set() if full else {key.stream for key in allowed[TURN:]}
+    later = set() if full else {key.stream for key in allowed[STREAMS_PER_POLL:]}
     poll.consumers |= {key: entry for key, entry in last.consumers.items() if key.stream in later}
-    slots = asyncio.Semaphore(AT_ONCE)
+    slots = asyncio.Semaphore(MAX_CONCURRENT)
 
     async def list_consumers(stream: Key) -> None:
         """Request one stream's consumers, and store them in `poll.consumers`."""
         async with slots:
-            async for page in _pages(account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply):
+            async for page in _iter_pages(
+                account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply
+            ):
                 if not page or page.get("missing"):
-                    _unanswered(poll, "Not every consumer answered in time.")
+                    _mark_incomplete(poll, "Not every consumer answered in time.")
                 for info in page.get("consumers") or []:
                     key = stream._replace(consumer=info["name"])
-                    _keep(
+                    _store_entry(
                         poll.consumers,
                         last.consumers,
                         key,
-                        _leader(account, info),
+                        _leader_name(account, info),
                         unix_time(info.get("ts")),
                         info,
                     )
@@ -181,12 +191,12 @@ async def _consumers(
     await asyncio.gather(*(list_consumers(key) for key in allowed if key.stream not in later))
 
 
-def _leader(account: Observer, info: Json) -> str:
+def _leader_name(account: Observer, info: Json) -> str:
     """Return an asset's leader, or the name of the connected server if it reports none."""
     return str((info.get("cluster") or {}).get("leader") or account.info.get("server_name", ""))
 
 
-async def count_subjects(account: Observer, prefix: str, poll: Round, last: Round) -> None:
+async def count_subjects(account: Observer, prefix: str, poll: PollResult, last: PollResult) -> None:
     """Fill `poll.subject_counts` for the streams with filtered consumers, the busiest streams first.
 
     Only these counts show how many messages a filter matches.
@@ -208,26 +218,26 @@ async def count_subjects(account: Observer, prefix: str, poll: Round, last: Roun
 
     async def count(key: Key) -> None:
         """Request one stream's per-subject counts, and store them in `poll.subject_counts`."""
-        info = await account.ask(f"{prefix}.STREAM.INFO.{key.stream}", {"subjects_filter": ">"}) or {}
+        info = await account.request(f"{prefix}.STREAM.INFO.{key.stream}", {"subjects_filter": ">"}) or {}
         if "state" in info:
-            _keep(poll.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
+            _store_entry(poll.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
 
     await asyncio.gather(*map(count, streams[:COUNTED_STREAMS]))
 
 
-async def _pages(
-    account: Observer, prefix: str, subject: str, timeout: float = PATIENCE, max_reply: int | None = None
+async def _iter_pages(
+    account: Observer, prefix: str, subject: str, timeout: float = TIMEOUT, max_reply: int | None = None
 ) -> AsyncIterator[Json]:
     """Yield the pages of a JetStream API list request; an empty dict if there is no reply."""
 
     async def names(subject: str) -> list[str]:
         """Return all stream or consumer names from a paged NAMES request."""
-        pages = _pages(account, prefix, subject, timeout)
+        pages = _iter_pages(account, prefix, subject, timeout)
         return [name async for page in pages for name in page.get("streams") or page.get("consumers") or []]
 
     async def info(subject: str) -> Json | None:
         """Return the reply to an INFO request, or None if it failed."""
-        reply = await account.ask(f"{prefix}.{subject}") or {}
+        reply = await account.request(f"{prefix}.{subject}") or {}
         return reply if "config" in reply else None
 
     if combined := await list_singly(account.client, prefix, subject, names, info, max_reply):
@@ -235,7 +245,7 @@ async def _pages(
         return
     offset = 0
     while True:
-        page = await account.ask(f"{prefix}.{subject}", {"offset": offset}, timeout) or {}
+        page = await account.request(f"{prefix}.{subject}", {"offset": offset}, timeout) or {}
         yield page
         offset += page.get("limit") or 0
         if not page.get("limit") or offset >= page.get("total", 0):

@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import Json, Round, ServerLink
+from natslab.sources.diagnosis.reports import Json, PollResult, ServerLink
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
 
 _KINDS = {"ROUTEZ": "route", "GATEWAYZ": "gateway", "LEAFZ": "leafnode"}
 
 
-async def collect(system: Observer, pager: Pager, poll: Round) -> None:
+async def collect(system: Observer, pager: Pager, poll: PollResult) -> None:
     """Request the needed link reports and fill `poll.links`; a fully routed single cluster needs none."""
     reports = poll.varz.values()
     needed = {
@@ -29,19 +29,19 @@ async def collect(system: Observer, pager: Pager, poll: Round) -> None:
         for reply in await pager.request(report):
             if "data" in reply:
                 poll.link_reports.add((server_of(reply), _KINDS[report]))
-                poll.links += _links(poll, server_of(reply), reply["data"])
+                poll.links += _extract_links(poll, server_of(reply), reply["data"])
 
     await asyncio.gather(*(read(report) for report, wanted in needed.items() if wanted))
 
 
-def _lacks_a_route(poll: Round, name: str) -> bool:
+def _lacks_a_route(poll: PollResult, name: str) -> bool:
     """Return whether a server has fewer route peers than its cluster has other responding members."""
     cluster = poll.servers[name].get("cluster")
     members = sum(poll.servers[peer].get("cluster") == cluster for peer in poll.varz)
     return bool(cluster and poll.varz[name].get("remotes", 0) < members - 1)
 
 
-def _links(poll: Round, server: str, data: Json) -> Iterator[ServerLink]:
+def _extract_links(poll: PollResult, server: str, data: Json) -> Iterator[ServerLink]:
     """Yield a ServerLink for each route peer, outbound gateway and leafnode in a server's report."""
     for peer in {route.get("remote_name", "") for route in data.get("routes") or []}:  # a pool for each peer
         yield ServerLink(server, "route", peer)

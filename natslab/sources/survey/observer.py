@@ -27,7 +27,7 @@ from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
-PATIENCE = 2.0  # seconds for a small reply
+TIMEOUT = 2.0  # seconds for a small reply
 GAP = 0.15  # seconds of silence after which no further unexpected replies are awaited
 
 Json = dict[str, Any]
@@ -50,8 +50,8 @@ class Observer:
             self._labels.label(self.info.get("server_name", ""), cluster)
         self._inbox = client.new_inbox()
         self._numbers = itertools.count(1)
-        self._open: dict[str, asyncio.Queue[Json | None]] = {}
-        self._spent: deque[tuple[float, int, int]] = deque(maxlen=10_000)  # when, requests, bytes
+        self._pending: dict[str, asyncio.Queue[Json | None]] = {}
+        self._usage: deque[tuple[float, int, int]] = deque(maxlen=10_000)  # when, requests, bytes
         self._error: Exception | None = None
 
     async def start(self, system: bool | None = None) -> None:
@@ -61,8 +61,8 @@ class Observer:
         or USER.INFO is not permitted.
         """
         self._error = self.client.last_error
-        await self.client.subscribe(f"{self._inbox}.*", cb=self._came)
-        if await self._refused():
+        await self.client.subscribe(f"{self._inbox}.*", cb=self._on_reply)
+        if await self._flush_and_check():
             prefix = self._inbox.rpartition(".")[0]
             raise ClientError(
                 f"This login may not subscribe to {prefix}.>, where answers would come.",
@@ -70,7 +70,7 @@ class Observer:
             )
         identifying = asyncio.ensure_future(self._identify())
         try:
-            if await self._refused():
+            if await self._flush_and_check():
                 raise ClientError(
                     f"This login may not ask {USER_INFO}, so natslab asks nothing else.",
                     "Ask your admin for a read-only user; the lines for it: %natslab attach --help",
@@ -79,9 +79,9 @@ class Observer:
         finally:
             identifying.cancel()
         # No report names the system account, but only there does this request get a reply.
-        self.system = bool(await self.ask("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
+        self.system = bool(await self.request("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
 
-    async def hear_lame_ducks(self) -> None:
+    async def watch_lame_ducks(self) -> None:
         """Subscribe to lame duck events and record them in `lame_ducks`, if this observer may.
 
         After that event a server serves clients for minutes, but looks dead to monitoring.
@@ -95,18 +95,18 @@ class Observer:
 
     async def _identify(self) -> None:
         """Request USER.INFO, and store the user's account and permissions if it is answered."""
-        reply = await request_user_info(lambda: self.ask(USER_INFO), self.info.get("server_id", ""))
+        reply = await request_user_info(lambda: self.request(USER_INFO), self.info.get("server_id", ""))
         if user := reply.get("data"):
             self.account = str(user.get("account", self.account))
             self._permissions = Permissions.read(user.get("permissions"))
 
-    async def _refused(self) -> bool:
+    async def _flush_and_check(self) -> bool:
         """Flush the connection, and return whether a new permissions violation has been received."""
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered
             await self.client.flush()
-        return self._violated()
+        return self._take_violation()
 
-    def _violated(self) -> bool:
+    def _take_violation(self) -> bool:
         """Return whether the client's last error is a permissions violation not seen by earlier calls."""
         before, self._error = self._error, self.client.last_error
         return self._error is not before and "permissions violation" in str(self._error).lower()
@@ -116,16 +116,16 @@ class Observer:
 
         If that request is refused too, stop publishing altogether.
         """
-        if self._violated():
+        if self._take_violation():
             await self._identify()
-            if self._violated():
+            if self._take_violation():
                 self._permissions = Permissions(publish=Rules(deny=(">",)))
 
     def may(self, subject: str, verb: Operation = "publish") -> bool:
         """Return whether the known permissions allow `verb` ("publish" or "subscribe") on `subject`."""
         return self._permissions.allows(Right(verb, subject))
 
-    async def permit(self, subject: str) -> None:
+    async def require_publish(self, subject: str) -> None:
         """Raise ClientError if the user may not publish to `subject`, after rechecking its permissions.
 
         Without this check, a refused request would look like a timeout.
@@ -144,9 +144,9 @@ class Observer:
         """The INFO of the server that the client is connected to."""
         return self.client._server_info
 
-    def spent(self) -> tuple[int, int]:
+    def recent_cost(self) -> tuple[int, int]:
         """Return (requests sent, reply bytes received) in the last minute."""
-        recent = [entry for entry in tuple(self._spent) if time.monotonic() - entry[0] < 60]
+        recent = [entry for entry in tuple(self._usage) if time.monotonic() - entry[0] < 60]
         return sum(entry[1] for entry in recent), sum(entry[2] for entry in recent)
 
     async def roll_call(self, report: str) -> list[Json]:
@@ -156,7 +156,7 @@ class Observer:
         return [reply["server"] for reply in replies if server_of(reply)]
 
     async def pager(
-        self, report: str, varz: Mapping[str, Json] | None = None, timeout: float = PATIENCE
+        self, report: str, varz: Mapping[str, Json] | None = None, timeout: float = TIMEOUT
     ) -> Pager:
         """Return a pager, through which every monitoring report but VARZ and STATSZ has to be requested.
 
@@ -178,8 +178,8 @@ class Observer:
 
         return Pager(send, self.info, servers, varz, scope, self.may)
 
-    async def ask(
-        self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = PATIENCE
+    async def request(
+        self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = TIMEOUT
     ) -> Json | None:
         """Send a request, and return the first reply's JSON; None if there is none or it is not permitted."""
         return next(iter(await self.gather(subject, body, gap=0, timeout=timeout)), None)
@@ -191,7 +191,7 @@ class Observer:
         *,
         expect: Collection[str] = (),
         gap: float = GAP,
-        timeout: float = PATIENCE,
+        timeout: float = TIMEOUT,
     ) -> list[Json]:
         """Send a request, and return the JSON of all replies (scatter-gather).
 
@@ -202,11 +202,11 @@ class Observer:
         if not (self.may(subject) and self.client.is_connected):
             return []
         reply = f"{self._inbox}.{next(self._numbers)}"
-        queue = self._open[reply] = asyncio.Queue()
+        queue = self._pending[reply] = asyncio.Queue()
         replies: list[Json] = []
         awaited, end = set(expect), time.monotonic() + timeout
         zipped = {"Accept-Encoding": "gzip"} if subject.startswith("$SYS.") else None
-        self._spent.append((time.monotonic(), 1, 0))
+        self._usage.append((time.monotonic(), 1, 0))
         try:
             await self.client.publish(subject, json.dumps(body).encode() if body else b"", reply, zipped)
             while True:
@@ -221,17 +221,17 @@ class Observer:
         except (TimeoutError, nats.errors.Error):
             return replies
         finally:
-            del self._open[reply]
+            del self._pending[reply]
 
-    async def _came(self, msg: Msg) -> None:
+    async def _on_reply(self, msg: Msg) -> None:
         """Count and decode a reply, record its server, and queue it for `gather` (None for a 503)."""
-        self._spent.append((time.monotonic(), 0, len(msg.data)))
+        self._usage.append((time.monotonic(), 0, len(msg.data)))
         reply = decode_reply(msg.data)
         if reply is not None and server_of(reply):
             self._labels.apply(reply)
             self.servers[server_of(reply)] = reply["server"]
-        if msg.subject in self._open and (reply is not None or (msg.headers or {}).get("Status") == "503"):
-            self._open[msg.subject].put_nowait(reply)
+        if msg.subject in self._pending and (reply is not None or (msg.headers or {}).get("Status") == "503"):
+            self._pending[msg.subject].put_nowait(reply)
 
 
 def server_of(reply: Json) -> str:

@@ -138,7 +138,7 @@ class Pager:
         filters = {key: options.pop(key) for key in (*_FILTERS, "tags", "domain") if key in options}
         targets = [server for server in self._servers if _matches(server, filters)]
         if options.pop("leader_only", False):
-            leaders = await self._send(self._ping(report), {"leader_only": True}, ())
+            leaders = await self._send(self._ping_subject(report), {"leader_only": True}, ())
             targets = [server for server in targets if server["id"] in {r["server"]["id"] for r in leaders}]
         clusters: dict[str, list[Json]] = {}
         singles = []
@@ -154,17 +154,17 @@ class Pager:
             """Return one server's reply, which may be an error, in a list; [] if it does not reply."""
             async with slots:
                 try:
-                    return [await self._from_server(server, report, options)]
+                    return [await self._request_server(server, report, options)]
                 except _NoReply as error:
                     return [error.reply] if error.reply else []
 
         replies = await asyncio.gather(
-            *(self._from_cluster(name, members, report, options) for name, members in clusters.items()),
+            *(self._request_cluster(name, members, report, options) for name, members in clusters.items()),
             *map(from_server, singles),
         )
         return [reply for group in replies for reply in group]
 
-    def _ping(self, report: str) -> str:
+    def _ping_subject(self, report: str) -> str:
         """Return the subject on which all servers receive requests for `report`."""
         return f"$SYS.REQ.{self._scope}.PING.{report}"
 
@@ -177,32 +177,34 @@ class Pager:
             if server["id"] in self._behind_leafnode and server["id"] != but
         )
 
-    async def _from_cluster(self, name: str, members: list[Json], report: str, options: Json) -> list[Json]:
+    async def _request_cluster(
+        self, name: str, members: list[Json], report: str, options: Json
+    ) -> list[Json]:
         """Request an unpaged report from all servers of one cluster, and return their replies."""
         body = options | {"cluster": name, "exact_match": True}
-        replies = await self._send(self._ping(report), body, [server["name"] for server in members])
+        replies = await self._send(self._ping_subject(report), body, [server["name"] for server in members])
         replies = [reply for reply in replies if reply["server"].get("cluster") == name]
         if report == "JSZ":
             await asyncio.gather(*(self._add_accounts(reply, options) for reply in replies))
         return replies
 
-    async def _from_server(self, server: Json, report: str, options: Json) -> Json:
+    async def _request_server(self, server: Json, report: str, options: Json) -> Json:
         """Return one server's report, paged if the server is behind a leafnode link. Raises _NoReply."""
         if server["id"] not in self._behind_leafnode:
-            reply = await self._ask(server, report, options)
+            reply = await self._request_once(server, report, options)
             return await self._add_accounts(reply, options) if report == "JSZ" else reply
         if report == "CONNZ":
-            return await self._connections(server, options)
+            return await self._request_connz(server, options)
         if report == "JSZ":
-            return await self._jetstream(server, options)
+            return await self._request_jsz(server, options)
         if report == "SUBSZ":
-            return await self._subscriptions(server, options)
-        return await self._unpaged(server, report, options)
+            return await self._request_subsz(server, options)
+        return await self._request_unpaged(server, report, options)
 
-    async def _ask(self, server: Json, report: str, options: Json) -> Json:
+    async def _request_once(self, server: Json, report: str, options: Json) -> Json:
         """Send one request to one server, and return its reply. Raises _NoReply unless it contains data."""
         direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
-        filters = {key: value for key in (*_FILTERS, "domain") if (value := _field(server, key))}
+        filters = {key: value for key in (*_FILTERS, "domain") if (value := _filter_value(server, key))}
         selective = self._selects_no_leaf(filters, but=server["id"])
         # Every server receives a filtered request, which adds up over the pages of many leafnodes.
         prefer_direct = server["id"] in self._behind_leafnode or not selective
@@ -210,7 +212,7 @@ class Pager:
             replies = await self._send(direct, options, [server["name"]])
         elif selective:
             body = options | filters | {"exact_match": True}
-            replies = await self._send(self._ping(report), body, [server["name"]])
+            replies = await self._send(self._ping_subject(report), body, [server["name"]])
         else:
             self._omit(server, f"its {report}, because its name also selects another server")
             raise _NoReply(None)
@@ -227,7 +229,9 @@ class Pager:
         """Return how many items of `item_size` bytes fit into one reply; at least 1."""
         return max(1, (self.max_payload - _ENVELOPE) // item_size)
 
-    async def _pages(self, server: Json, report: str, options: Json, field: str, page_size: int) -> Json:
+    async def _request_pages(
+        self, server: Json, report: str, options: Json, field: str, page_size: int
+    ) -> Json:
         """Request `field` of a report in pages, and return the last reply with all items merged into it.
 
         It starts at the offset and stops at the limit in `options`.
@@ -236,7 +240,9 @@ class Pager:
         items: list[Json] = []
         while True:
             limit = min(page_size, wanted - len(items))
-            reply = await self._ask(server, report, options | {"offset": start + len(items), "limit": limit})
+            reply = await self._request_once(
+                server, report, options | {"offset": start + len(items), "limit": limit}
+            )
             page = reply["data"].get(field) or []
             items += page
             if len(page) < limit or len(items) >= wanted:
@@ -245,19 +251,19 @@ class Pager:
                     reply["data"] |= {"offset": start, "limit": wanted}
                 return reply
 
-    async def _connections(self, server: Json, options: Json) -> Json:
+    async def _request_connz(self, server: Json, options: Json) -> Json:
         """Return a server's CONNZ, requested in pages; subscriptions that cannot fit are omitted.
 
         Connections are listed first, because their subscription counts determine how to page the rest.
         """
         plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
-        reply = await self._pages(server, "CONNZ", plain, "connections", self._capacity(CONNECTION))
+        reply = await self._request_pages(server, "CONNZ", plain, "connections", self._capacity(CONNECTION))
         # A connection that closes between two pages moves the others.
         connections = {connection["cid"]: connection for connection in reply["data"]["connections"]}
         if any(map(options.get, _SUBSCRIPTIONS)):
             selections, oversized = self._selections(list(connections.values()), options)
             for selection in selections[:_MAX_DETAIL_REQUESTS]:
-                page = await self._ask(server, "CONNZ", options | selection)
+                page = await self._request_once(server, "CONNZ", options | selection)
                 connections |= {row["cid"]: row for row in page["data"]["connections"] or []}
             if oversized or len(selections) > _MAX_DETAIL_REQUESTS:
                 self._omit(server, "the subscriptions of some connections")
@@ -287,12 +293,12 @@ class Pager:
             used += sizes[index]
         return selections, len(oversized)
 
-    async def _subscriptions(self, server: Json, options: Json) -> Json:
+    async def _request_subsz(self, server: Json, options: Json) -> Json:
         """Return a server's SUBSZ, with any subscription list requested in pages and deduplicated."""
         if not options.get("subscriptions"):
-            return await self._ask(server, "SUBSZ", options)
+            return await self._request_once(server, "SUBSZ", options)
         page_size = self._capacity(SUBSCRIPTION)
-        reply = await self._pages(server, "SUBSZ", options, "subscriptions_list", page_size)
+        reply = await self._request_pages(server, "SUBSZ", options, "subscriptions_list", page_size)
         # The server lists subscriptions in no fixed order, so pages repeat some and miss others.
         rows = reply["data"]["subscriptions_list"]
         distinct = {(row.get("account"), row.get("cid"), row.get("sid"), row["subject"]): row for row in rows}
@@ -308,7 +314,9 @@ class Pager:
         if len(accounts) == _SERVER_PAGE < data.get("total", 0) and "limit" not in options:
             rest = options | {"offset": _SERVER_PAGE, "limit": data["total"]}
             try:
-                page = await self._pages(reply["server"], "JSZ", rest, "account_details", _SERVER_PAGE)
+                page = await self._request_pages(
+                    reply["server"], "JSZ", rest, "account_details", _SERVER_PAGE
+                )
                 accounts += page["data"]["account_details"]
             except _NoReply:
                 self._omit(
@@ -316,12 +324,14 @@ class Pager:
                 )
         return reply
 
-    async def _jetstream(self, server: Json, options: Json) -> Json:
+    async def _request_jsz(self, server: Json, options: Json) -> Json:
         """Return a server's JSZ with as much detail as fits in `max_payload`, and record what is omitted.
 
         JSZ pages accounts, but not the streams of one account.
         """
-        summary = await self._ask(server, "JSZ", {k: v for k, v in options.items() if k not in _JSZ_DETAILS})
+        summary = await self._request_once(
+            server, "JSZ", {k: v for k, v in options.items() if k not in _JSZ_DETAILS}
+        )
         totals = summary["data"]
         if totals.get("disabled") or not any(map(options.get, _JSZ_DETAILS)):
             return summary
@@ -335,8 +345,8 @@ class Pager:
             """Return the JSZ reply with account details, with `changes` applied to the request's options."""
             body = {"limit": totals.get("total") or 1 << 20} | options | changes
             if options.get("account"):
-                return await self._ask(server, "JSZ", body)
-            return await self._pages(server, "JSZ", body, "account_details", page_size)
+                return await self._request_once(server, "JSZ", body)
+            return await self._request_pages(server, "JSZ", body, "account_details", page_size)
 
         if (streams + consumers) * asset <= budget:
             return await accounts({})
@@ -352,11 +362,11 @@ class Pager:
             if (len(counts) + sum(counts)) * asset > budget:
                 self._omit(server, "the consumers of some accounts")
             elif any(counts):
-                page = await self._ask(server, "JSZ", options | {"account": account["id"]})
+                page = await self._request_once(server, "JSZ", options | {"account": account["id"]})
                 details[index] = (page["data"].get("account_details") or [account])[0]
         return reply
 
-    async def _unpaged(self, server: Json, report: str, options: Json) -> Json:
+    async def _request_unpaged(self, server: Json, report: str, options: Json) -> Json:
         """Return a report that cannot be paged: whole if it fits, else without its subscriptions.
 
         If even that may not fit, record the omission and raise _NoReply.
@@ -365,15 +375,15 @@ class Pager:
             varz = self._varz.get(server["id"], {})
             if varz.get("leafnodes", 0) + varz.get("routes", 0) <= self._capacity(SUBSCRIPTION):
                 plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
-                reply = await self._ask(server, report, plain)
+                reply = await self._request_once(server, report, plain)
                 if not any(map(options.get, _SUBSCRIPTIONS)):
                     return reply
                 if _count_subscriptions(reply["data"]) <= self._capacity(SUBSCRIPTION):
-                    return await self._ask(server, report, options)
+                    return await self._request_once(server, report, options)
                 self._omit(server, f"the subscriptions in {report}")
                 return reply
         elif await self._estimate(server, report, options) <= self.max_payload - _ENVELOPE:
-            return await self._ask(server, report, options)
+            return await self._request_once(server, report, options)
         self._omit(server, f"its {report}")
         raise _NoReply(None)
 
@@ -388,16 +398,16 @@ class Pager:
         ):
             return 0
         if report in ("RAFTZ", "IPQUEUESZ", "HEALTHZ"):
-            totals = (await self._ask(server, "JSZ", {}))["data"]
+            totals = (await self._request_once(server, "JSZ", {}))["data"]
             return int(totals.get("streams", 0) + totals.get("consumers", 0)) * ASSET_WITH_CONFIG
-        stats = (await self._ask(server, "STATSZ", {}))["statsz"]
+        stats = (await self._request_once(server, "STATSZ", {}))["statsz"]
         # An account's details list its imports, each of which is a subscription.
         return int(stats.get("active_accounts", 0)) * ACCOUNT + bool(options.get("account")) * min(
             int(stats.get("subscriptions", 0)) * 8, _PROFILE
         )
 
 
-def _field(server: Json, key: str) -> str:
+def _filter_value(server: Json, key: str) -> str:
     """Return the server's value for the filter `key`, or ""; its real name is preferred to a label."""
     return str(server.get(key) or (server["name"] if key == "server_name" else ""))
 
@@ -405,7 +415,7 @@ def _field(server: Json, key: str) -> str:
 def _matches(server: Json, filters: Mapping[str, Any], exact: bool = False) -> bool:
     """Return whether a server would reply to a request with these filters, as nats-server decides it."""
     for key in _FILTERS:
-        wanted, actual = filters.get(key), _field(server, key)
+        wanted, actual = filters.get(key), _filter_value(server, key)
         if wanted and (wanted != actual if exact else wanted not in actual):
             return False
     tags = {tag.lower() for tag in filters.get("tags", ())}

@@ -15,20 +15,20 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError, CommandError
-from natslab.sources.diagnosis.reports import Round, Sample, is_inbox
+from natslab.sources.diagnosis.reports import PollResult, Sample, is_inbox
 from natslab.sources.survey import connections, interference
 from natslab.sources.survey.observer import Observer
 from natslab.tape.subject import matches, overlaps
 
-COUNT, SECONDS = 600, 10.0
-MOST, LONGEST = 100_000, 60.0
-PREFIXES = 20
+DEFAULT_COUNT, DEFAULT_SECONDS = 600, 10.0
+MAX_COUNT, MAX_SECONDS = 100_000, 60.0
+MAX_PREFIXES = 20
 
 
-async def take(
+async def take_sample(
     account: Observer,
     system: Observer | None,
-    poll: Round,
+    poll: PollResult,
     patterns: Sequence[str],
     count: int,
     seconds: float,
@@ -37,20 +37,22 @@ async def take(
 
     Raises NatslabError if the limits or patterns are invalid, or sampling could disturb a push consumer.
     """
-    if not (0 < count <= MOST and 0 < seconds <= LONGEST):
-        raise CommandError(f"A sample has at most {MOST:,} messages and {LONGEST:g} s.", "Ask for less.")
-    interest = await _interest(account, system, poll)
+    if not (0 < count <= MAX_COUNT and 0 < seconds <= MAX_SECONDS):
+        raise CommandError(
+            f"A sample has at most {MAX_COUNT:,} messages and {MAX_SECONDS:g} s.", "Ask for less."
+        )
+    interest = await _fetch_interest(account, system, poll)
     interest |= {
         subject
         for key, stream in poll.streams.items()
         if key.account == account.account
         for subject in stream.config.get("subjects") or []
     }
-    chosen = _checked(account, patterns) if patterns else _prefixes(account, interest, poll)
-    if why := interference.with_push_consumers(poll, account.account, chosen):
+    chosen = _validate_patterns(account, patterns) if patterns else _choose_prefixes(account, interest, poll)
+    if why := interference.push_consumer_risk(poll, account.account, chosen):
         raise CommandError(f"A sample cannot be taken here: {why}.", "Name subjects that leave that one out.")
-    counts, requests = await _listen(account, chosen, count, seconds)
-    interest |= await _interest(account, system, poll)
+    counts, requests = await _count_messages(account, chosen, count, seconds)
+    interest |= await _fetch_interest(account, system, poll)
     wild = [pattern for pattern in interest if "*" in pattern or ">" in pattern]
     unsubscribed = [
         subject
@@ -66,7 +68,7 @@ async def take(
     )
 
 
-def _checked(account: Observer, patterns: Sequence[str]) -> list[str]:
+def _validate_patterns(account: Observer, patterns: Sequence[str]) -> list[str]:
     """Return the patterns as a list. Raises NatslabError if one is too broad, overlaps or is denied."""
     for i, pattern in enumerate(patterns):
         if pattern[:1] in "*>_$":
@@ -81,7 +83,7 @@ def _checked(account: Observer, patterns: Sequence[str]) -> list[str]:
     return list(patterns)
 
 
-def _prefixes(account: Observer, interest: set[str], poll: Round) -> list[str]:
+def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) -> list[str]:
     """Return "<token>.>" for the commonest first tokens in `interest`, avoiding inboxes and push consumers.
 
     Raises CommandError if there are none, and ClientError if none may be subscribed to.
@@ -97,29 +99,33 @@ def _prefixes(account: Observer, interest: set[str], poll: Round) -> list[str]:
             "No subscription or stream tells where to listen.", "Say it: %natslab sample 'orders.>'"
         )
     allowed = [prefix for prefix in prefixes if account.may(prefix, "subscribe")]
-    return _checked(account, sorted(allowed[:PREFIXES]) or prefixes)
+    return _validate_patterns(account, sorted(allowed[:MAX_PREFIXES]) or prefixes)
 
 
-async def _interest(account: Observer, system: Observer | None, poll: Round) -> set[str]:
+async def _fetch_interest(account: Observer, system: Observer | None, poll: PollResult) -> set[str]:
     """Request and return the subjects that the account's clients and leafnodes subscribe to.
 
     Raises ClientError unless the list is complete.
     """
     observer = system or account
-    body = {"acc": account.account, "subscriptions_detail": True, "limit": MOST}
+    body = {"acc": account.account, "subscriptions_detail": True, "limit": MAX_COUNT}
     pager = await observer.pager("CONNZ", poll.varz if system else None)
-    replies = await connections.connz(observer, pager, Round(), body)
+    replies = await connections.request_connz(observer, pager, PollResult(), body)
     if pager.omitted:
         raise ClientError(f"A sample could accuse wrongly. {pager.omitted[0]}")
-    if len(replies) < (1 if system else connections.servers_named(account)):
+    if len(replies) < (1 if system else connections.min_server_count(account)):
         raise ClientError(
             "Not every server tells this login who subscribes, so a sample could accuse wrongly.",
             "Attach with a login of the system account too: --system CONTEXT",
         )
-    return {sub["subject"] for entry in connections.entries(observer, replies) for sub in entry.subscriptions}
+    return {
+        sub["subject"]
+        for entry in connections.iter_connections(observer, replies)
+        for sub in entry.subscriptions
+    }
 
 
-async def _listen(
+async def _count_messages(
     account: Observer, patterns: list[str], count: int, seconds: float
 ) -> tuple[Counter[str], set[tuple[str, str]]]:
     """Subscribe to `patterns` until `count` messages or `seconds`, with an equal share for each.

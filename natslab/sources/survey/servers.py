@@ -6,8 +6,8 @@ import itertools
 from typing import Literal
 
 from natslab._util.text import natural_key
-from natslab.sources.diagnosis.reports import Json, Round
-from natslab.sources.diagnosis.servers import absent
+from natslab.sources.diagnosis.reports import Json, PollResult
+from natslab.sources.diagnosis.servers import find_absent_servers
 from natslab.tape.event import Link, Server, Snap
 from natslab.tape.tape import Tape
 
@@ -17,35 +17,35 @@ _State = Literal["up", "down", "removed"]
 _Kind = Literal["route", "gateway", "leafnode"]
 
 
-class Servers:
+class ServerEvents:
     """Appends Server and Link events, and the Snap "varz", when they change between polls."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._told: dict[str, tuple[_State, str]] = {}  # name -> state, version
+        self._states: dict[str, tuple[_State, str]] = {}  # name -> state, version
         self._varz: dict[str, Json] = {}
         self._links: dict[tuple[str, str], _Kind] = {}
 
-    def heard(self, poll: Round) -> None:
+    def on_poll(self, poll: PollResult) -> None:
         """Append events for the servers, links and VARZ counters that changed since the last poll.
 
         Does nothing if no server replied, since our own connection may be at fault.
         """
         if not poll.servers:
             return
-        away, links = absent(poll), _links(poll)
+        away, links = find_absent_servers(poll), _connected_pairs(poll)
         # A leafnode with its own system account does not reply, but its link names it.
         link_only = {name for pair in links for name in pair} - {*poll.servers, *away}
-        for name in sorted({*poll.servers, *away, *link_only, *self._told}, key=natural_key):
+        for name in sorted({*poll.servers, *away, *link_only, *self._states}, key=natural_key):
             if name in poll.servers:
-                self._tell(name, "up", poll.servers[name])
+                self._emit_server(name, "up", poll.servers[name])
             elif name in away:
-                self._tell(name, "down", {"cluster": away[name].cluster})
+                self._emit_server(name, "down", {"cluster": away[name].cluster})
             elif name in link_only:
-                self._tell(name, "up", {})
+                self._emit_server(name, "up", {})
             elif name not in poll.silent:
-                self._tell(name, "removed", {})
-                del self._told[name]
+                self._emit_server(name, "removed", {})
+                del self._states[name]
         varz = {
             name: {key: report.get(key, 0) for key in _VARZ} for name, report in sorted(poll.varz.items())
         }
@@ -60,11 +60,11 @@ class Servers:
             self._tape.append(Link(t=t, source="survey", how=how, a=a, b=b, type=kind, connected=True))
         self._varz, self._links = varz, links
 
-    def _tell(self, name: str, state: _State, said: Json) -> None:
+    def _emit_server(self, name: str, state: _State, report: Json) -> None:
         """Append a Server event, unless its state and version equal the last ones emitted."""
-        version = said.get("ver", "")
-        if self._told.get(name) != (state, version):
-            self._told[name] = state, version
+        version = report.get("ver", "")
+        if self._states.get(name) != (state, version):
+            self._states[name] = state, version
             self._tape.append(
                 Server(
                     t=self._tape.now(),
@@ -76,15 +76,15 @@ class Servers:
                     version=version,
                     why="" if state == "up" else "it does not answer",
                     # A leafnode outside any cluster reports its own name as its cluster.
-                    cluster="" if said.get("cluster") == name else said.get("cluster", ""),
-                    domain=said.get("domain", ""),
+                    cluster="" if report.get("cluster") == name else report.get("cluster", ""),
+                    domain=report.get("domain", ""),
                 )
             )
 
 
-def _links(poll: Round) -> dict[tuple[str, str], _Kind]:
+def _connected_pairs(poll: PollResult) -> dict[tuple[str, str], _Kind]:
     """Return {(server, server): link kind} for all connected pairs; in a leafnode link the leaf is first."""
-    links: dict[tuple[str, str], _Kind] = dict.fromkeys(_routes(poll), "route")
+    links: dict[tuple[str, str], _Kind] = dict.fromkeys(_inferred_routes(poll), "route")
     for link in poll.links:
         if link.peer in ("", link.server):
             continue
@@ -100,7 +100,7 @@ def _links(poll: Round) -> dict[tuple[str, str], _Kind]:
     return links | dict.fromkeys(_inferred_gateways(poll), "gateway")
 
 
-def _inferred_gateways(poll: Round) -> set[tuple[str, str]]:
+def _inferred_gateways(poll: PollResult) -> set[tuple[str, str]]:
     """Return one server pair for each configured gateway to a responding cluster, if GATEWAYZ is missing."""
     first = {
         poll.servers[name].get("cluster"): name for name in sorted(poll.varz, key=natural_key, reverse=True)
@@ -115,7 +115,7 @@ def _inferred_gateways(poll: Round) -> set[tuple[str, str]]:
     return pairs
 
 
-def _routes(poll: Round) -> set[tuple[str, str]]:
+def _inferred_routes(poll: PollResult) -> set[tuple[str, str]]:
     """Return the pairs of servers in a cluster where at least one has routes to all its responding peers.
 
     VARZ only counts a server's peers, and does not name them.

@@ -18,20 +18,20 @@ from natslab.errors import ClientError, ServerError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.diagnosis import coverage
-from natslab.sources.diagnosis.reports import Round, Sample
-from natslab.sources.diagnosis.servers import absent
-from natslab.sources.diagnosis.verdict import Verdict
+from natslab.sources.diagnosis.reports import PollResult, Sample
+from natslab.sources.diagnosis.servers import find_absent_servers
+from natslab.sources.diagnosis.verdict import RuleEngine
 from natslab.sources.survey import domains, sample
 from natslab.sources.survey.collector import Collector
-from natslab.sources.survey.observer import PATIENCE, Observer
+from natslab.sources.survey.observer import TIMEOUT, Observer
 from natslab.tape.event import Snap
 from natslab.tape.overview import Cost, Node, Overview
 from natslab.tape.tape import Tape
 
-EVERY = 30.0  # seconds
-LAB = 2.0  # seconds
-SECOND = 10.0  # seconds until the second poll, which yields the first deltas
-FIRST = 0.7  # seconds after which a partial overview of the first poll is emitted
+POLL_INTERVAL = 30.0  # seconds
+LAB_POLL_INTERVAL = 2.0  # seconds
+SECOND_POLL_DELAY = 10.0  # seconds until the second poll, which yields the first deltas
+FIRST_POLL_WAIT = 0.7  # seconds after which a partial overview of the first poll is emitted
 
 
 class Survey:
@@ -51,7 +51,7 @@ class Survey:
         system: Observer | None,
         account: Observer | None,
         *,
-        every: float = EVERY,
+        every: float = POLL_INTERVAL,
         home: str = "",
         domain: str = "",
         prefix: str = "$JS.API",
@@ -59,29 +59,29 @@ class Survey:
         self.system, self.account = system, account
         self.observers = [observer for observer in (system, account) if observer is not None]
         self.every = every
-        self.round = Round()
+        self.latest = PollResult()
         self.overview = Overview()
         #: Notified with each finished poll, so that other events can be derived from it.
-        self.polled: Listeners[[Round]] = Listeners()
+        self.polled: Listeners[[PollResult]] = Listeners()
         self._tape = tape
         self._home = account.account if account else home
         self._domain = domain or str(self.observers[-1].info.get("domain", ""))
         self._collector = Collector(system, account, prefix)
-        self.verdict = Verdict()
-        self._one = asyncio.Lock()
-        self._coming = Round()
-        self._told = asyncio.Event()
-        self._polled = float("-inf")
+        self.engine = RuleEngine()
+        self._lock = asyncio.Lock()
+        self._current = PollResult()
+        self._has_overview = asyncio.Event()
+        self._polled_at = float("-inf")
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
         """Start polling, and return once there is an overview, which is partial if the first poll is slow."""
-        self._task = asyncio.create_task(self._follow())
+        self._task = asyncio.create_task(self._run())
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(self._told.wait(), FIRST)
-        if not self._told.is_set():
+            await asyncio.wait_for(self._has_overview.wait(), FIRST_POLL_WAIT)
+        if not self._has_overview.is_set():
             gaps = ["More reports are on their way."]
-            self._tell(dataclasses.replace(self._coming, complete=False, gaps=gaps))
+            self._update_overview(dataclasses.replace(self._current, complete=False, gaps=gaps))
 
     async def stop(self) -> None:
         """Stop polling."""
@@ -89,18 +89,20 @@ class Survey:
             self._task.cancel()  # more than once: nats-py may swallow it
             await asyncio.wait({self._task}, timeout=0.1)
 
-    async def _follow(self) -> None:
+    async def _run(self) -> None:
         """Poll at each interval until cancelled; an exception becomes an incomplete overview."""
-        pause = min(SECOND, self.every)
+        pause = min(SECOND_POLL_DELAY, self.every)
         while True:
             try:
-                await self.poll(whole=not self.round.seen, older=min(SECOND, self.every) / 2)
+                await self.poll(full=not self.latest.seen, max_age=min(SECOND_POLL_DELAY, self.every) / 2)
             except Exception as e:  # old findings must not pass for current ones
-                self._tell(Round(complete=False, gaps=[f"A report was not understood: {e!r}."]))
-            await self._rest(pause)
+                self._update_overview(
+                    PollResult(complete=False, gaps=[f"A report was not understood: {e!r}."])
+                )
+            await self._sleep(pause)
             pause = self.every
 
-    async def _rest(self, seconds: float) -> None:
+    async def _sleep(self, seconds: float) -> None:
         """Sleep for `seconds`, or until a connection is lost or restored, which makes the next poll due."""
         end, connected = (
             time.monotonic() + seconds,
@@ -109,36 +111,38 @@ class Survey:
         while (remaining := end - time.monotonic()) > 0:
             await asyncio.sleep(min(remaining, 2.0))
             if connected != [observer.client.is_connected for observer in self.observers]:
-                self._polled = float("-inf")
+                self._polled_at = float("-inf")
                 return
 
-    async def poll(self, *, whole: bool = True, older: float = 0.0) -> Overview:
+    async def poll(self, *, full: bool = True, max_age: float = 0.0) -> Overview:
         """Poll now, unless the last poll is younger than `max_age` seconds, and return the overview.
 
         A poll updates `latest`, appends the overview if it changed, and notifies `polled`. Unless `full`, it
         reuses data that rarely changes.
         """
-        async with self._one:
-            if time.monotonic() - self._polled >= older:
-                result = self._coming = Round(account=self._home, domain=self._domain)
-                await self._collector.collect(result, self.round, whole)
-                self._polled = time.monotonic()
+        async with self._lock:
+            if time.monotonic() - self._polled_at >= max_age:
+                result = self._current = PollResult(account=self._home, domain=self._domain)
+                await self._collector.collect(result, self.latest, full)
+                self._polled_at = time.monotonic()
                 if result.seen:  # otherwise keep the history until the connection is back
-                    self.round = result
-                self._tell(result)  # first: a view steps to the end of a poll, and shows its findings
+                    self.latest = result
+                self._update_overview(
+                    result
+                )  # first: a view steps to the end of a poll, and shows its findings
                 self.polled.notify(result)
             return self.overview
 
-    async def fresh_round(self) -> Round:
+    async def poll_reports(self) -> PollResult:
         """Poll now, and return that poll's reports, even if no server responded."""
         await self.poll()
-        return self._coming
+        return self._current
 
-    async def with_all_consumers(self, poll: Round) -> Round:
+    async def with_all_consumers(self, poll: PollResult) -> PollResult:
         """Return `poll` with the account's consumers in the other JetStream domains that it can reach."""
         if self.account is None:
             return poll
-        reachable = domains.reachable(poll, self.account.account)
+        reachable = domains.reachable_domains(poll, self.account.account)
         return await domains.with_all_consumers(self.account, poll, reachable)
 
     async def sample(self, account: Observer, patterns: Sequence[str], count: int, seconds: float) -> Sample:
@@ -151,64 +155,69 @@ class Survey:
             raise ClientError(
                 f"It is not known who listens. {' '.join(overview.gaps)}", "See: %natslab doctor"
             )
-        reports = await self.with_all_consumers(self.round)
-        taken = await sample.take(account, self.system, reports, patterns, count, seconds)
-        async with self._one:
-            self.round.sample = taken
-        await self.poll(whole=False)
+        reports = await self.with_all_consumers(self.latest)
+        taken = await sample.take_sample(account, self.system, reports, patterns, count, seconds)
+        async with self._lock:
+            self.latest.sample = taken
+        await self.poll(full=False)
         return taken
 
     @property
     def cost(self) -> Cost:
         """The survey's load on the servers: its connections, and requests and bytes in the last minute."""
-        spent = [observer.spent() for observer in self.observers]
+        spent = [observer.recent_cost() for observer in self.observers]
         return Cost(len(spent), sum(usage[0] for usage in spent), sum(usage[1] for usage in spent))
 
-    def _tell(self, now: Round) -> None:
+    def _update_overview(self, now: PollResult) -> None:
         """Diagnose a poll, store the result as `overview`, and append it to the tape if it changed."""
         tables = {"streams": now.streams, "consumers": now.consumers, "connections": now.connections}
         overview = Overview(
-            servers=_nodes(now),
-            findings=self.verdict.of(now),
+            servers=_overview_nodes(now),
+            findings=self.engine.evaluate(now),
             counts={name: len(table) for name, table in tables.items() if name in now.seen},  # type: ignore[arg-type]
-            gaps=[*sorted(set(now.gaps)), *_old(now)],
+            gaps=[*sorted(set(now.gaps)), *_old_version_gaps(now)],
             all_servers=bool(now.varz),
             complete=now.complete,
-            checked=coverage.checked(now),
-            unchecked=coverage.unchecked(now) if now.seen else [],
+            checked=coverage.list_checked(now),
+            unchecked=coverage.list_unchecked(now) if now.seen else [],
         )
         if self._tape.foreign:
             overview.logins, overview.cost = (
-                [(now.name_of(observer.account), _sees(observer)) for observer in self.observers],
+                [
+                    (now.account_name(observer.account), _describe_access(observer))
+                    for observer in self.observers
+                ],
                 self.cost,
             )
         if overview != self.overview and not self._tape.over:
             data = msgspec.to_builtins(overview)
             self._tape.append(Snap(t=self._tape.now(), source="survey", what="overview", data=data))
         self.overview = overview
-        self._told.set()
+        self._has_overview.set()
 
 
-async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
+async def start_lab_survey(fleet: Fleet, tape: Tape) -> Survey:
     """Start and return a survey of a lab. It uses only the system account, so learners see no requests.
 
     Raises ServerError if no server responds.
     """
     observer = Observer(await fleet.system_client())
     try:
-        await asyncio.wait_for(observer.start(system=True), PATIENCE)
+        await asyncio.wait_for(observer.start(system=True), TIMEOUT)
     except (TimeoutError, nats.errors.Error):
         raise ServerError("No server of this lab answers.", "See: %natslab status") from None
-    survey = Survey(tape, observer, None, every=LAB, home=fleet.names.to_key(LEARNER))
+    survey = Survey(tape, observer, None, every=LAB_POLL_INTERVAL, home=fleet.names.to_key(LEARNER))
     await survey.start()
     return survey
 
 
-def _nodes(poll: Round) -> list[Node]:
+def _overview_nodes(poll: PollResult) -> list[Node]:
     """Return a Node for each responding or absent server, sorted by cluster and name."""
     clients = Counter(entry.server for entry in poll.connections.values())
     leads = Counter(entry.server for entry in poll.streams.values())
-    servers = {name: {"cluster": absence.cluster} for name, absence in absent(poll).items()} | poll.servers
+    servers = {
+        name: {"cluster": absence.cluster} for name, absence in find_absent_servers(poll).items()
+    } | poll.servers
     nodes = [
         Node(
             name,
@@ -223,13 +232,13 @@ def _nodes(poll: Round) -> list[Node]:
     return sorted(nodes, key=lambda node: (node.cluster, natural_key(node.name)))
 
 
-def _old(poll: Round) -> list[str]:
+def _old_version_gaps(poll: PollResult) -> list[str]:
     """Return a list with one sentence naming the servers too old for tracing (before 2.11), or []."""
     old = sorted(name for name, info in poll.servers.items() if major_minor(info.get("ver", "")) < (2, 11))
     return [f"No traces on {join_names(old)}: they need nats-server 2.11."] if old else []
 
 
-def _sees(observer: Observer) -> str:
+def _describe_access(observer: Observer) -> str:
     """Return a phrase for what an observer may monitor, e.g. "its own streams and clients"."""
     if observer.system:
         requests = {"servers": "VARZ", "streams": "JSZ", "clients": "CONNZ"}

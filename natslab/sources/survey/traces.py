@@ -17,29 +17,29 @@ from nats.aio.subscription import Subscription
 
 from natslab.errors import ClientError, CommandError
 from natslab.sources.diagnosis.reports import is_inbox
-from natslab.sources.survey.clients import Clients
+from natslab.sources.survey.clients import ClientEvents
 from natslab.sources.survey.observer import Observer
-from natslab.sources.trace_report import Journey, Names, Report
+from natslab.sources.trace_report import MessageTrace, NameResolvers, Report
 from natslab.tape.event import Pub
 from natslab.tape.tape import Tape
 
-REPORTS = 50  # the server ends a sampling subscription after this many
-MESSAGES = 3  # emitted per batch of reports
-GATHER = 0.3  # seconds to wait for the other servers' reports
-PACE = 5.0  # events per second, on average
+MAX_REPORTS = 50  # the server ends a sampling subscription after this many
+MAX_MESSAGES = 3  # emitted per batch of reports
+GATHER_TIME = 0.3  # seconds to wait for the other servers' reports
+MAX_EVENT_RATE = 5.0  # events per second, on average
 
 
-class Traces:
+class TraceEvents:
     """Appends Pub, Hop and End events for an attached system's traced messages. Runs on natslab's loop."""
 
-    def __init__(self, tape: Tape, clients: Clients) -> None:
+    def __init__(self, tape: Tape, clients: ClientEvents) -> None:
         self._tape = tape
-        self._names = Names(clients.name_of, clients.account_of)
+        self._names = NameResolvers(clients.name_of, clients.account_of)
         self._numbers = itertools.count(1)
         self._task: asyncio.Task[None] | None = None
-        self._came: asyncio.Queue[bytes] = asyncio.Queue()
+        self._queue: asyncio.Queue[bytes] = asyncio.Queue()
 
-    def tell(self, reports: Iterable[bytes], *, sampled: bool = False) -> None:
+    def add_reports(self, reports: Iterable[bytes], *, sampled: bool = False) -> None:
         """Decode raw trace reports, and append the events of up to MAX_MESSAGES messages to the tape.
 
         Sampling splits traces, so with `sampled` only complete ones are used, and none of inbox subjects.
@@ -48,19 +48,19 @@ class Traces:
         for report in reports:
             with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):  # untrusted
                 unused.append(msgspec.json.decode(report, type=Report))
-        paths = [_way(root, unused) for root in tuple(unused) if not root.hop and root.events]
+        paths = [_collect_path(root, unused) for root in tuple(unused) if not root.hop and root.events]
         if sampled:
             complete = [path for path in paths if len(path) > sum(part.hops for part in path)]
             paths = [path for path in complete if not is_inbox(path[0].events[0].subj)]
-        for path in paths[:MESSAGES]:
-            self._append(path)
+        for path in paths[:MAX_MESSAGES]:
+            self._emit_path(path)
 
-    def _append(self, path: list[Report]) -> None:
+    def _emit_path(self, path: list[Report]) -> None:
         """Append a Pub, the Hops and, if the trace is complete, an End for one message's reports."""
-        id, trace, t, root = f"t/{next(self._numbers)}", Journey(), self._tape.now(), path[0]
+        id, trace, t, root = f"t/{next(self._numbers)}", MessageTrace(), self._tape.now(), path[0]
         # The servers' clocks differ from ours, so date the last step as now.
         zero = max(step.ts.timestamp() for part in path for step in part.events) - t
-        hops = [hop for part in path for hop in trace.read(id, part, zero, self._names)]
+        hops = [hop for part in path for hop in trace.add_report(id, part, zero, self._names)]
         if not hops or self._tape.over:
             return
         names = sorted(name for name in root.request.header if not name.startswith("Nats-Trace-"))
@@ -75,7 +75,7 @@ class Traces:
             traced=True,
             dry="Nats-Trace-Only" in root.request.header,
         )
-        for event in filter(None, (pub, *hops, trace.end(id, zero) if trace.complete else None)):
+        for event in filter(None, (pub, *hops, trace.make_end(id, zero) if trace.complete else None)):
             self._tape.append(event)
 
     async def listen(self, account: Observer | None, subject: str) -> None:
@@ -102,7 +102,7 @@ class Traces:
             raise ClientError(
                 f"This login may not subscribe to {subject}.", "Ask your admin for it, or leave out --traces."
             )
-        self._task = asyncio.create_task(self._follow(account, await self._subscribe(account, subject)))
+        self._task = asyncio.create_task(self._run(account, await self._subscribe(account, subject)))
 
     async def stop(self) -> None:
         """Stop sampling traces."""
@@ -111,32 +111,32 @@ class Traces:
 
     async def _subscribe(self, account: Observer, subject: str) -> Subscription:
         """Return a new subscription to `subject` that the server ends after MAX_REPORTS messages."""
-        sub = await account.client.subscribe(subject, cb=self._hear)
-        await sub.unsubscribe(limit=REPORTS)
+        sub = await account.client.subscribe(subject, cb=self._on_report)
+        await sub.unsubscribe(limit=MAX_REPORTS)
         return sub
 
-    async def _hear(self, msg: Msg) -> None:
+    async def _on_report(self, msg: Msg) -> None:
         """Queue the payload of a trace report."""
-        self._came.put_nowait(msg.data)
+        self._queue.put_nowait(msg.data)
 
-    async def _follow(self, account: Observer, sub: Subscription) -> None:
+    async def _run(self, account: Observer, sub: Subscription) -> None:
         """Repeatedly collect a batch of reports, emit it, pause to limit the event rate, and resubscribe."""
         with contextlib.suppress(nats.errors.ConnectionClosedError):  # the overview reports that
             while True:
-                first = await self._came.get()
-                await asyncio.sleep(GATHER)
+                first = await self._queue.get()
+                await asyncio.sleep(GATHER_TIME)
                 # it already reached its limit
                 with contextlib.suppress(nats.errors.BadSubscriptionError):
                     await sub.unsubscribe()
                 head = self._tape.head
-                self.tell(
-                    [first, *(self._came.get_nowait() for _ in range(self._came.qsize()))], sampled=True
+                self.add_reports(
+                    [first, *(self._queue.get_nowait() for _ in range(self._queue.qsize()))], sampled=True
                 )
-                await asyncio.sleep(max(1.0, (self._tape.head - head) / PACE))
+                await asyncio.sleep(max(1.0, (self._tape.head - head) / MAX_EVENT_RATE))
                 sub = await self._subscribe(account, sub.subject)
 
 
-def _way(root: Report, unused: list[Report]) -> list[Report]:
+def _collect_path(root: Report, unused: list[Report]) -> list[Report]:
     """Return `root` and the downstream reports of the same message, and remove the latter from `unused`.
 
     All messages share one destination and have no id, so reports are matched by hop, traceparent and subject.
@@ -148,7 +148,7 @@ def _way(root: Report, unused: list[Report]) -> list[Report]:
             alike = [
                 report
                 for report in unused
-                if report.hop == hop and report.events and _parent(report) == _parent(root)
+                if report.hop == hop and report.events and _traceparent(report) == _traceparent(root)
             ]
             if match := next((report for report in alike if report.events[0].subj in subjects), None):
                 unused.remove(match)
@@ -156,7 +156,7 @@ def _way(root: Report, unused: list[Report]) -> list[Report]:
     return path
 
 
-def _parent(report: Report) -> list[str]:
+def _traceparent(report: Report) -> list[str]:
     """Return the values of a traced message's traceparent header; [] if it has none."""
     return next(
         (values for name, values in report.request.header.items() if name.lower() == "traceparent"), []

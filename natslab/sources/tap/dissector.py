@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from natslab._util import redaction
 
-TEXT, HEX = 400, 64  # characters of an operation, and bytes of a record, that are kept
+MAX_TEXT, MAX_HEX = 400, 64  # characters of an operation, and bytes of a record, that are kept
 
 _RECORDS = {20: "handshake", 21: "alert", 22: "handshake", 23: "encrypted"}  # by TLS content type
 _OPERATION = re.compile(rb"(?i)(INFO|CONNECT|H?PUB|H?MSG|SUB|UNSUB|PING|PONG|\+OK|-ERR)\b")
@@ -42,7 +42,7 @@ class Dissector:
         while 0 < (size := self._next_size()) <= len(self._buffer):
             raw = bytes(self._buffer[:size])
             del self._buffer[:size]
-            yield _frame(raw)
+            yield _parse_frame(raw)
 
     def _next_size(self) -> int:
         """Return the size in bytes of the next frame, which may exceed the buffer; 0 without a full line."""
@@ -54,17 +54,17 @@ class Dissector:
         return line + int(payload[1]) + 2 if payload else line
 
 
-def _frame(data: bytes) -> Frame:
+def _parse_frame(data: bytes) -> Frame:
     """Return the Frame for one complete operation or TLS record, truncated and with secrets masked."""
     if data[0] in _RECORDS:
-        return Frame(_RECORDS[data[0]], len(data), data[:HEX].hex(" "), tls=True)
+        return Frame(_RECORDS[data[0]], len(data), data[:MAX_HEX].hex(" "), tls=True)
     match = _OPERATION.match(data)
     if match is None:
         return Frame("unknown", len(data), "")  # no text, since it may hold secrets
     op, secret = match[1].decode().upper(), ""
-    text = (data if op == "CONNECT" else data[: 10 * TEXT]).decode(errors="replace").removesuffix("\r\n")
+    text = (data if op == "CONNECT" else data[: 10 * MAX_TEXT]).decode(errors="replace").removesuffix("\r\n")
     if op == "CONNECT":
         fields = {name.lower() for _, name in _FIELD.findall(text)}
         secret = next((label for name, label in _SECRETS.items() if name in fields), "")
     text = redaction.redact(_FIELD.sub(rf"\1{redaction.MASK}", text))
-    return Frame(op, len(data), text[:TEXT], secret=secret)
+    return Frame(op, len(data), text[:MAX_TEXT], secret=secret)

@@ -12,7 +12,7 @@ from natslab.sources.tap.dissector import Dissector
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-FRAMES = 1000  # emitted per direction of a connection; later ones pass unrecorded
+MAX_FRAMES = 1000  # emitted per direction of a connection; later ones pass unrecorded
 
 
 class Taps:
@@ -20,7 +20,7 @@ class Taps:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = registry
+        self._registry = registry
         self._tape = tape
         self._taps: list[Tap] = []
         self._numbers = itertools.count(1)
@@ -28,9 +28,9 @@ class Taps:
     async def add(self, *clients: str) -> None:
         """Open a tap to every server for each client name; their later connections go through it."""
         for client, server in itertools.product(clients, self._fleet.servers.values()):
-            detours = self._hub.redirects.setdefault(client, {})
+            detours = self._registry.redirects.setdefault(client, {})
             if (url := f"nats://127.0.0.1:{server.port}") not in detours:
-                tap = Tap(server.port, functools.partial(self._called, client, server.name))
+                tap = Tap(server.port, functools.partial(self._on_connection, client, server.name))
                 detours[url] = f"nats://127.0.0.1:{await tap.open()}"
                 self._taps.append(tap)
 
@@ -39,14 +39,16 @@ class Taps:
         while self._taps:
             self._taps.pop().close()
 
-    def _called(self, client: str, server: str) -> tuple[Observer, Observer]:
+    def _on_connection(self, client: str, server: str) -> tuple[Observer, Observer]:
         """Number a new tapped connection, and return its (sent, received) data callbacks."""
         fields = {"connection": next(self._numbers), "client": client}
-        return self._teller(server, fields | {"sent": True}), self._teller(server, fields | {"sent": False})
+        return self._make_recorder(server, fields | {"sent": True}), self._make_recorder(
+            server, fields | {"sent": False}
+        )
 
-    def _teller(self, server: str, fields: dict[str, object]) -> Observer:
+    def _make_recorder(self, server: str, fields: dict[str, object]) -> Observer:
         """Return a callback that dissects bytes and appends up to MAX_FRAMES Snaps "frame" with `fields`."""
-        dissector, remaining = Dissector(), FRAMES
+        dissector, remaining = Dissector(), MAX_FRAMES
 
         def record(data: bytes) -> None:
             """Append a Snap "frame" for each frame that `data` completes, until MAX_FRAMES is reached."""

@@ -19,7 +19,7 @@ def expect(attached, *expected):
     def agrees():
         latest.clear()
         latest.update((finding.rule, finding.name, finding.level) for finding in attached.look().findings)
-        return attached.survey.round.watched > 1.2 and latest == set(expected)
+        return attached.survey.latest.observed_for > 1.2 and latest == set(expected)
 
     with contextlib.suppress(AssertionError):
         until(agrees, 20, 0.2)

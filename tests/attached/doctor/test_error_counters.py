@@ -53,7 +53,7 @@ def test_an_mqtt_client_that_reconnects(deployment):
         with deployment.socket(listener="mqtt") as device:
             device.sendall(bytes([0x10, len(packet)]) + packet)
             assert device.recv(4) == b"\x20\x02\x00\x00"
-        until(lambda count=count: attached.look() and len(attached.survey.round.closed) == count)
+        until(lambda count=count: attached.look() and len(attached.survey.latest.closed) == count)
     assert ("reconnects", "fridge") in {(finding.rule, finding.name) for finding in attached.look().troubles}
 
 
@@ -108,7 +108,7 @@ def test_a_script_that_publishes_and_leaves_is_only_a_note(deployment, monkeypat
         run(script.publish("metrics"))
         for client in (script, crasher):
             run(client.close())
-        until(lambda count=count: attached.look() and len(attached.survey.round.closed) == 2 * count)
+        until(lambda count=count: attached.look() and len(attached.survey.latest.closed) == 2 * count)
     expect(attached, ("reconnects", "script", "note"), ("reconnects", "crasher", "trouble"))
 
 

@@ -26,7 +26,7 @@ def test_subjects_that_a_login_may_not_ask_are_named(deployment):
     run(js.add_consumer("ORDERS", durable_name="billing"))
     attached = deployment.attach("ann", system=None)
     assert mentions(" ".join(attached.look().gaps), *denied)
-    assert attached.survey.round.consumers_hidden and not attached.survey.round.consumers
+    assert attached.survey.latest.consumers_hidden and not attached.survey.latest.consumers
     with pytest.raises(ClientError):
         attached.sample("orders.>", seconds=0.1)
 
@@ -52,15 +52,15 @@ def test_samples_that_are_refused(deployment, snapshot):
 
 
 def test_large_accounts_are_read_in_part_and_say_so(deployment, monkeypatch, snapshot):
-    monkeypatch.setattr(connections, "MOST", 1)
-    monkeypatch.setattr(jetstream, "TURN", 1)
+    monkeypatch.setattr(connections, "MAX_CONNECTIONS", 1)
+    monkeypatch.setattr(jetstream, "STREAMS_PER_POLL", 1)
     deployment.start()
     for name in ("A", "B"):
         js = run(add_stream(deployment, name, 2))
         run(js.add_consumer(name, durable_name="rare", filter_subject=f"{name.lower()}.rare"))
     attached = deployment.attach(system=None)
     assert sorted(attached.look().gaps) == snapshot
-    counts = attached.survey.round.subject_counts
+    counts = attached.survey.latest.subject_counts
     assert [entry.get("state.subjects") for _, entry in sorted(counts.items())] == [
         {"a.new": 2},
         {"b.new": 2},
@@ -75,7 +75,7 @@ def test_a_reply_that_is_no_service_statistics_is_ignored(deployment):
     deployment.start()
     run(run(deployment.connect()).subscribe("$SRV.STATS", cb=answer))
     attached = deployment.attach()
-    until(lambda: attached.look() and list(attached.survey.round.services) == ["7"])
+    until(lambda: attached.look() and list(attached.survey.latest.services) == ["7"])
 
 
 def test_a_server_that_stops_is_silent_and_later_forgotten(deployment, monkeypatch):
@@ -85,7 +85,7 @@ def test_a_server_that_stops_is_silent_and_later_forgotten(deployment, monkeypat
     until(lambda: len(attached.look().servers) == 2)
     deployment.kill("e2")
     until(lambda: [server.up for server in attached.look().servers] == [True, False])
-    monkeypatch.setattr(connections, "REMEMBERED", 0)
+    monkeypatch.setattr(connections, "RETENTION", 0)
     until(lambda: [server.name for server in attached.look().servers] == ["e1"])
 
 

@@ -143,7 +143,7 @@ def test_an_inbox_leak_but_not_many_subscriptions(deployment):
             await bridge.subscribe(f"device.{next(numbers)}")
             await js.add_consumer("ORDERS", inactive_threshold=600)
 
-        for _ in range(leaks.MANY):
+        for _ in range(leaks.MIN_COUNT):
             await grow()
         deployment.repeat(grow)
 
@@ -160,7 +160,7 @@ def test_a_connection_leak_but_not_a_pool(deployment, monkeypatch):
             await deployment.connect("pool")
         deployment.repeat(lambda: deployment.connect("api"), 0.1)
 
-    monkeypatch.setattr(leaks, "MANY", 10)
+    monkeypatch.setattr(leaks, "MIN_COUNT", 10)
     deployment.start()
     run(start())
     expect(deployment.attach(), ("connection leak", "api", "note"))

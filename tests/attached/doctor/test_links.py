@@ -140,8 +140,8 @@ def add_replicated_stream(shop, **limits):
 
 
 def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
-    monkeypatch.setattr(replication, "ELECTION", 3.0)
-    monkeypatch.setattr(replication, "RESTART", 0.0)
+    monkeypatch.setattr(replication, "ELECTION_GRACE", 3.0)
+    monkeypatch.setattr(replication, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 3) as shop:
         add_replicated_stream(shop, max_msgs=10)
         attached = shop.attach("app", "admin")
@@ -241,7 +241,7 @@ def test_a_stream_that_sources_what_it_also_listens_to(deployment):
 def test_an_election_is_a_note():
     with Lab.up(3, watch=False) as lab:
         go("stream add ORDERS --subjects orders --replicas 3 --max-msgs 10 --defaults")
-        until(lambda: run(lab.survey.poll()).counts.get("streams") and lab.survey.round.complete)
+        until(lambda: run(lab.survey.poll()).counts.get("streams") and lab.survey.latest.complete)
         assert not run(lab.survey.poll()).findings
         go("stream cluster step-down ORDERS -f")
         (finding,) = until(lambda: run(lab.survey.poll()).findings)

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from natslab.sources.diagnosis.reports import Entry, Key, Round
+from natslab.sources.diagnosis.reports import Entry, Key, PollResult
 
 NOW = 1_800_000_000.0
 NS = 1_000_000_000
@@ -71,7 +71,7 @@ def shop(orders=None, billing=None, *clients, **fields):
         "consumers": {BILLING: billing} if billing else {},
         "connections": numbered(*clients),
     }
-    return Round(**{"at": NOW, "account": "SHOP"} | defaults | fields)
+    return PollResult(**{"at": NOW, "account": "SHOP"} | defaults | fields)
 
 
 def threshold(name, value=10**6):

@@ -6,7 +6,7 @@ import pytest
 
 from natslab.sources.diagnosis import clients, coverage, error_counters, requests, subjects
 from natslab.sources.diagnosis.reports import Entry, Sample, ServerLink
-from natslab.sources.diagnosis.verdict import Verdict
+from natslab.sources.diagnosis.verdict import RuleEngine
 from tests.sources.diagnosis.rounds import (
     BILLING,
     NOW,
@@ -45,7 +45,7 @@ def closed(count, reason="Client Closed", apart=1, names=1, varz=(), **fields):
     slow=[closed(3, "Slow Consumer (Write Deadline)"), "slow consumer"],
 )
 def test_closed_connections(reports, expected, snapshot):
-    judge([clients.flapping, error_counters.closed_connections], reports, expected, snapshot)
+    judge([clients.check_flapping, error_counters.check_closed_connections], reports, expected, snapshot)
 
 
 def sample(unheard=(), askers=None, inboxes=()):
@@ -95,7 +95,12 @@ def service(requests_, errors):
 )
 def test_clients(reports, expected, snapshot):
     judge(
-        [clients.unanswered, clients.slow_member, clients.failing, subjects.unheard],
+        [
+            clients.check_unanswered,
+            clients.check_slow_members,
+            clients.check_service_errors,
+            subjects.check_unsubscribed_subjects,
+        ],
         reports,
         expected,
         snapshot,
@@ -121,7 +126,16 @@ SHORT_REPLIES = {"in_msgs": (0, 50), "out_msgs": (0, 50), "out_bytes": (0, 2000)
     no_streams=[shop(None, None, asker(**SHORT_REPLIES))],
 )
 def test_requests(reports, expected, snapshot):
-    judge([requests.captured, requests.unacknowledged, requests.without_effect], reports, expected, snapshot)
+    judge(
+        [
+            requests.check_captured_requests,
+            requests.check_no_ack_streams,
+            requests.check_ineffective_requests,
+        ],
+        reports,
+        expected,
+        snapshot,
+    )
 
 
 def test_the_verdict_waits_downgrades_and_merges():
@@ -136,8 +150,8 @@ def test_the_verdict_waits_downgrades_and_merges():
         streams=leaking,
         claims={"SHOP": {"missing_imports": ["a"]}},
     )
-    verdict = Verdict()
-    findings = [(finding.rule, finding.name, finding.level) for finding in verdict.of(reports)]
+    verdict = RuleEngine()
+    findings = [(finding.rule, finding.name, finding.level) for finding in verdict.evaluate(reports)]
     assert findings == [("full", "ORDERS", "trouble"), ("consumer leak", "LEAK", "note")]
     assert verdict.pending == 10, "the broken import is reported once it has lasted"
 
@@ -145,9 +159,9 @@ def test_the_verdict_waits_downgrades_and_merges():
 def test_a_finding_in_another_domain_names_it():
     key = ORDERS._replace(domain="edge")
     full = stream(config__max_msgs=5, config__discard="new", state__messages=5)
-    (finding,) = Verdict().of(shop(streams={key: full}))
+    (finding,) = RuleEngine().evaluate(shop(streams={key: full}))
     assert finding.line == "%js stream info ORDERS --js-domain edge" and "edge" in finding.kind
-    (finding,) = Verdict().of(shop(streams={key._replace(account="OTHER"): full}))
+    (finding,) = RuleEngine().evaluate(shop(streams={key._replace(account="OTHER"): full}))
     assert finding.line.startswith("%nats server request jetstream --account OTHER")
 
 
@@ -155,8 +169,12 @@ def test_coverage_lists_what_was_and_was_not_checked(snapshot):
     reading = consumer(config__filter_subject="a", delivered__last_active=ago(1))
     little = shop(consumers={BILLING: reading}, seen={"streams"}, links=[ServerLink("n1", "route", "n2")])
     much = shop(varz={"n1": {}}, services_asked=True, sample=sample(), watched=60, closed_listed=True)
-    assert coverage.unchecked(much) == []
-    assert [coverage.checked(little), coverage.unchecked(little), coverage.checked(much)] == snapshot
+    assert coverage.list_unchecked(much) == []
+    assert [
+        coverage.list_checked(little),
+        coverage.list_unchecked(little),
+        coverage.list_checked(much),
+    ] == snapshot
 
 
 @pytest.mark.parametrize(("seconds", "spans"), [(4, [4, 8, 12, 16, 20, 12]), (15, [15] * 6)])
@@ -164,8 +182,8 @@ def test_differences_are_taken_over_at_least_ten_seconds(seconds, spans):
     reports = [Entry("n1", 0, {"created": "a", "config": {"max_msgs": 5}})]
     for n in range(1, 7):
         reports.append(Entry("n1", n * seconds, {"created": "a"}))
-        reports[-1].follows(reports[-2])
+        reports[-1].link_previous(reports[-2])
         assert (reports[-1].span, reports[-1].config) == (spans[n - 1], {"max_msgs": 5})
     recreated = Entry("n1", 1000, {"created": "b"})
-    recreated.follows(reports[-1])
+    recreated.link_previous(reports[-1])
     assert recreated.before is None

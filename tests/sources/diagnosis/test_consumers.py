@@ -120,7 +120,7 @@ FILTERED = at((1000, 2000), (100, 200), (1000, 2000)) | FILTER | {"ack_floor__co
     ],
 )
 def test_acks(reports, expected, snapshot):
-    judge([consumers.acks], reports, expected, snapshot)
+    judge([consumers.check_acks], reports, expected, snapshot)
 
 
 def filtered(subject, stored=None, messages=20, **fields):
@@ -192,7 +192,7 @@ QUEUE = {"config__retention": "workqueue", "config__max_msgs_per_subject": 5}
     stream_not_reported=[shop(None, consumer(**BEHIND))],
 )
 def test_messages_reach_a_consumer(reports, expected, snapshot):
-    judge([backlog.consumers], reports, expected, snapshot)
+    judge([backlog.check_consumers], reports, expected, snapshot)
 
 
 GROWING = {"num_pending": (10, 20)}
@@ -216,7 +216,7 @@ GROWING = {"num_pending": (10, 20)}
     large=[reader({}, num_pending=6000, num_waiting=1), "backlog (note)"],
 )
 def test_unread_messages(reports, expected, snapshot):
-    judge([backlog.unread], reports, expected, snapshot)
+    judge([backlog.check_unread], reports, expected, snapshot)
 
 
 def queue(billing=None, *clients, retention="workqueue", copied=False, **fields):
@@ -249,4 +249,4 @@ PULLER = client("_INBOX.a.*", in_msgs=(0, 50), in_bytes=(0, 500))
     interest_all_wanted=[queue(consumer(**FILTER, num_pending=(0, 10)), retention="interest")],
 )
 def test_subjects_without_a_consumer(reports, expected, snapshot):
-    judge([backlog.uncovered], reports, expected, snapshot)
+    judge([backlog.check_uncovered_subjects], reports, expected, snapshot)

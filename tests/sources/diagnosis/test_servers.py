@@ -28,7 +28,7 @@ def meta(*names, leader=""):
     led=[shop(meta=meta("n1", "n2", leader="n1"))],
 )
 def test_servers(reports, expected, snapshot):
-    judge([servers.down, servers.leaderless], reports, expected, snapshot)
+    judge([servers.check_servers_down, servers.check_meta_leader], reports, expected, snapshot)
 
 
 def network(varz, *connected, reported="", clusters=None, **fields):
@@ -73,13 +73,13 @@ BACKED_UP = {"pending_bytes": (100_000, 200_000), "out_bytes": (0, 100_000)}
 )
 def test_links(reports, expected, snapshot):
     rules = [
-        links.routes,
-        links.gateways,
-        links.gateway_members,
-        links.leafnodes,
-        links.duplicate_leafnodes,
-        links.imports,
-        links.stalled,
+        links.check_routes,
+        links.check_gateways,
+        links.check_gateway_members,
+        links.check_leafnodes,
+        links.check_duplicate_leafnodes,
+        links.check_imports,
+        links.check_stalled_connections,
     ]
     judge(rules, reports, expected, snapshot)
 
@@ -98,5 +98,9 @@ FAILING = {("SHOP", "", ""): entry(api__errors=(0, 90), api__total=(0, 100))}
     old_slow_consumers=[shop(account_stats={"n1": entry(slow_consumers=2)}), "slow consumer (note)"],
 )
 def test_error_counters(reports, expected, snapshot):
-    rules = [error_counters.api_errors, error_counters.server_counters, error_counters.unnamed_slow_consumers]
+    rules = [
+        error_counters.check_api_errors,
+        error_counters.check_server_counters,
+        error_counters.check_slow_consumer_counts,
+    ]
     judge(rules, reports, expected, snapshot)

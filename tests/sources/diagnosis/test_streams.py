@@ -79,7 +79,7 @@ STREAMS = {"streams": 2, "limits__max_streams": 2}
     jwt_expires=[account(expires=NOW + 3600), "expiry (note)"],
 )
 def test_limits(reports, expected, snapshot):
-    judge([limits.headroom, limits.expiry], reports, expected, snapshot)
+    judge([limits.check_headroom, limits.check_expiry], reports, expected, snapshot)
 
 
 def copy(origin=None, orders=None, kind="mirror", **fields):
@@ -125,7 +125,7 @@ LEAF = {"external": {"api": "$JS.leaf.API"}}
     lag_grows=[copy(({"lag": 1000}, {"lag": 2000}), BUSY, state__last_seq=(100, 150)), "mirror behind"],
 )
 def test_mirrors_and_sources(reports, expected, snapshot):
-    judge([replication.origins], reports, expected, snapshot)
+    judge([replication.check_origins], reports, expected, snapshot)
 
 
 def replicated(n2=None, follower=None, replicas=2, stats_span=10, **fields):
@@ -160,10 +160,10 @@ ELECTED = {"cluster__leader_since": (ago(500), ago(1))}
 )
 def test_replicas(reports, expected, snapshot):
     rules = [
-        replication.replicas,
-        replication.elections,
-        replication.unresponsive_peers,
-        replication.leaderless_consumers,
+        replication.check_replicas,
+        replication.check_elections,
+        replication.check_unresponsive_peers,
+        replication.check_leaderless_consumers,
     ]
     judge(rules, reports, expected, snapshot)
 
@@ -178,7 +178,7 @@ def test_replicas(reports, expected, snapshot):
     not_a_number=[shop(stream(**threshold("msgs-warn", "many")))],
 )
 def test_own_thresholds(reports, expected, snapshot):
-    judge([thresholds.crossed], reports, expected, snapshot)
+    judge([thresholds.check_thresholds], reports, expected, snapshot)
 
 
 def inboxes(earlier, current):
@@ -204,5 +204,13 @@ def pool(old, new, **fields):
 )
 def test_leaks(reports, expected, snapshot):
     judge(
-        [leaks.subscriptions, leaks.consumers, leaks.connections, leaks.messages], reports, expected, snapshot
+        [
+            leaks.check_subscriptions,
+            leaks.check_consumers,
+            leaks.check_connections,
+            leaks.check_unlimited_streams,
+        ],
+        reports,
+        expected,
+        snapshot,
     )
