@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 
 from natslab.drawing.scene import WIDTH, Scene, read_only
-from natslab.tape.cursor import BURST
+from natslab.tape.cursor import BURST_GAP
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
@@ -144,7 +144,7 @@ class Player:
             while n != end and time.monotonic() < deadline:
                 first, last = (max(end, n - STOP_WINDOW), n) if by < 0 else (n, min(end, n + STOP_WINDOW))
                 for at in self._state_changes(first, last)[:: 1 if by > 0 else -1]:
-                    if change is not None and abs(self._time_of(at) - self._time_of(change)) > BURST:
+                    if change is not None and abs(self._time_of(at) - self._time_of(change)) > BURST_GAP:
                         return change if by > 0 else change - 1
                     if self._encoded_scene(at) != self._encoded_scene(at - 1):
                         change = at

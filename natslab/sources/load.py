@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from natslab.tape.event import Snap
-from natslab.tape.measurements import Reading, keep
+from natslab.tape.measurements import Reading, append_reading
 from natslab.tape.tape import Tape
 
 _MAX_SERVERS = 500  # with a history; names generated at each start would otherwise grow without bound
@@ -33,7 +33,7 @@ class LoadSource:
             if self._enabled:
                 self._emit(server, [reading])
             elif server in self._history or len(self._history) < _MAX_SERVERS:
-                keep(self._history.setdefault(server, []), reading)
+                append_reading(self._history.setdefault(server, []), reading)
 
     def enable(self) -> None:
         """Append the buffered readings to the tape, and from now on every new reading."""

@@ -88,11 +88,11 @@ class Scrape(msgspec.Struct, kw_only=True, omit_defaults=True):
     gaps: list[str] = []  # what cannot be seen, and why
 
 
-def parent(name: str) -> str:
+def parent_name(name: str) -> str:
     """Return a dotted name without its last part: a consumer's stream, or a stream's account and domain."""
     return name.rpartition(".")[0]
 
 
-def own(name: str) -> str:
+def base_name(name: str) -> str:
     """Return the last part of a dotted name: the name that the server uses for the stream or consumer."""
     return name.rpartition(".")[2]

@@ -13,11 +13,11 @@ if TYPE_CHECKING:
 
 Mode: TypeAlias = Literal["live", "paused", "replay"]
 
-SLOW = 5.0  # seconds that slow motion should take
-PACES = (1.0, 0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.005, 0.002, 0.001)  # speeds of slow motion
-REST = 1.2  # seconds for which slow motion rests on its last event before going live
-BURST = 0.25  # seconds; events closer together than this belong to one burst
-IDLE = 1.0  # seconds that a replay waits between two events at most
+SLOW_DURATION = 5.0  # seconds that slow motion should take
+SLOW_SPEEDS = (1.0, 0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.005, 0.002, 0.001)  # speeds of slow motion
+END_PAUSE = 1.2  # seconds for which slow motion rests on its last event before going live
+BURST_GAP = 0.25  # seconds; events closer together than this belong to one burst
+MAX_IDLE = 1.0  # seconds that a replay waits between two events at most
 
 
 class Cursor:
@@ -48,16 +48,16 @@ class Cursor:
         self.speed = 1.0
         self.selection = ""
         self._listeners: Listeners[[]] = Listeners()
-        self._walked = 0.0  # monotonic time of the replay's last step
+        self._stepped_at = 0.0  # monotonic time of the replay's last step
         self._t = 0.0  # tape seconds that the replay has reached
-        self._end: tuple[int, float] | None = None  # slow motion's last event, and the previous speed
-        self._slowed: set[str] = set()  # the `once` keys already shown in slow motion
+        self._slow_end: tuple[int, float] | None = None  # slow motion's last event, and the previous speed
+        self._slow_shown: set[str] = set()  # the `once` keys already shown in slow motion
         self.shows = ""  # the caption of the current slow motion
 
     @property
     def n(self) -> int:
         """The number of the newest event that is shown."""
-        return self._tape.head if self.mode == "live" else self._within(self._n)
+        return self._tape.head if self.mode == "live" else self._clamp(self._n)
 
     @property
     def t(self) -> float:
@@ -71,7 +71,7 @@ class Cursor:
 
     def live(self) -> None:
         """Follow the newest event from now on, ending any slow motion."""
-        self._stop()
+        self._end_slow()
         self.mode = "live"
         self._notify()
 
@@ -88,27 +88,27 @@ class Cursor:
         was used before, the cursor is not live, or the tape has ended.
         """
         if once:
-            if once in self._slowed or self.mode != "live" or self._tape.over:
+            if once in self._slow_shown or self.mode != "live" or self._tape.over:
                 return
-            self._slowed.add(once)
-        self._stop()
-        first, last = self._within(first), self._within(last)
+            self._slow_shown.add(once)
+        self._end_slow()
+        first, last = self._clamp(first), self._clamp(last)
         span = max(0.0, self._time_of(last) - self._time_of(first + 1))
-        self._end, self.shows = (last, self.speed), words
-        self.speed = min(PACES, key=lambda speed: abs(speed - span / SLOW))
+        self._slow_end, self.shows = (last, self.speed), words
+        self.speed = min(SLOW_SPEEDS, key=lambda speed: abs(speed - span / SLOW_DURATION))
         self._n, self.mode = first, "paused"
         self.replay()
         self._t = min(self._t, self._time_of(first + 1))  # an earlier event may have a later timestamp
 
-    def _stop(self) -> None:
+    def _end_slow(self) -> None:
         """End slow motion, if any: restore the previous speed and clear the caption."""
-        if self._end is not None:
-            self.speed, self._end, self.shows = self._end[1], None, ""
+        if self._slow_end is not None:
+            self.speed, self._slow_end, self.shows = self._slow_end[1], None, ""
 
     def seek(self, n: int) -> None:
         """Pause right after event `n`, which is clamped to the tape."""
-        self._stop()
-        self._n = self._within(n)
+        self._end_slow()
+        self._n = self._clamp(n)
         self.mode = "paused"
         self._notify()
 
@@ -118,13 +118,13 @@ class Cursor:
         """
         n = self.n
         for _ in range(abs(by)):
-            n = self._burst(n, 1 if by > 0 else -1) if burst else n + (1 if by > 0 else -1)
+            n = self._burst_boundary(n, 1 if by > 0 else -1) if burst else n + (1 if by > 0 else -1)
         self.seek(n)
 
     def replay(self) -> None:
         """Start replaying from the current event, at `speed` times the recorded pace."""
         self._n = self.n
-        self._t, self._walked = self._time_of(self._n), time.monotonic()
+        self._t, self._stepped_at = self._time_of(self._n), time.monotonic()
         self.mode = "replay"
         self._notify()
 
@@ -141,21 +141,21 @@ class Cursor:
         if self.mode != "replay":
             return False
         now = time.monotonic()
-        self._t += (now - self._walked) * self.speed
-        self._walked = now
+        self._t += (now - self._stepped_at) * self.speed
+        self._stepped_at = now
         before = self._n
-        if self._end is not None and self._n >= self._end[0]:
-            if self._t >= self._time_of(self._n) + REST * self.speed:
+        if self._slow_end is not None and self._n >= self._slow_end[0]:
+            if self._t >= self._time_of(self._n) + END_PAUSE * self.speed:
                 self.live()
             return True
-        while self._n < (self._tape.head if self._end is None else self._end[0]):
+        while self._n < (self._tape.head if self._slow_end is None else self._slow_end[0]):
             next_time = self._time_of(self._n + 1)
-            if next_time - self._t > IDLE * self.speed:
-                self._t = next_time - IDLE * self.speed
+            if next_time - self._t > MAX_IDLE * self.speed:
+                self._t = next_time - MAX_IDLE * self.speed
             if next_time > self._t:
                 break
             self._n += 1
-        if self._n >= self._tape.head and self._end is None:
+        if self._n >= self._tape.head and self._slow_end is None:
             self.live()
             return True
         return self._n != before
@@ -164,25 +164,25 @@ class Cursor:
         """Call `heard()` when the mode, position or selection changes; return an unsubscribe function."""
         return self._listeners.add(heard)
 
-    def _within(self, n: int) -> int:
+    def _clamp(self, n: int) -> int:
         """Return the event number `n`, limited to the range of the tape."""
         return max(self._tape.first, min(n, self._tape.head))
 
-    def _time(self, n: int) -> float:
+    def _time_of(self, n: int) -> float:
         """Return the time of event `n` in tape seconds; 0 if it is not on the tape."""
         events = self._tape.between(n - 1, n)
         return events[0].t if events else 0.0
 
-    def _burst(self, n: int, direction: int) -> int:
+    def _burst_boundary(self, n: int, direction: int) -> int:
         """Return the next event number from `n` in `direction` (1 or -1) at which a burst of events ends."""
         at = n + direction
         while self._tape.first < at < self._tape.head:
             following = at + 1 if direction > 0 else at
-            if self._time_of(following) - self._time_of(following - 1) > BURST:
+            if self._time_of(following) - self._time_of(following - 1) > BURST_GAP:
                 return at if direction > 0 else at - 1
             at += direction
         return at
 
-    def _changed(self) -> None:
+    def _notify(self) -> None:
         """Call the listeners."""
         self._listeners.notify()

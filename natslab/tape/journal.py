@@ -17,10 +17,10 @@ import msgspec
 
 from natslab.tape.event import Conn, Event, Leader, Link, Quorum, Server, Snap, Sub
 
-LIMIT = 256_000_000  # bytes on disk
-STRIDE = 250  # events between two entries of a segment's index
-BUFFER = 1 << 18  # bytes per write; buffering is safe because the file dies with the process
-PATIENCE = 32_000_000  # bytes buffered while the disk is full
+MAX_SIZE = 256_000_000  # bytes on disk
+INDEX_STRIDE = 250  # events between two entries of a segment's index
+BUFFER_SIZE = 1 << 18  # bytes per write; buffering is safe because the file dies with the process
+MAX_UNWRITTEN = 32_000_000  # bytes buffered while the disk is full
 
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(Event)
@@ -31,13 +31,13 @@ class Journal:
 
     def __init__(self) -> None:
         self.cut = 0  # events up to this number were dropped, except for the baseline
-        self._stood: list[Event] = []  # the baseline at `cut`
-        self._standing = _Standing()
-        self._old: _Part | None = None
-        self._new: _Part | None = _Part([])
+        self._baseline: list[Event] = []  # the baseline at `cut`
+        self._tracker = _BaselineTracker()
+        self._old: _Segment | None = None
+        self._new: _Segment | None = _Segment([])
 
     @property
-    def open(self) -> bool:
+    def is_open(self) -> bool:
         """Whether the journal has not been closed yet."""
         return self._new is not None
 
@@ -46,27 +46,27 @@ class Journal:
         if self._new is None:
             return
         self._new.append(event)
-        self._standing.note(event)
-        if self._new.size > LIMIT // 2 or self._new.stuck:
+        self._tracker.update(event)
+        if self._new.size > MAX_SIZE // 2 or self._new.stuck:
             if self._old is not None:
                 self._old.close()  # this also frees space on a full disk
-                self.cut, self._stood = self._new.begin, self._new.stood
-            self._old, self._new = self._new, _Part(self._standing.events())
+                self.cut, self._baseline = self._new.begin, self._new.baseline
+            self._old, self._new = self._new, _Segment(self._tracker.events())
             self._new.begin = event.n
 
     def between(self, a: int, b: int) -> Iterator[Event]:
         """Yield the retained events with a < n <= b, in order."""
         if a < self.cut:
-            yield from (e for e in self._stood if a < e.n <= b)
+            yield from (e for e in self._baseline if a < e.n <= b)
         for segment in (self._old, self._new):
             if segment is not None and b > segment.begin:
                 yield from segment.between(max(a, self.cut), b)
 
-    def copy(self, out: IO[bytes]) -> int:
+    def write_to(self, out: IO[bytes]) -> int:
         """Write all retained events to `out` as JSON lines, and return their number."""
-        for event in self._stood:
-            out.write(line_of(event))
-        count = len(self._stood)
+        for event in self._baseline:
+            out.write(encode_event(event))
+        count = len(self._baseline)
         for segment in (self._old, self._new):
             if segment is not None:
                 out.writelines(segment.lines())
@@ -81,55 +81,55 @@ class Journal:
         self._old = self._new = None
 
 
-def line_of(event: Event) -> bytes:
+def encode_event(event: Event) -> bytes:
     """Return an event as a JSON line; lone surrogates from untrusted text become "?"."""
     try:
         return _encoder.encode(event) + b"\n"
     except UnicodeEncodeError:
-        return _encoder.encode(mended(msgspec.to_builtins(event))) + b"\n"
+        return _encoder.encode(replace_surrogates(msgspec.to_builtins(event))) + b"\n"
 
 
-def mended(value: Any) -> Any:
+def replace_surrogates(value: Any) -> Any:
     """Return a copy of a string or nested JSON value in which lone surrogates are replaced by "?"."""
     if isinstance(value, str):
         return value.encode(errors="replace").decode()
     if isinstance(value, dict):
-        return {mended(k): mended(v) for k, v in value.items()}
-    return [mended(v) for v in value] if isinstance(value, (list, tuple)) else value
+        return {replace_surrogates(k): replace_surrogates(v) for k, v in value.items()}
+    return [replace_surrogates(v) for v in value] if isinstance(value, (list, tuple)) else value
 
 
-class _Part:
+class _Segment:
     """One file of the journal, with its write buffer."""
 
     def __init__(self, baseline: list[Event]) -> None:
         self.begin = 0  # the number of the last event before this segment
-        self.stood = baseline  # the baseline at that point
+        self.baseline = baseline  # the baseline at that point
         self.size = 0  # bytes, including the buffer
         self.count = 0
-        self._waiting = bytearray()  # whole lines that are not written yet
-        self._next = BUFFER  # the buffer size that triggers the next write
+        self._buffer = bytearray()  # whole lines that are not written yet
+        self._flush_size = BUFFER_SIZE  # the buffer size that triggers the next write
         self._file: IO[bytes] | None = None
-        self._places: list[tuple[int, int]] = []  # (number, offset) of every INDEX_STRIDE-th event
+        self._index: list[tuple[int, int]] = []  # (number, offset) of every INDEX_STRIDE-th event
 
     @property
     def stuck(self) -> bool:
         """Whether more than MAX_UNWRITTEN bytes are buffered because the disk is full."""
-        return len(self._waiting) > PATIENCE
+        return len(self._buffer) > MAX_UNWRITTEN
 
     def append(self, event: Event) -> None:
         """Add an event to the buffer, and flush the buffer if it is full."""
-        if self.count % STRIDE == 0:
-            self._places.append((event.n, self.size))
-        line = line_of(event)
+        if self.count % INDEX_STRIDE == 0:
+            self._index.append((event.n, self.size))
+        line = encode_event(event)
         self.count += 1
         self.size += len(line)
-        self._waiting += line
-        if len(self._waiting) >= self._next:
-            self._write()
+        self._buffer += line
+        if len(self._buffer) >= self._flush_size:
+            self._flush()
 
-    def _write(self) -> None:
+    def _flush(self) -> None:
         """Write the buffer to the file; on an OSError keep it, and retry once it has doubled."""
-        offset, rest = self.size - len(self._waiting), memoryview(bytes(self._waiting))
+        offset, rest = self.size - len(self._buffer), memoryview(bytes(self._buffer))
         try:
             if self._file is None:
                 self._file = tempfile.TemporaryFile(prefix="natslab-")  # noqa: SIM115
@@ -137,25 +137,25 @@ class _Part:
                 written = os.pwrite(self._file.fileno(), rest, offset)
                 offset, rest = offset + written, rest[written:]
         except OSError:
-            self._next = 2 * len(self._waiting)
+            self._flush_size = 2 * len(self._buffer)
         else:
-            self._waiting.clear()
-            self._next = BUFFER
+            self._buffer.clear()
+            self._flush_size = BUFFER_SIZE
 
     def lines(self, start: int = 0) -> Iterator[bytes]:
         """Yield the JSON lines from the byte offset `start` on, including buffered ones."""
-        written = self.size - len(self._waiting)
+        written = self.size - len(self._buffer)
         if start < written and self._file is not None:
             self._file.seek(start)
             while start < written:
                 line = self._file.readline()
                 start += len(line)
                 yield line
-        yield from bytes(self._waiting[start - written :]).splitlines(keepends=True)
+        yield from bytes(self._buffer[start - written :]).splitlines(keepends=True)
 
     def between(self, a: int, b: int) -> Iterator[Event]:
         """Yield this segment's events with a < n <= b, in order."""
-        start = next((offset for n, offset in reversed(self._places) if n <= a + 1), 0)
+        start = next((offset for n, offset in reversed(self._index) if n <= a + 1), 0)
         for line in self.lines(start):
             event = _decoder.decode(line)
             if event.n > b:
@@ -170,17 +170,17 @@ class _Part:
                 self._file.close()
 
 
-class _Standing:
+class _BaselineTracker:
     """Keeps the events that still describe the current state, which a view that starts now needs."""
 
     def __init__(self) -> None:
-        self._facts: dict[tuple[Any, ...], Event] = {}
+        self._latest: dict[tuple[Any, ...], Event] = {}
         self._subs: dict[str, dict[int, Event]] = {}
 
-    def note(self, event: Event) -> None:
+    def update(self, event: Event) -> None:
         """Store `event` as the latest state of its entity, or forget the entity if it has ended."""
         if isinstance(event, Snap):
-            self._report(event)
+            self._update_snap(event)
         elif isinstance(event, Sub):
             subs = self._subs.setdefault(event.client, {})
             if event.state == "open":
@@ -192,15 +192,15 @@ class _Standing:
             if event.state == "closed":
                 self._subs.pop(event.client, None)
         elif isinstance(event, Server):
-            self._facts["server", event.name] = event
+            self._latest["server", event.name] = event
         elif isinstance(event, Link):
             self._set(("link", event.a, event.b), event, event.state != "removed")
         elif isinstance(event, Leader):
-            self._facts["leader", event.group] = event
+            self._latest["leader", event.group] = event
         elif isinstance(event, Quorum):
             self._set(("quorum", event.group), event, event.lost)
 
-    def _report(self, event: Snap) -> None:
+    def _update_snap(self, event: Snap) -> None:
         """Store a report in place of the previous one about the same thing; forget what is gone.
 
         Advisories are not kept. A deleted RAFT group takes its leader, quorum and raft reports with it.
@@ -211,9 +211,9 @@ class _Standing:
             group = data.get("group")
             self._set(("snap", kind, group), event, not data.get("gone"))
             if data.get("gone"):
-                reports = [k for k in self._facts if k[:2] == ("snap", "raft") and k[-1] == group]
+                reports = [k for k in self._latest if k[:2] == ("snap", "raft") and k[-1] == group]
                 for key in (("leader", group), ("quorum", group), *reports):
-                    self._facts.pop(key, None)
+                    self._latest.pop(key, None)
             return
         name = data.get("name") or data.get("consumer") or data.get("group") or data.get("b") or ""
         key = ("snap", kind, event.place, data.get("stream") or "", name)
@@ -222,11 +222,11 @@ class _Standing:
     def _set(self, key: tuple[Any, ...], event: Event, is_current: bool) -> None:
         """Store `event` under `key` if `is_current`; otherwise remove the key."""
         if is_current:
-            self._facts[key] = event
+            self._latest[key] = event
         else:
-            self._facts.pop(key, None)
+            self._latest.pop(key, None)
 
     def events(self) -> list[Event]:
         """Return the events that describe the current state, in tape order."""
         subs = (e for by_sid in self._subs.values() for e in by_sid.values())
-        return sorted([*self._facts.values(), *subs], key=lambda e: e.n)
+        return sorted([*self._latest.values(), *subs], key=lambda e: e.n)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
-STEP = 0.9  # seconds between two readings of a time series
-KEPT = 120  # per server
-BINS = 10  # histogram bins per power of ten
+MIN_INTERVAL = 0.9  # seconds between two readings of a time series
+MAX_READINGS = 120  # per server
+BINS_PER_DECADE = 10  # histogram bins per power of ten
 
 
 class Reading(msgspec.Struct):
@@ -22,15 +22,15 @@ class Reading(msgspec.Struct):
     slow_consumers: int = 0
 
 
-def keep(series: list[Reading], reading: Reading) -> None:
+def append_reading(series: list[Reading], reading: Reading) -> None:
     """Append a reading to `series`, keeping the last MAX_READINGS.
 
     It replaces the previous reading if that came less than MIN_INTERVAL after its predecessor.
     """
-    if len(series) > 1 and series[-1].t - series[-2].t < STEP:
+    if len(series) > 1 and series[-1].t - series[-2].t < MIN_INTERVAL:
         series.pop()
     series.append(reading)
-    del series[:-KEPT]
+    del series[:-MAX_READINGS]
 
 
 class Benchmark(msgspec.Struct):

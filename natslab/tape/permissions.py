@@ -55,7 +55,11 @@ class Rules(Struct, frozen=True):
         }
 
     def __str__(self) -> str:
-        return "{" + ", ".join(f"{name}: {_quoted(entries)}" for name, entries in self.lists().items()) + "}"
+        return (
+            "{"
+            + ", ".join(f"{name}: {_format_list(entries)}" for name, entries in self.lists().items())
+            + "}"
+        )
 
 
 class Permissions(Struct, frozen=True):
@@ -66,14 +70,14 @@ class Permissions(Struct, frozen=True):
     responses: int = 0
 
     @classmethod
-    def read(cls, settings: Mapping[str, Any] | None) -> Permissions:
+    def parse(cls, settings: Mapping[str, Any] | None) -> Permissions:
         """Return the permissions in a parsed configuration, JWT claims, or a reply to $SYS.REQ.USER.INFO."""
-        responses = first(settings, "allow_responses", "publish_allow_responses", "responses", "resp")
+        responses = get_setting(settings, "allow_responses", "publish_allow_responses", "responses", "resp")
         if isinstance(responses, Mapping):
-            responses = first(responses, "max", "max_msgs", "max_messages", "max_responses") or 1
+            responses = get_setting(responses, "max", "max_msgs", "max_messages", "max_responses") or 1
         return cls(
-            _rules(first(settings, "publish", "pub", "import")),
-            _rules(first(settings, "subscribe", "sub", "export")),
+            _parse_rules(get_setting(settings, "publish", "pub", "import")),
+            _parse_rules(get_setting(settings, "subscribe", "sub", "export")),
             int(responses or 0),
         )
 
@@ -87,10 +91,10 @@ class Permissions(Struct, frozen=True):
 
     def denials(self, right: Right) -> list[str]:
         """Return the entries of the deny list that refuse `right`."""
-        queues = _about(self.rules(right.operation).deny, right)
-        return [entry for entry, queue in queues.items() if not queue or _joins(queue, right)]
+        queues = _matching_entries(self.rules(right.operation).deny, right)
+        return [entry for entry, queue in queues.items() if not queue or _queue_matches(queue, right)]
 
-    def listed(self, right: Right) -> bool:
+    def passes_allow_list(self, right: Right) -> bool:
         """Return whether the allow list permits `right`, ignoring the deny list.
 
         An empty list permits everything, except publishing when `responses` is set.
@@ -98,21 +102,23 @@ class Permissions(Struct, frozen=True):
         allow = self.rules(right.operation).allow
         if not allow:
             return not (self.responses and right.operation == "publish")
-        queues = _about(allow, right).values()
+        queues = _matching_entries(allow, right).values()
         if right.queue and any(queues):  # entries that name a queue group override those that name none
-            return any(_joins(queue, right) for queue in queues)
+            return any(_queue_matches(queue, right) for queue in queues)
         return "" in queues
 
     def allows(self, right: Right) -> bool:
         """Return whether the server would accept `right`, other than as a reply under allow_responses."""
-        return self.listed(right) and not self.denials(right)
+        return self.passes_allow_list(right) and not self.denials(right)
 
     def rule(self, right: Right) -> str:
         """Return a clause that explains why `right` is refused; "" if it is allowed."""
         operation, allow = right.operation, self.rules(right.operation).allow
         if denials := self.denials(right):
-            return f"{operation} denies {_quoted(denials)}" + (", and deny wins over allow" if allow else "")
-        if self.listed(right):
+            return f"{operation} denies {_format_list(denials)}" + (
+                ", and deny wins over allow" if allow else ""
+            )
+        if self.passes_allow_list(right):
             return ""
         if not allow:
             return "with allow_responses and no allow list it may only answer"
@@ -120,13 +126,13 @@ class Permissions(Struct, frozen=True):
         too_short = any(
             e.endswith("*") and e.count(".") < dots and matches(f"{e[:-1]}>", right.subject) for e in allow
         )
-        allowed = _quoted(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
+        allowed = _format_list(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
         return f"{operation} allows only {allowed}" + (", and * is one token" if too_short else "")
 
-    def allowing(self, right: Right) -> Permissions:
+    def with_right(self, right: Right) -> Permissions:
         """Return a copy with the smallest change that allows `right`."""
         rules, denials = self.rules(right.operation), self.denials(right)
-        allow = rules.allow if self.listed(right) else (*rules.allow, right.entry)
+        allow = rules.allow if self.passes_allow_list(right) else (*rules.allow, right.entry)
         if ">" in denials:  # everything was denied, so allow only this
             allow = (right.entry,)
         return self.with_rules(
@@ -192,7 +198,7 @@ class Violation(Struct, frozen=True, kw_only=True):
         """A sentence with the smallest change that allows it, and the command for that if there is one."""
         return f"Smallest change: {self.change}" + (f". In this lab: %{self.line}" if self.line else ".")
 
-    def mended(self, permissions: Permissions) -> bool:
+    def is_fixed_by(self, permissions: Permissions) -> bool:
         """Return whether a user with `permissions` would no longer cause this violation."""
         return (
             permissions.allows(self.right)
@@ -216,32 +222,34 @@ class Matrix(Struct, frozen=True):
         return self.outcomes[user][subject][OPERATIONS.index(operation)]
 
 
-def first(settings: Mapping[str, Any] | None, *names: str) -> Any:
+def get_setting(settings: Mapping[str, Any] | None, *names: str) -> Any:
     """Return the first value in `settings` whose key, in lower case, is one of `names`; None if there is
     none.
     """
     return next((value for name, value in (settings or {}).items() if name.lower() in names), None)
 
 
-def _rules(setting: Any) -> Rules:
+def _parse_rules(setting: Any) -> Rules:
     """Return the `Rules` for a setting: a mapping with allow and deny, or allowed subjects, or None."""
     lists = (
-        (first(setting, "allow"), first(setting, "deny")) if isinstance(setting, Mapping) else (setting, None)
+        (get_setting(setting, "allow"), get_setting(setting, "deny"))
+        if isinstance(setting, Mapping)
+        else (setting, None)
     )
     return Rules(*((entries,) if isinstance(entries, str) else tuple(entries or ()) for entries in lists))
 
 
-def _about(entries: Iterable[str], right: Right) -> dict[str, str]:
+def _matching_entries(entries: Iterable[str], right: Right) -> dict[str, str]:
     """Return the entries whose subject matches that of `right`, each mapped to its queue group or ""."""
     rules = {entry: Right.of(right.operation, entry) for entry in entries if entry.strip()}
     return {entry: rule.queue for entry, rule in rules.items() if matches(rule.subject, right.subject)}
 
 
-def _joins(queue: str, right: Right) -> bool:
+def _queue_matches(queue: str, right: Right) -> bool:
     """Return whether `right` has a queue group that the non-empty pattern `queue` matches."""
     return bool(queue and right.queue) and matches(queue, right.queue)
 
 
-def _quoted(entries: Iterable[str]) -> str:
+def _format_list(entries: Iterable[str]) -> str:
     """Return the entries as a list in the server's configuration syntax: ["a", "b"]."""
     return f"[{', '.join(map(config_string, entries))}]"

@@ -30,11 +30,11 @@ from natslab._util.listeners import Listeners
 from natslab.errors import LabError
 from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
-from natslab.tape.journal import Journal, mended
+from natslab.tape.journal import Journal, replace_surrogates
 
-RING = 50_000  # events kept in memory
+RING_SIZE = 50_000  # events kept in memory
 FORMAT = 1
-VIEWS = 6  # recently shown views that a tape remembers
+MAX_VIEWS = 6  # recently shown views that a tape remembers
 MAX_SIZE = 512 * MB  # twice the journal's limit
 
 _BAD_LINE = (msgspec.DecodeError, ValueError, RecursionError)
@@ -105,20 +105,20 @@ class Tape:
         self.cursor = Cursor(self)
         self._first = 0
         self._cut = 0
-        self._over: float | None = None  # its end in tape seconds
-        self._ring: deque[Event] = deque(maxlen=RING)
+        self._ended_at: float | None = None  # its end in tape seconds
+        self._ring: deque[Event] = deque(maxlen=RING_SIZE)
         self._lock = threading.RLock()
         self._listeners: Listeners[[]] = Listeners()
         self._journal = Journal()
 
     def now(self) -> float:
         """Return the seconds since the tape began; once it is over, its duration."""
-        return time.time() - self.started if self._over is None else self._over
+        return time.time() - self.started if self._ended_at is None else self._ended_at
 
     @property
     def over(self) -> bool:
         """Whether the tape has ended, so that no more events will be appended."""
-        return self._over is not None
+        return self._ended_at is not None
 
     @property
     def first(self) -> int:
@@ -134,11 +134,11 @@ class Tape:
         """Set `event.n` to the next number, append the event, notify the listeners, and return the event."""
         with self._lock:
             event.n = self.head + 1
-            self._take(event)
+            self._store(event)
         self._listeners.notify()
         return event
 
-    def _take(self, event: Event) -> None:
+    def _store(self, event: Event) -> None:
         """Add a numbered event to memory and the journal as the new head, without notifying listeners."""
         self.head = event.n
         self._ring.append(event)
@@ -170,8 +170,8 @@ class Tape:
 
     def show(self, view: tuple[str, ...]) -> None:
         """Add a view (its name and filters) to `views`, so that a recording of this tape opens with it."""
-        view = tuple(map(mended, view))
-        self.views = (*(shown for shown in self.views if shown != view), view)[-VIEWS:]
+        view = tuple(map(replace_surrogates, view))
+        self.views = (*(shown for shown in self.views if shown != view), view)[-MAX_VIEWS:]
 
     def part(self, first: int, last: int) -> Tape:
         """Return a new, finished tape whose playback covers the events with first < n <= last.
@@ -182,9 +182,9 @@ class Tape:
         part.recorded, part.views = True, self.views
         part._first, part._cut = max(first, self.first), self.cut
         for event in self.between(0, last):
-            part._take(event)
+            part._store(event)
         part.head = min(last, self.head)
-        part._over = max((e.t for e in self.between(last - 1, last)), default=0.0)
+        part._ended_at = max((e.t for e in self.between(last - 1, last)), default=0.0)
         return part
 
     def save(self, path: str | os.PathLike[str]) -> Path:
@@ -199,13 +199,13 @@ class Tape:
             if not self._journal.is_open:
                 raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
             head = _Head(
-                FORMAT, self.started, mended(self.lab), self._first, self.cut, self.foreign, __version__,
+                FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign, __version__,
                 self.views,
             )  # fmt: skip
             try:
                 with rewriting(target) as out:
                     out.write(_encoder.encode(head) + b"\n")
-                    out.write(_encoder.encode(_Last(self._journal.copy(out))))
+                    out.write(_encoder.encode(_Last(self._journal.write_to(out))))
             except OSError as e:
                 raise LabError(
                     f"The tape could not be saved to {target}: {e.strerror}.", "Choose another place."
@@ -242,16 +242,16 @@ class Tape:
             )
         lines = (body if head.natslab else content).split(b"\n")
         tape = cls(head.lab, head.started, head.foreign)
-        tape.recorded, tape.views = True, head.views[-VIEWS:]
+        tape.recorded, tape.views = True, head.views[-MAX_VIEWS:]
         tape._first, tape._cut = head.first, head.cut
-        tape._over = 0.0
+        tape._ended_at = 0.0
         tape.damaged_lines = damaged
         count = 0
         for number, line in enumerate(lines[1:-1] if trailer else lines[1:], 2):
             if not line.strip():
                 continue
             try:
-                event = _event(line)
+                event = _decode_event(line)
             except _BAD_LINE as e:
                 if number == len(lines):  # cut off
                     break
@@ -269,8 +269,8 @@ class Tape:
                 continue
             count += 1
             event.n = max(event.n, tape.head + 1)
-            tape._take(event)
-            tape._over = max(tape._over, event.t)
+            tape._store(event)
+            tape._ended_at = max(tape._ended_at, event.t)
         if head.natslab:
             tape.torn = trailer is None or (count != trailer.events and not damaged)
         else:  # the old format has no trailer; a complete file ends with a newline
@@ -281,8 +281,8 @@ class Tape:
     def close(self) -> None:
         """End the tape, and delete its journal unless `retained`. The events in memory stay readable."""
         with self._lock:
-            if self._over is None:
-                self._over = self.now()
+            if self._ended_at is None:
+                self._ended_at = self.now()
             if not self.retained:
                 self._journal.close()
 
@@ -299,7 +299,7 @@ def _decode(line: bytes, kind: type[_Line]) -> _Line | None:
         return None
 
 
-def _event(line: bytes) -> Event:
+def _decode_event(line: bytes) -> Event:
     """Decode and return the event on one JSON line. Raises one of _BAD_LINE."""
     event = _decoder.decode(line)
     if len(line) > 2 * MAX_DEPTH and line.count(b"[") + line.count(b"{") > MAX_DEPTH:

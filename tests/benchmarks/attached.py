@@ -24,7 +24,7 @@ import natslab
 from natslab import loop
 from natslab.sources.survey.collector import CONFIG_TTL
 from natslab.sources.survey.source import POLL_INTERVAL
-from natslab.tape.journal import line_of
+from natslab.tape.journal import encode_event
 from natslab.views._contract import names
 from tests.benchmarks.measure import Row, at_most, child, middle
 from tests.kit.foreign import PASSWORD, Foreign
@@ -114,7 +114,7 @@ def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -
     def growth() -> int:
         head = there.tape.head
         loop.run(there.survey.poll(full=False))
-        return sum(len(line_of(event)) for event in there.tape.between(head, there.tape.head))
+        return sum(len(encode_event(event)) for event in there.tape.between(head, there.tape.head))
 
     found["idle"] = min(growth(), growth())
     for _ in range(ROUNDS):

@@ -12,7 +12,7 @@ from typing import Any
 
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import FrameSender
-from natslab.tape.tape import RING, Tape
+from natslab.tape.tape import RING_SIZE, Tape
 from natslab.views import _contract
 from tests.benchmarks.measure import Row, at_most
 from tests.kit import lives
@@ -57,7 +57,7 @@ def _walk(n: int) -> list[int]:
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     rows = []
-    for events in (RING, 4 * RING):
+    for events in (RING_SIZE, 4 * RING_SIZE):
         for name in _contract.names():
             tape = _filled(name, events)
             for way, samples in _steps(tape, name).items():

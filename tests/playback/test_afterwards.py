@@ -38,7 +38,7 @@ def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.PageData:
 def test_an_early_picture_is_not_spoiled_by_what_comes_later(
     sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("natslab.tape.tape.RING", 100)
+    monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
     monkeypatch.setattr(pages, "MAX_SAMPLES", 60)
     tape = Tape()
     view = Recording(tape).view("routing")

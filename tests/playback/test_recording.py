@@ -113,8 +113,8 @@ def test_a_recording_outlives_its_lab() -> None:
 @pytest.fixture
 def short(monkeypatch: pytest.MonkeyPatch) -> Tape:
     """A tape whose journal was truncated at its size limit, with even fewer events in memory."""
-    monkeypatch.setattr(journal, "LIMIT", 60_000)
-    monkeypatch.setattr("natslab.tape.tape.RING", 100)
+    monkeypatch.setattr(journal, "MAX_SIZE", 60_000)
+    monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
     tape = Tape()
     tape.append(Server(name="n1", state="up"))
     for client in ("stays", "leaves"):
@@ -152,8 +152,8 @@ def test_views_of_a_cut_tape_know_what_still_held(short: Tape) -> None:
 
 
 def test_a_view_that_was_open_goes_on_when_the_tape_is_cut(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(journal, "LIMIT", 60_000)
-    monkeypatch.setattr("natslab.tape.tape.RING", 100)
+    monkeypatch.setattr(journal, "MAX_SIZE", 60_000)
+    monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
     monkeypatch.setattr("natslab.playback.player.KEYFRAME_INTERVAL", 0.0)
     tape = Tape()
     player = Player(tape, "queue")

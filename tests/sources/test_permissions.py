@@ -39,14 +39,14 @@ def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> 
     cases = [
         (permissions(dice), [right(dice, op) for op in OPERATIONS * 15]) for _ in range(60 if seed else 25)
     ]
-    changed = [(may.allowing(one), [one]) for may, some in cases for one in some[:2]]
+    changed = [(may.with_right(one), [one]) for may, some in cases for one in some[:2]]
     assert all(may.allows(one) for may, (one,) in changed)
     cases += changed
 
     async def compare() -> None:
         async with open_trials([may for may, _ in cases]) as made:
             for (may, rights), trial in zip(cases, made, strict=True):
-                assert Permissions.read(syntax.parse(may.config())["permissions"]) == may
+                assert Permissions.parse(syntax.parse(may.config())["permissions"]) == may
                 for one in rights:
                     said = await trial.first_refusal(one)
                     assert may.allows(one) == (not said) == (not may.rule(one)), (may, one)

@@ -61,7 +61,7 @@ THEN: list[tuple[Event, bool]] = [  # each event, and whether it must be kept
 
 
 def test_what_holds_of_several_servers_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(journal, "LIMIT", 40_000)
+    monkeypatch.setattr(journal, "MAX_SIZE", 40_000)
     tape = Tape()
     for event, _ in THEN:
         tape.append(event)

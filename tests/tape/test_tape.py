@@ -15,7 +15,7 @@ from natslab.errors import LabError
 from natslab.playback.recording import Recording
 from natslab.tape import cursor as cursors
 from natslab.tape.event import Mark, Pub
-from natslab.tape.tape import RING, Tape
+from natslab.tape.tape import RING_SIZE, Tape
 from tests.kit.seeded import seeded
 
 
@@ -35,11 +35,11 @@ def test_numbers_are_the_order_of_appending() -> None:
 
 @pytest.fixture(scope="module")
 def long_tape() -> Tape:
-    return filled(RING + 3_333)
+    return filled(RING_SIZE + 3_333)
 
 
 @seeded(60)
-@given(a=st.integers(-5, RING + 4_000), size=st.integers(0, 3_000))
+@given(a=st.integers(-5, RING_SIZE + 4_000), size=st.integers(0, 3_000))
 def test_between_is_exact_across_memory_and_journal(long_tape: Tape, a: int, size: int) -> None:
     events = long_tape.between(a, a + size)
     low, high = max(a, 0), min(a + size, long_tape.head)
@@ -204,7 +204,7 @@ def test_a_save_that_fails_leaves_the_file_that_was_there(
     def full(_: object) -> int:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr(tape._journal, "copy", full)
+    monkeypatch.setattr(tape._journal, "write_to", full)
     with pytest.raises(LabError, match=os.strerror(errno.ENOSPC)):
         tape.save(path)
     assert path.read_bytes() == before
@@ -223,7 +223,7 @@ def test_half_a_character_ends_no_recording(tmp_path: Path) -> None:
 def test_a_moment_without_room_on_the_disk_loses_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("natslab.tape.journal.BUFFER", 1_000)
+    monkeypatch.setattr("natslab.tape.journal.BUFFER_SIZE", 1_000)
     tape, write = filled(1_000), os.pwrite
 
     def full(fd: int, data: memoryview, at: int) -> int:
@@ -239,8 +239,8 @@ def test_a_moment_without_room_on_the_disk_loses_nothing(
 
 
 def test_a_disk_that_stays_full_keeps_what_came_last(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("natslab.tape.journal.BUFFER", 1_000)
-    monkeypatch.setattr("natslab.tape.journal.PATIENCE", 20_000)
+    monkeypatch.setattr("natslab.tape.journal.BUFFER_SIZE", 1_000)
+    monkeypatch.setattr("natslab.tape.journal.MAX_UNWRITTEN", 20_000)
 
     def full(*_: object) -> int:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))

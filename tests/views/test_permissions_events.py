@@ -62,7 +62,7 @@ def test_a_violation_stays_until_a_trial_shows_it_fixed():
     assert "request" in trial(replay, shop=SHOP).check("shop")
     assert [cell.subject for cell in cells(replay.state) if cell.outcome == "needed"] == ["_INBOX.>"]
     assert replay.controls[-1] == CLOSED_INBOX.line
-    trial(replay, shop=SHOP.allowing(INBOX)).check()
+    trial(replay, shop=SHOP.with_right(INBOX)).check()
     assert not replay.state.violations
     assert [cell.subject for cell in cells(replay.state) if cell.opened] == ["_INBOX.>"]
 

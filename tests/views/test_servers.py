@@ -9,7 +9,7 @@ import pytest
 
 from natslab import Lab
 from natslab.tape.event import Server, Snap
-from natslab.tape.measurements import KEPT, Reading
+from natslab.tape.measurements import MAX_READINGS, Reading
 from natslab.views import servers
 from tests.kit.streams import go
 from tests.kit.wording import mentions
@@ -44,6 +44,6 @@ def test_of_many_servers_the_one_in_trouble_is_shown() -> None:
         servers.fold(state, Server(name=name, state="up"))
         servers.fold(state, Snap(place=name, what="load", data={"readings": msgspec.to_builtins(past)}))
     assert [name.partition("<")[0] for name in state.shown] == ["1", "15", "16", "17", "18", "19"]
-    assert [rate for _, rate in state.points(name, "in_msgs")] == [19e6] * (KEPT - 1)
+    assert [rate for _, rate in state.points(name, "in_msgs")] == [19e6] * (MAX_READINGS - 1)
     assert mentions(snapshotted(servers.describe(state)[0]), 1)
     check(servers, state)

@@ -10,7 +10,7 @@ from natslab._util.text import format_ns
 from natslab.bench.meter import BUCKETS_PER_DECADE, Meter
 from natslab.commands.common.context import Context
 from natslab.tape.event import Snap
-from natslab.tape.measurements import BINS, Benchmark
+from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
 
 #: Flags that shape the load. Others, such as a header or an address, may hold a secret.
 _LOAD_FLAGS = (
@@ -33,7 +33,7 @@ def record(context: Context, label: str, meter: Meter, rate: float, loop: str) -
         run.percentiles = {f"p{p}": meter.percentile(p / 100) for p in (50, 90, 99)} | {"max": meter.longest}
         bins: Counter[int] = Counter()
         for bucket, count in meter.waits.items():
-            bins[bucket * BINS // BUCKETS_PER_DECADE] += count
+            bins[bucket * BINS_PER_DECADE // BUCKETS_PER_DECADE] += count
         run.histogram = sorted(bins.items())
     tape = (context.attached or context.lab).tape
     if not tape.over:

@@ -124,5 +124,5 @@ async def _fetch_permissions(context: Context) -> Permissions | None:
                 return dict(load_json((await client.request(USER_INFO, timeout=0.5)).data))
 
             reply = await request_user_info(request, client._server_info.get("server_id", ""))
-            return Permissions.read(reply["data"]["permissions"])
+            return Permissions.parse(reply["data"]["permissions"])
     return None

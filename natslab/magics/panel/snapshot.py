@@ -15,7 +15,7 @@ from natslab.servers.cluster import reachability
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import ServerReport
 from natslab.tape.event import Leader, Quorum, Snap
-from natslab.tape.tape import RING, Tape
+from natslab.tape.tape import RING_SIZE, Tape
 from natslab.views import _contract as views
 
 if TYPE_CHECKING:
@@ -285,7 +285,7 @@ class _Groups:
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._position = max(0, tape.head - RING)  # older ones are no longer in memory
+        self._position = max(0, tape.head - RING_SIZE)  # older ones are no longer in memory
         self._labels: dict[str, str] = {}
         self._leaders: dict[str, str] = {}
         self._lost: dict[str, None] = {}

@@ -17,7 +17,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout
 from natslab.servers.config.server import LAB, SYS, TRACES
 from natslab.servers.process.server import Server
-from natslab.tape.permissions import OPERATIONS, Permissions, first
+from natslab.tape.permissions import OPERATIONS, Permissions, get_setting
 
 if TYPE_CHECKING:
     from natslab.auth.logins.decision import Decision
@@ -104,22 +104,24 @@ def _as_written(user: User, fleet: Fleet) -> User:
 
 def _user_from_grant(decision: Decision) -> User:
     """Return the user and permissions that an auth callout decision granted."""
-    return User(decision.user, Permissions.read(decision.permissions), " (in the auth callout's grant)")
+    return User(decision.user, Permissions.parse(decision.permissions), " (in the auth callout's grant)")
 
 
 def _configured_users(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
     """Yield (account name, user) for each user in a server's configuration, applying default permissions."""
     settings = server.settings
-    blocks = {"": first(settings, "authorization"), **(first(settings, "accounts") or {})}
+    blocks = {"": get_setting(settings, "authorization"), **(get_setting(settings, "accounts") or {})}
     for account, block in blocks.items():
-        default = first(block, "default_permissions", "default_permission", "permissions")
-        for entry in first(block, "users") or ():
-            name = str(first(entry, "user", "username") or fleet.names.to_name(first(entry, "nkey")))
-            explicit = first(entry, "permissions", "permission", "authorization")
+        default = get_setting(block, "default_permissions", "default_permission", "permissions")
+        for entry in get_setting(block, "users") or ():
+            name = str(
+                get_setting(entry, "user", "username") or fleet.names.to_name(get_setting(entry, "nkey"))
+            )
+            explicit = get_setting(entry, "permissions", "permission", "authorization")
             if explicit is None and default:
-                yield account, User(name, Permissions.read(default), " (in default_permissions)")
+                yield account, User(name, Permissions.parse(default), " (in default_permissions)")
             else:
-                yield account, User(name, Permissions.read(explicit))
+                yield account, User(name, Permissions.parse(explicit))
 
 
 def _user_from_jwt(token: str, server: Server | None) -> User:
@@ -133,7 +135,7 @@ def _user_from_jwt(token: str, server: Server | None) -> User:
         user, account = claims.read(token), None
     except CommandError:  # of an older format, which servers still take
         return User()
-    name, explicit = user.get("name") or NAMELESS, Permissions.read(user["nats"])
+    name, explicit = user.get("name") or NAMELESS, Permissions.parse(user["nats"])
     if explicit != Permissions():
         return User(name, explicit)
     if server is not None:
@@ -145,9 +147,9 @@ def _user_from_jwt(token: str, server: Server | None) -> User:
         return User(name)
     for scope in account["nats"].get("signing_keys") or ():
         if isinstance(scope, dict) and scope["key"] == user["iss"]:
-            scoped = _expand_template(Permissions.read(scope.get("template")), user, account)
+            scoped = _expand_template(Permissions.parse(scope.get("template")), user, account)
             return User(name, scoped, f" (in the scoped signing key {scope.get('role', 'that signed it')})")
-    default = Permissions.read(account["nats"].get("default_permissions"))
+    default = Permissions.parse(account["nats"].get("default_permissions"))
     return User(name, default, "" if default == explicit else " (in the account's default permissions)")
 
 

@@ -110,7 +110,7 @@ def with_advice(violation: Violation, user: User) -> Violation:
 def fix_permissions(before: Permissions, violation: Violation) -> Permissions:
     """Return `before` with the smallest change that fixes the violation; unchanged if none is needed."""
     if violation.kind != "answer":
-        return before.allowing(violation.wanted)
+        return before.with_right(violation.wanted)
     if before.responses:
         return before
     rules = before.publish

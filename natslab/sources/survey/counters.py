@@ -16,7 +16,17 @@ from natslab._util.times import (
 from natslab.sources.diagnosis.replication import MAX_SILENCE
 from natslab.sources.diagnosis.reports import Entry, Json, Key, PollResult, origin_key
 from natslab.sources.diagnosis.servers import find_absent_servers
-from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Group, Origin, Scrape, Stream, parent
+from natslab.tape.counters import (
+    CONSUMER,
+    SCRAPE,
+    STREAM,
+    Consumer,
+    Group,
+    Origin,
+    Scrape,
+    Stream,
+    parent_name,
+)
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
@@ -77,16 +87,16 @@ class CounterEvents:
             consumer = _make_consumer(key, entry, away)
             if entry is self._entries.get(key):  # its stream's consumers were not listed in this poll
                 consumer.stale = int(entry.at)
-            if parent(consumer.name) in self._streams:
+            if parent_name(consumer.name) in self._streams:
                 consumers[consumer.name] = consumer
         # A stream still counts a consumer without a leader; in JSZ only those on its own server.
         unlisted = Counter({name: stream.consumer_count for name, stream in self._streams.items()})
-        unlisted.subtract(map(parent, consumers))
+        unlisted.subtract(map(parent_name, consumers))
         unreported = (last for name, last in self._consumers.items() if name not in consumers)
         for last in sorted(
             unreported, key=lambda consumer: bool(consumer.leader) and consumer.leader not in away
         ):
-            stream = parent(last.name)
+            stream = parent_name(last.name)
             if stream in self._streams and (unlisted[stream] > 0 or _is_unreachable(last, away)):
                 unlisted[stream] -= 1
                 consumers[last.name] = self._as_leaderless(last)
@@ -100,7 +110,7 @@ class CounterEvents:
 
     def _compact(self, consumer: Consumer) -> Consumer:
         """Return the consumer without its `position` if it is fully caught up, else unchanged."""
-        end = self._streams[parent(consumer.name)].last_seq
+        end = self._streams[parent_name(consumer.name)].last_seq
         return replace(consumer, position=None) if consumer.position == (end, end) else consumer
 
     def _emit_changes(self, kind: str, current: Mapping[str, Group]) -> None:

@@ -98,7 +98,7 @@ class Observer:
         reply = await request_user_info(lambda: self.request(USER_INFO), self.info.get("server_id", ""))
         if user := reply.get("data"):
             self.account = str(user.get("account", self.account))
-            self._permissions = Permissions.read(user.get("permissions"))
+            self._permissions = Permissions.parse(user.get("permissions"))
 
     async def _flush_and_check(self) -> bool:
         """Flush the connection, and return whether a new permissions violation has been received."""

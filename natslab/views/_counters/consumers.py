@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import first_fitting, short_name
-from natslab.tape.counters import Consumer, Stream, own, parent
+from natslab.tape.counters import Consumer, Stream, base_name, parent_name
 from natslab.views._counters.sheet import (
     DEAD,
     DONE,
@@ -43,7 +43,7 @@ def acks(state: State) -> Sheet:
     order = many and "those in trouble first, then by backlog"
     sheet.total = phrase(pluralize(len(consumers), "consumer"), backlog, order)
     first = min(consumers, key=lambda consumer: _urgency(state, consumer))
-    name = short_name(own(first.name))
+    name = short_name(base_name(first.name))
     headline = f"{f'{format_int(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
     if leaderless := sum(not c.leader for c in consumers):
         sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
@@ -86,14 +86,14 @@ def _urgency(state: State, consumer: Consumer) -> tuple[bool, bool, bool, int, s
 
 def _row(state: State, consumer: Consumer) -> Row:
     """Return a row with only the consumer's key, name, stream and paused status filled in."""
-    stream = parent(consumer.name)
-    kind = phrase(consumer.paused and "paused", f"on {own(stream)} {state.where(stream)}".strip())
-    return Row(f"consumer/{consumer.name}", own(consumer.name), kind)
+    stream = parent_name(consumer.name)
+    kind = phrase(consumer.paused and "paused", f"on {base_name(stream)} {state.where(stream)}".strip())
+    return Row(f"consumer/{consumer.name}", base_name(consumer.name), kind)
 
 
 def _position(state: State, consumer: Consumer) -> Row:
     """Return a consumer's row, with a bar of its settled, exhausted, in-flight and remaining messages."""
-    stream = state.streams.get(parent(consumer.name)) or Stream(name="")  # a tape may be cut mid-round
+    stream = state.streams.get(parent_name(consumer.name)) or Stream(name="")  # a tape may be cut mid-round
     floor, delivered = consumer.position or (stream.last_seq, stream.last_seq)
     begin = max(0, stream.first_seq - 1)
     reached = max(begin, delivered)

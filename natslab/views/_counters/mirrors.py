@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name
-from natslab.tape.counters import Origin, Stream, own, parent
+from natslab.tape.counters import Origin, Stream, base_name, parent_name
 from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named
 
@@ -53,7 +53,7 @@ def mirrors(state: State) -> Sheet:
         min(links, key=lambda link: _urgency(state, link)),
         sum(link.origin.mirror for link in links),
     )
-    copy, origin = short_name(own(first.copy.name)), short_name(first.origin.stream)
+    copy, origin = short_name(base_name(first.copy.name)), short_name(first.origin.stream)
     if not first.copy.leader:
         headline = f"No leader answers for {copy}: how far it is now is not known."
     elif first.origin.error:
@@ -82,10 +82,10 @@ def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
 def _row(state: State, link: Link) -> Row:
     """Return a link's row: a bar of copied and missing messages, the lag and the newest copy's age."""
     copy, origin = link.copy, link.origin
-    same_account = parent(origin.name) == parent(copy.name)
+    same_account = parent_name(origin.name) == parent_name(copy.name)
     origin_name = origin.stream if same_account else origin.name or f"imported {origin.stream}"
     kind = phrase(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
-    row = Row(f"link/{copy.name}/{link.number}", own(copy.name), kind, alarm=bool(origin.error))
+    row = Row(f"link/{copy.name}/{link.number}", base_name(copy.name), kind, alarm=bool(origin.error))
     row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
     kept = f"at {format_int(copy.last_seq)}" if origin.mirror else f"keeps {format_int(copy.messages)} in all"
     row.left = origin.error or phrase(kept, origin.filters and f"takes {' '.join(origin.filters)}")

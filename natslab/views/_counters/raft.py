@@ -6,7 +6,7 @@ from collections import Counter
 
 from natslab._util.text import format_int, natural_key, pluralize
 from natslab.drawing.text import short_name
-from natslab.tape.counters import Consumer, Group, Stream, own, parent
+from natslab.tape.counters import Consumer, Group, Stream, base_name, parent_name
 from natslab.views._counters.sheet import DEAD, DONE, LACKING, RETRY, USED, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named
 
@@ -78,10 +78,10 @@ def _look(group: Group, server: str) -> str:
 def _row(state: State, group: Group) -> Row:
     """Return a RAFT group's row: its members, leader and quorum, with an alarm if quorum is lost."""
     if isinstance(group, Consumer):
-        kind = f"consumer on {own(parent(group.name))} {state.where(parent(group.name))}"
-        row = Row(f"consumer/{group.name}", own(group.name), kind.strip())
+        kind = f"consumer on {base_name(parent_name(group.name))} {state.where(parent_name(group.name))}"
+        row = Row(f"consumer/{group.name}", base_name(group.name), kind.strip())
     elif isinstance(group, Stream):
-        row = Row(f"stream/{group.name}", own(group.name), f"stream {state.where(group.name)}".strip())
+        row = Row(f"stream/{group.name}", base_name(group.name), f"stream {state.where(group.name)}".strip())
     else:
         row = Row(f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream itself")
     servers = sorted(group.members, key=natural_key)

@@ -9,7 +9,7 @@ from typing import TypeVar
 import msgspec
 
 from natslab._util.text import format_elapsed
-from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Scrape, Stream, own, parent
+from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Scrape, Stream, base_name, parent_name
 from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
@@ -35,7 +35,7 @@ class State(ViewState, kw_only=True):
 
     def where(self, stream: str) -> str:
         """Return "in ACCOUNT[.DOMAIN]" for a full stream name, or "" if commands run in that account."""
-        return "" if parent(stream) == self.scrape.home else f"in {parent(stream)}"
+        return "" if parent_name(stream) == self.scrape.home else f"in {parent_name(stream)}"
 
     def since(self, time: int) -> str:
         """Return the time from `time` (Unix seconds) to the latest report as text, e.g. "5 s" or "3 days"."""
@@ -51,7 +51,7 @@ class State(ViewState, kw_only=True):
         return [
             consumer
             for name, consumer in self.consumers.items()
-            if named(parent(name), self.of[:1]) and named(own(name), self.of[1:])
+            if named(parent_name(name), self.of[:1]) and named(base_name(name), self.of[1:])
         ]
 
 
@@ -61,7 +61,7 @@ def named(name: str, patterns: Sequence[str]) -> bool:
     A pattern with a dot is matched against the full name, any other against its last part.
     """
     return not patterns or any(
-        fnmatchcase(name if "." in pattern else own(name), pattern.replace("[", "[[]"))
+        fnmatchcase(name if "." in pattern else base_name(name), pattern.replace("[", "[[]"))
         for pattern in patterns
     )
 
@@ -74,7 +74,7 @@ def fold(state: State, event: Event) -> None:
     data = event.data
     if event.what == STREAM:
         state.next_streams[data["name"]] = None if "gone" in data else msgspec.convert(data, Stream)
-    elif event.what == CONSUMER and state.with_consumers and named(parent(data["name"]), state.of):
+    elif event.what == CONSUMER and state.with_consumers and named(parent_name(data["name"]), state.of):
         state.next_consumers[data["name"]] = None if "gone" in data else msgspec.convert(data, Consumer)
     elif event.what == "overview":
         troubles = msgspec.convert(data, Overview).troubles

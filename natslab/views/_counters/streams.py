@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from natslab._util.text import format_int, format_ns, format_size, pluralize
 from natslab.drawing.text import first_fitting, short_name
-from natslab.tape.counters import Stream, own, parent
+from natslab.tape.counters import Stream, base_name, parent_name
 from natslab.views._counters import consumers
 from natslab.views._counters.sheet import KEPT, ROOM, USED, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named
@@ -72,7 +72,8 @@ def _sheet(state: State, kind: Kind) -> Sheet:
     streams = [
         s
         for name, s in state.streams.items()
-        if own(name).startswith(kind.prefix) and named(f"{parent(name)}.{_title(s, kind)}", filters)
+        if base_name(name).startswith(kind.prefix)
+        and named(f"{parent_name(name)}.{_title(s, kind)}", filters)
     ]
     if not streams:
         return unreported(kind.noun, filters)
@@ -114,7 +115,7 @@ def _sheet(state: State, kind: Kind) -> Sheet:
 
 def _title(stream: Stream, kind: Kind) -> str:
     """Return a stream's display name, without its account and its "KV_" or "OBJ_" prefix."""
-    return own(stream.name).removeprefix(kind.prefix)
+    return base_name(stream.name).removeprefix(kind.prefix)
 
 
 def _refuses(stream: Stream) -> bool:

@@ -9,7 +9,7 @@ from natslab._util.text import format_wait, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
-from natslab.tape.measurements import BINS, Benchmark
+from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
 from natslab.views._contract import blank
 from natslab.views.latency import words
 from natslab.views.latency.state import State
@@ -39,7 +39,7 @@ def draw(state: State) -> Scene:
     if not state.runs:
         return scene
     bins = [bucket for run in state.runs.values() for bucket, _ in run.histogram]
-    powers = range(min(bins) // BINS, max(bins) // BINS + 2) if bins else range(0)
+    powers = range(min(bins) // BINS_PER_DECADE, max(bins) // BINS_PER_DECADE + 2) if bins else range(0)
     axis = _Axis(powers, state.width - (220 if state.width == WIDTH else 130))
     left, right = axis.right + 24 if bins else 24, state.width - 24  # ends of the throughput bars
     pen = Pen("axis")
@@ -79,8 +79,8 @@ def _distribution(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     pen.path("grid", f"{grid}M24 {BASE}H{axis.right}", "edge hair")
     peak = max(count for _, count in run.histogram)
     bars = "".join(
-        f"M{axis.x(bucket / BINS):.1f} {BASE}V{BASE - max(2, BARS * count / peak):.1f}"
-        f"H{axis.x((bucket + 1) / BINS) - 1:.1f}V{BASE}Z"
+        f"M{axis.x(bucket / BINS_PER_DECADE):.1f} {BASE}V{BASE - max(2, BARS * count / peak):.1f}"
+        f"H{axis.x((bucket + 1) / BINS_PER_DECADE) - 1:.1f}V{BASE}Z"
         for bucket, count in run.histogram
     )
     pen.path("histogram", bars, "flight fill")

@@ -62,7 +62,7 @@ def fold(state: State, event: Event) -> None:
         state.before, state.matrix = state.matrix, msgspec.convert(event.data, Matrix)
         permissions = state.matrix.users
         state.violations = [
-            v for v in state.violations if not (v.user in permissions and v.mended(permissions[v.user]))
+            v for v in state.violations if not (v.user in permissions and v.is_fixed_by(permissions[v.user]))
         ]
     elif event.what == "violation":
         new = msgspec.convert(event.data, Violation)

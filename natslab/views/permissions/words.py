@@ -60,7 +60,7 @@ def reasons(state: State, cell: Cell) -> list[tuple[str, str]]:
     if cell.outcome == "answer":
         return [("the rule", "allow_responses opens the reply subject of each request that it gets")]
     if cell.outcome == "refused":
-        after = permissions.allowing(cell.right).rules(operation)
+        after = permissions.with_right(cell.right).rules(operation)
         return [("the rule", permissions.rule(cell.right)), ("to allow it", f"{operation}: {after}")]
     rows = [("the rule", f"{operation}: {rules}" if rules.lists() else "none, so everything is allowed")]
     denied = [

@@ -8,7 +8,7 @@ import msgspec
 
 from natslab._util.text import natural_key
 from natslab.tape.event import Event, Server, Snap
-from natslab.tape.measurements import STEP, Reading, keep
+from natslab.tape.measurements import MIN_INTERVAL, Reading, append_reading
 from natslab.views._contract import ViewState, fold_common
 
 SHOWN = 6  # servers
@@ -45,8 +45,8 @@ class State(ViewState, kw_only=True):
         rates = []
         for i, new in enumerate(series[1:], 1):
             # Over a few milliseconds, the monitoring request itself would look like a burst of traffic.
-            old = series[i - 1 if new.t - series[i - 1].t >= STEP else max(0, i - 2)]
-            if old.server_id == new.server_id and new.t - old.t >= STEP / 4:
+            old = series[i - 1 if new.t - series[i - 1].t >= MIN_INTERVAL else max(0, i - 2)]
+            if old.server_id == new.server_id and new.t - old.t >= MIN_INTERVAL / 4:
                 rates.append((new.t, (getattr(new, field) - getattr(old, field)) / (new.t - old.t)))
         return rates
 
@@ -76,4 +76,4 @@ def fold(state: State, event: Event) -> None:
     wanted = event.place in state.servers and (not state.of or event.place in state.of)
     if wanted and isinstance(event, Snap) and event.what == "load":
         for reading in msgspec.convert(event.data["readings"], list[Reading]):
-            keep(state.series.setdefault(event.place, []), reading)
+            append_reading(state.series.setdefault(event.place, []), reading)
