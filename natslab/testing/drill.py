@@ -21,8 +21,8 @@ from natslab.session import current_lab
 
 T = TypeVar("T")
 
-_ANSWER = 1.0  # seconds until a request is sent again
-_BAR = 24  # characters
+_REQUEST_TIMEOUT = 1.0  # seconds until a request is sent again
+_BAR_WIDTH = 24  # characters
 
 
 class Drill:
@@ -62,7 +62,7 @@ class Drill:
         self.lost = 0
         self.downtime: float | None = None
         self._lab = current_lab()
-        self._on = self._lab.server(on).name
+        self._server = self._lab.server(on).name
         self._within = within
         self._latencies: dict[str, float] = {}  # by message id
 
@@ -82,10 +82,10 @@ class Drill:
 
         `on` names another server to connect to. Raises ClientError if a message gets no ack in time.
         """
-        with self._connected(on or self._on) as js:
+        with self._connect(on or self._server) as js:
             for _ in range(count):
                 id, started = uuid.uuid4().hex, time.monotonic()
-                self._store(js, id)
+                self._publish_one(js, id)
                 self._latencies[id] = time.monotonic() - started
 
     @contextlib.contextmanager
@@ -95,32 +95,32 @@ class Drill:
         The time ends when a new message is acked after the block. Raises ClientError if none is in time.
         """
         self.downtime = None
-        with self._connected(self._on) as js:
+        with self._connect(self._server) as js:
             acked, started = set(self._latencies), time.monotonic()
             yield
-            stream = self._store(js, uuid.uuid4().hex)
+            stream = self._publish_one(js, uuid.uuid4().hex)
             downtime = time.monotonic() - started
             # Compare ids, because a recovered stream reuses the sequence numbers of lost messages.
-            surviving = self._lab.do(self._retried(lambda: self._ids(js, stream)))
+            surviving = self._lab.do(self._retry(lambda: self._stored_ids(js, stream)))
         self.acked, self.lost, self.downtime = len(acked), len(acked - surviving), downtime
 
     @contextlib.contextmanager
-    def _connected(self, server: str) -> Iterator[JetStreamContext]:
+    def _connect(self, server: str) -> Iterator[JetStreamContext]:
         """Yield a JetStream context on a new connection to `server`, and close the connection afterwards."""
         lab = self._lab
         lab.server(server).report("varz")  # raises a clear error if it is down
         client = lab.do(lab.hub.connect("drill", lab.fleet.login("app", server)))
         try:
-            yield client.jetstream(timeout=_ANSWER)
+            yield client.jetstream(timeout=_REQUEST_TIMEOUT)
         finally:
             lab.do(client.close())
 
-    def _store(self, js: JetStreamContext, id: str) -> str:
+    def _publish_one(self, js: JetStreamContext, id: str) -> str:
         """Publish one message with this Nats-Msg-Id until it is acked, and return the stream's name."""
-        sent = self._retried(lambda: js.publish(self.subject, b"drill", headers={"Nats-Msg-Id": id}))
+        sent = self._retry(lambda: js.publish(self.subject, b"drill", headers={"Nats-Msg-Id": id}))
         return self._lab.do(sent).stream
 
-    async def _ids(self, js: JetStreamContext, stream: str) -> set[str]:
+    async def _stored_ids(self, js: JetStreamContext, stream: str) -> set[str]:
         """Return the Nats-Msg-Id of every message in `stream`; "" stands for messages without one."""
         state, ids = (await js.stream_info(stream)).state, set()
         for seq in range(state.first_seq, state.last_seq + 1):
@@ -128,7 +128,7 @@ class Drill:
                 ids.add(((await js.get_msg(stream, seq)).headers or {}).get("Nats-Msg-Id", ""))
         return ids
 
-    async def _retried(self, request: Callable[[], Awaitable[T]]) -> T:
+    async def _retry(self, request: Callable[[], Awaitable[T]]) -> T:
         """Return the result of `request()`, retrying on NATS errors; raise ClientError after `within`
         seconds.
         """
@@ -166,7 +166,9 @@ def compare(*drills: Drill) -> Text:
         largest = max((value for value, _ in row), default=0) or 1
         lines += ["", title]
         for drill, (value, label) in zip(drills, row, strict=True):
-            lines.append(f"measured: {drill.name:{width}} {label:>9} {'■' * round(_BAR * value / largest)}")
+            lines.append(
+                f"measured: {drill.name:{width}} {label:>9} {'■' * round(_BAR_WIDTH * value / largest)}"
+            )
     return Text("\n".join(lines[1:]))
 
 

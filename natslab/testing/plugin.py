@@ -12,13 +12,13 @@ def pytest_collectstart(collector: Any) -> None:
     """Add natslab's sanitize rules and ignored MIME types to an nbval collector; ignore other collectors."""
     user_files = getattr(collector, "get_sanitize_files", None)
     if user_files is not None:
-        collector.get_sanitize_files = lambda: [*_rules(collector.nb), *user_files()]
+        collector.get_sanitize_files = lambda: [*_sanitize_files(collector.nb), *user_files()]
         # Ignore the MIME entries beside the widget of a view or card, as nbval ignores the widget itself.
         mime_types = (f"application/vnd.natslab.{kind}+json" for kind in ("view", "card"))
         collector.skip_compare = (*collector.skip_compare, *mime_types)
 
 
-def _rules(notebook: Any) -> list[str]:
+def _sanitize_files(notebook: Any) -> list[str]:
     """Return [path of natslab's sanitize.cfg] if the notebook's code mentions natslab, else []."""
     from natslab.learning.lessons import shipped
 
