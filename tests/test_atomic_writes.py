@@ -48,7 +48,7 @@ def direct_writes(source: str) -> list[str]:
     return writes
 
 
-def test_no_module_writes_around_the_helper() -> None:
+def test_no_module_bypasses_the_atomic_write_helper() -> None:
     writes = {module: direct_writes(path.read_text(encoding="utf-8")) for module, path in FILES.items()}
     assert {module: calls for module, calls in writes.items() if calls and module not in EXEMPT} == {}
     assert all(writes[module] for module in EXEMPT)

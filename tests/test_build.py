@@ -21,7 +21,7 @@ def lock() -> dict[str, object]:
     return data
 
 
-def test_the_lock_names_no_place_but_the_registry_of_whoever_builds():
+def test_lockfile_has_hashes_and_no_registry_urls():
     text = (HOME / "package-lock.json").read_text(encoding="utf-8")
     assert '"resolved"' not in text
     packages = lock()["packages"]
@@ -30,7 +30,7 @@ def test_the_lock_names_no_place_but_the_registry_of_whoever_builds():
     assert missing == [], "every package is pinned by its hash"
 
 
-def test_the_versions_agree():
+def test_python_and_npm_versions_match():
     project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]["version"]
     package = json.loads((HOME / "package.json").read_text(encoding="utf-8"))
     assert package["version"] == natslab.__version__ == project
@@ -45,13 +45,13 @@ def stage() -> str:
     return STAGE.read_text(encoding="utf-8")
 
 
-def test_the_stage_is_one_small_module(stage):
+def test_renderer_bundle_is_small_and_self_contained(stage):
     assert len(stage.encode()) < 120_000
     assert re.search(r"export\s*\{\s*\w+ as default\s*\}", stage)
     assert not re.search(r"\bimport\s*[({\"'*]", stage), "it needs nothing else"
 
 
-def test_the_stage_cannot_turn_text_into_markup_or_code(stage):
+def test_renderer_bundle_has_no_unsafe_dom_calls_or_urls(stage):
     for name in (
         "innerHTML",
         "outerHTML",
@@ -65,14 +65,14 @@ def test_the_stage_cannot_turn_text_into_markup_or_code(stage):
     assert not re.search(r"https?://(?!www\.w3\.org/)", stage), "it loads nothing"
 
 
-def test_the_stylesheets_load_nothing():
+def test_stylesheets_load_no_external_resources():
     for name in ("stage.css", "chrome.css"):
         css = (STAGE.parent / name).read_text(encoding="utf-8")
         assert "@import" not in css
         assert re.findall(r"url\((?!#)", css) == []
 
 
-def test_the_frame_adds_no_colour_of_its_own():
+def test_chrome_css_defines_no_colours():
     css = (STAGE.parent / "chrome.css").read_text(encoding="utf-8")
     assert re.findall(r"#[0-9a-fA-F]{3,8}\b", css) == [], "colours live in stage.css"
     assert set(re.findall(r"rgb\([^)]*\)", css)) <= {"rgb(0 0 0 / .06)", "rgb(0 0 0 / .14)"}, (

@@ -79,13 +79,13 @@ def test_help_and_version(natslab: Run) -> None:
     assert natslab("nonsense").returncode != 0
 
 
-def test_doctor(natslab: Run) -> None:
+def test_doctor_finds_nats_server(natslab: Run) -> None:
     done = natslab("doctor")
     assert done.returncode == 0, done.stdout + done.stderr
     assert mentions(done.stdout, "nats-server", "good")
 
 
-def test_doctor_without_a_server(natslab: Run, env: dict[str, str]) -> None:
+def test_doctor_reports_missing_nats_server(natslab: Run, env: dict[str, str]) -> None:
     env["NATSLAB_NATS_SERVER"] = "/nowhere/nats-server"
     done = natslab("doctor")
     assert done.returncode == 1
@@ -93,7 +93,7 @@ def test_doctor_without_a_server(natslab: Run, env: dict[str, str]) -> None:
     assert "Traceback" not in done.stderr
 
 
-def test_run_writes_one_page(natslab: Run, tmp_path: Path) -> None:
+def test_run_writes_a_self_contained_html_page(natslab: Run, tmp_path: Path) -> None:
     notebook(
         tmp_path / "work" / "good.ipynb",
         "%load_ext natslab\n%natslab up",
@@ -112,7 +112,7 @@ def test_run_writes_one_page(natslab: Run, tmp_path: Path) -> None:
     assert 'src="http' not in text and "<script>alert(1)" not in text
 
 
-def test_run_of_a_failing_notebook(natslab: Run, tmp_path: Path) -> None:
+def test_run_reports_the_failing_cell(natslab: Run, tmp_path: Path) -> None:
     path = notebook(
         tmp_path / "work" / "bad.ipynb", "1/0", "%load_ext natslab\n%natslab up", "%nats req nobody x", "1/0"
     )
@@ -126,7 +126,7 @@ def test_run_of_a_failing_notebook(natslab: Run, tmp_path: Path) -> None:
     assert (tmp_path / "work" / "bad.html").exists()
 
 
-def test_run_of_a_slow_cell(natslab: Run, tmp_path: Path) -> None:
+def test_run_reports_a_cell_timeout(natslab: Run, tmp_path: Path) -> None:
     # The first cell is empty: any that runs could exceed the limit on a busy machine.
     notebook(tmp_path / "work" / "slow.ipynb", "", "import time; time.sleep(60)")
     done = natslab("run", "slow.ipynb", "--timeout", "1")
@@ -134,7 +134,7 @@ def test_run_of_a_slow_cell(natslab: Run, tmp_path: Path) -> None:
     assert "code cell 2 took longer than 1 s" in done.stderr
 
 
-def test_run_interrupted(env: dict[str, str], tmp_path: Path) -> None:
+def test_run_exits_quietly_on_sigint(env: dict[str, str], tmp_path: Path) -> None:
     path = notebook(tmp_path / "long.ipynb", "import time\nopen('begun', 'x').close()\ntime.sleep(60)")
     with subprocess.Popen([*NATSLAB, "run", path], env=env, cwd=tmp_path, stderr=subprocess.PIPE) as process:
         while not (tmp_path / "begun").exists() and process.poll() is None:
@@ -144,7 +144,7 @@ def test_run_interrupted(env: dict[str, str], tmp_path: Path) -> None:
     assert (process.returncode, said) == (130, b"")
 
 
-def test_run_of_what_is_no_notebook(natslab: Run, tmp_path: Path) -> None:
+def test_run_reports_bad_input_and_output_paths(natslab: Run, tmp_path: Path) -> None:
     missing = natslab("run", "nope.ipynb")
     assert missing.returncode == 1 and mentions(missing.stderr, "nope.ipynb")
     (tmp_path / "work" / "text.ipynb").write_text("hello")
@@ -155,7 +155,7 @@ def test_run_of_what_is_no_notebook(natslab: Run, tmp_path: Path) -> None:
     assert done.returncode == 1 and "cannot be written" in done.stderr
 
 
-def test_test(natslab: Run, tmp_path: Path) -> None:
+def test_test_command_compares_stored_outputs(natslab: Run, tmp_path: Path) -> None:
     work = tmp_path / "work"
     notebook(work / "same.ipynb", "%load_ext natslab\n%natslab up", "%nats pub a b", "%natslab down")
     made: Any = nbformat.read(work / "same.ipynb", as_version=4)  # type: ignore[no-untyped-call]
@@ -176,7 +176,7 @@ def test_test(natslab: Run, tmp_path: Path) -> None:
     assert missing.returncode == 1 and mentions(missing.stderr, "nope.ipynb")
 
 
-def test_nats_needs_to_know_where(natslab: Run) -> None:
+def test_nats_requires_a_server_and_a_valid_subcommand(natslab: Run) -> None:
     done = natslab("nats", "pub", "a", "b")
     assert done.returncode == 1
     assert len(done.stderr.splitlines()) == 2 and mentions(done.stderr, "--server", "NATS_URL")
@@ -185,7 +185,7 @@ def test_nats_needs_to_know_where(natslab: Run) -> None:
     assert "Usage: natslab nats publish" in natslab("nats", "pub", "--help").stdout
 
 
-def test_nats(natslab: Run, fleet: Fleet, env: dict[str, str], tmp_path: Path) -> None:
+def test_nats_pub_reaches_nats_sub(natslab: Run, fleet: Fleet, env: dict[str, str], tmp_path: Path) -> None:
     url = fleet.url()
     listener = subprocess.Popen(
         [*NATSLAB, "nats", "-s", url, "sub", "orders.>", "--count", "2"],
@@ -206,7 +206,7 @@ def test_nats(natslab: Run, fleet: Fleet, env: dict[str, str], tmp_path: Path) -
     assert out.splitlines() == ["#1  orders.new  it's {=here}", "#2  orders.file  from a file\\n"]
 
 
-class TestLayOut:
+class TestCopyLessons:
     @pytest.fixture
     def source(self, tmp_path: Path) -> Path:
         source = tmp_path / "source"
@@ -216,19 +216,19 @@ class TestLayOut:
         (source / "sanitize.cfg").write_text("")
         return source
 
-    def test_a_first_time(self, source: Path, tmp_path: Path) -> None:
+    def test_first_copy_creates_all_lessons(self, source: Path, tmp_path: Path) -> None:
         assert lay_out(source, tmp_path / "mine") == []
         assert sorted(p.name for p in (tmp_path / "mine").glob("*.ipynb")) == ["00-a.ipynb", "01-b.ipynb"]
         assert lay_out(source, tmp_path / "mine") == []
 
-    def test_the_answers_are_not_there_before_the_questions(self, tmp_path: Path) -> None:
+    def test_copies_have_no_outputs(self, tmp_path: Path) -> None:
         lay_out(shipped(), tmp_path)
         copies = [nbformat.read(p, as_version=4) for p in sorted(tmp_path.glob("*.ipynb"))]
         assert len(copies) >= 5
         code = [c for nb in copies for c in nb.cells if c.cell_type == "code"]
         assert not any(c.outputs or c.execution_count for c in code)
 
-    def test_what_is_changed_is_kept(self, source: Path, tmp_path: Path) -> None:
+    def test_edited_copies_are_kept(self, source: Path, tmp_path: Path) -> None:
         mine = tmp_path / "mine"
         lay_out(source, mine)
         (mine / "00-a.ipynb").write_text("my work")
@@ -242,7 +242,7 @@ class TestLayOut:
         assert (mine / "notes.txt").read_text() == "mine"
         assert lay_out(source, mine) == ["00-a.ipynb"]
 
-    def test_what_jupyterlab_only_wrote_in_its_own_way_is_brought_up_to_date(self, tmp_path: Path) -> None:
+    def test_copy_only_resaved_by_jupyterlab_is_updated(self, tmp_path: Path) -> None:
         source, mine = tmp_path / "source", tmp_path / "mine"
         source.mkdir()
         for text in ("%nats pub a\n1", "%nats pub b"):
@@ -254,19 +254,19 @@ class TestLayOut:
             copy.metadata["language_info"] = {"name": "python", "version": "3.13"}
             nbformat.write(copy, mine / "00-a.ipynb")
 
-    def test_a_file_that_was_there_before_is_kept(self, source: Path, tmp_path: Path) -> None:
+    def test_existing_file_is_kept(self, source: Path, tmp_path: Path) -> None:
         mine = tmp_path / "mine"
         mine.mkdir()
         (mine / "00-a.ipynb").write_text("somebody's")
         assert lay_out(source, mine) == ["00-a.ipynb"]
 
-    def test_a_folder_that_is_none(self, source: Path, tmp_path: Path) -> None:
+    def test_target_that_is_a_file_is_refused(self, source: Path, tmp_path: Path) -> None:
         (tmp_path / "file").write_text("")
         with pytest.raises(CommandError, match="cannot be copied"):
             lay_out(source, tmp_path / "file")
 
 
-def test_a_page_shows_stills() -> None:
+def test_page_replaces_widgets_with_their_static_output() -> None:
     made: Any = nbformat.v4.new_notebook()  # type: ignore[no-untyped-call]
     cell: Any = nbformat.v4.new_code_cell("x")  # type: ignore[no-untyped-call]
     data = {"application/vnd.jupyter.widget-view+json": {"model_id": "1"}, "text/plain": "the words"}
@@ -276,7 +276,7 @@ def test_a_page_shows_stills() -> None:
     assert "the words" in text and "model_id" not in text
 
 
-def test_a_page_has_the_card_of_a_bet_and_not_its_answers() -> None:
+def test_page_shows_a_bet_card_but_not_its_source() -> None:
     made: Any = nbformat.v4.new_notebook()  # type: ignore[no-untyped-call]
     cell: Any = nbformat.v4.new_code_cell("%%natslab answer copies 5\n1: no")  # type: ignore[no-untyped-call]
     cell.outputs = [nbformat.v4.new_output("display_data", data={"text/plain": "the card"})]  # type: ignore[no-untyped-call]

@@ -33,38 +33,38 @@ def text_of(page: Path) -> str:
     return page.read_text(encoding="utf-8")
 
 
-def understood(line: str, body: str | None = None) -> None:
+def assert_parses(line: str, body: str | None = None) -> None:
     names = dict.fromkeys(re.findall(r"{=(\w+)}", line), 0)
     assert isinstance(parse(line, body, names=names), Command | Script)
 
 
 @each_page
-def test_every_line_parses(page: Path) -> None:
+def test_every_documented_command_parses(page: Path) -> None:
     inline = _INLINE.findall(_CODE.sub("", text_of(page)))
     forms = page.name == "commands.md"  # its inline code is syntax summaries, not commands
     for block in [*blocks(page), *(line for line in inline if not forms and not line.startswith("%%"))]:
         if block.startswith("%%"):
             first, _, body = block.lstrip("%").partition("\n")
-            understood(first, body or "pub a b")
+            assert_parses(first, body or "pub a b")
             continue
         for line in block.splitlines():
             if found := _MAGIC.fullmatch(line):
-                understood(found[1])
+                assert_parses(found[1])
             elif line.startswith("natslab "):
-                in_terminal(shlex.split(line, comments=True)[1:])
+                parse_cli_arguments(shlex.split(line, comments=True)[1:])
 
 
-def in_terminal(words: list[str]) -> None:
+def parse_cli_arguments(words: list[str]) -> None:
     """Parse the arguments of a terminal command as the `natslab` program does, without running it."""
     if words[0] == "nats":
-        understood(shlex.join(words))
+        assert_parses(shlex.join(words))
     else:
         command = cli.main.commands[words[0]]
         command.make_context(words[0], words[1:])
 
 
 @each_page
-def test_every_link_leads_somewhere(page: Path) -> None:
+def test_every_link_resolves(page: Path) -> None:
     for link in filter(None, (a or b for a, b in _LINK.findall(_CODE.sub("", text_of(page))))):
         if link.startswith("https://"):
             continue
@@ -77,7 +77,7 @@ def test_every_link_leads_somewhere(page: Path) -> None:
 
 
 @each_page
-def test_make_knows_what_is_made(page: Path) -> None:
+def test_documented_make_targets_exist(page: Path) -> None:
     targets = set(re.findall(r"^(\w+):", text_of(ROOT / "Makefile"), re.MULTILINE))
     assert set(re.findall(r"(?:`|^)make (\w+)", text_of(page), re.MULTILINE)) <= targets
 
@@ -94,7 +94,7 @@ def test_every_lesson_is_listed() -> None:
     ] == []
 
 
-def test_every_capability_is_proved_by_its_cell() -> None:
+def test_every_capability_cites_a_checked_lesson_cell() -> None:
     page = text_of(ROOT / "docs" / "capabilities.md")
     rows = re.findall(r"^\| .+ \| \[.+\]\(\.\./notebooks/(.+)\) \| `(.+)` \|$", page, re.MULTILINE)
     assert len(rows) == page.count("/notebooks/"), "a row has a capability, a lesson and a cell"
@@ -110,24 +110,24 @@ def test_every_capability_is_proved_by_its_cell() -> None:
     assert [name for name in {name for name, _ in proofs} if of_lesson[name] < 4] == []
 
 
-def test_the_page_of_commands_is_of_these_commands() -> None:
+def test_command_reference_is_up_to_date() -> None:
     assert text_of(ROOT / "docs" / "commands.md") == reference.build_page(), "`make docs` writes it anew"
 
 
 @pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])
-def test_the_programs_run(number: int, output: str, tmp_path: Path) -> None:
+def test_python_examples_run(number: int, output: str, tmp_path: Path) -> None:
     script = tmp_path / "example.py"
     script.write_text(blocks(ROOT / "docs" / "python-and-terminal.md", "python")[number], encoding="utf-8")
     done = subprocess.run([sys.executable, script], capture_output=True, text=True, timeout=60, cwd=ROOT)
     assert (done.stdout, done.returncode) == (output, 0), done.stderr
 
 
-def test_what_a_terminal_reads_of_its_environment_is_listed() -> None:
+def test_environment_variables_are_documented() -> None:
     listed = text_of(ROOT / "docs" / "python-and-terminal.md").partition("## Environment")[2]
     assert [name for name in nats_command.ENVIRONMENT.values() if f"`{name}`" not in listed] == []
 
 
-def test_the_verb_that_contributing_adds() -> None:
+def test_contributing_example_adds_a_command() -> None:
     (verb,) = blocks(ROOT / "CONTRIBUTING.md", "python")
     asked = "from natslab.commands import parse; print(parse('natslab hello --help').run())"
     done = subprocess.run(
@@ -137,17 +137,17 @@ def test_the_verb_that_contributing_adds() -> None:
 
 
 @pytest.mark.parametrize("page", ["README.md", "docs/notebook.md"])
-def test_the_cells_run_one_after_the_other(page: str, tmp_path: Path) -> None:
+def test_documented_cells_run_in_order(page: str, tmp_path: Path) -> None:
     manual.run([text for text in blocks(ROOT / page) if "%" in text], tmp_path)
 
 
-def test_every_view_has_its_picture() -> None:
+def test_every_view_has_a_documented_image() -> None:
     drawn = [path for path, _ in manual.pictures()]
     assert set(views.names()) <= {path.stem for path in drawn}
     assert [path.name for path in drawn if not path.is_file()] == [], "`make pictures` draws them"
 
 
-def test_a_picture_is_what_the_lines_above_it_show(tmp_path: Path) -> None:
+def test_documented_images_match_their_commands(tmp_path: Path) -> None:
     quick = [(path, cells) for path, cells in manual.pictures() if "sleep(14)" not in "".join(cells)]
     for path, svg in manual.stills(quick, tmp_path).items():
         view = path.stem.partition("-")[0]  # additional images of a view are VIEW-DETAIL.svg

@@ -12,7 +12,7 @@ from natslab.errors import Cancelled, CommandError, NatslabError
 from tests.kit.shell import ipython
 
 
-def test_the_sentence_and_the_hint() -> None:
+def test_error_renders_its_problem_and_hint() -> None:
     e = CommandError("Problem.", "Hint.")
     assert e._render_traceback_() == ["Problem.", "Hint."]
     assert str(e) == "Problem.\nHint."
@@ -28,12 +28,12 @@ def test_ipython_shows_two_lines_and_the_cell_fails(capsys: pytest.CaptureFixtur
     InteractiveShell.clear_instance()
 
 
-def test_an_interrupt_is_an_interrupt() -> None:
+def test_cancelled_is_a_keyboard_interrupt() -> None:
     assert issubclass(Cancelled, KeyboardInterrupt)
     assert not issubclass(Cancelled, NatslabError)
 
 
-def test_every_error_is_in_the_tree_of_the_docstring() -> None:
+def test_every_error_is_listed_in_the_module_docstring() -> None:
     assert errors.__doc__
     for name, thing in vars(errors).items():
         if inspect.isclass(thing) and issubclass(thing, BaseException):

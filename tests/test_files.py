@@ -143,7 +143,7 @@ def test_append_after_a_torn_line_keeps_the_encoding(tmp_path: Path, encoding: s
     assert (first, last) == ("one", "twö")
 
 
-def test_append_on_a_full_disk_is_taken_back(tmp_path: Path) -> None:
+def test_append_on_a_full_disk_is_rolled_back(tmp_path: Path) -> None:
     path = tmp_path / "log"
     files.append_line(path, "one", "header")
     with pytest.raises(OSError, match="too large"), full_disk(20):

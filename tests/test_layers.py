@@ -73,7 +73,7 @@ def _imports(node: ast.AST, types: bool) -> Iterator[str]:
             yield from _imports(child, types)
 
 
-def circle(graph: Mapping[str, set[str]]) -> list[str]:
+def find_cycle(graph: Mapping[str, set[str]]) -> list[str]:
     """Return the nodes of one cycle in the graph, or an empty list."""
     try:
         TopologicalSorter(graph).prepare()
@@ -83,7 +83,7 @@ def circle(graph: Mapping[str, set[str]]) -> list[str]:
 
 
 @pytest.mark.parametrize("path", FILES.values(), ids=lambda p: str(p.relative_to(ROOT)))
-def test_imports_go_down(path: Path) -> None:
+def test_module_imports_only_lower_layers(path: Path) -> None:
     relative = path.relative_to(ROOT).with_suffix("")
     own = relative.parts[0]
     if own in TOP:
@@ -97,23 +97,23 @@ def test_imports_go_down(path: Path) -> None:
         assert other not in FORBIDDEN.get(own, set()), f"{relative} imports {module}"
 
 
-def test_no_circle_of_files() -> None:
+def test_no_import_cycle_between_modules() -> None:
     """Only run-time imports count. The top-level package is ignored because it imports lazily."""
-    assert not circle({m: imports(path, types=False) - {m, "natslab"} for m, path in FILES.items()})
+    assert not find_cycle({m: imports(path, types=False) - {m, "natslab"} for m, path in FILES.items()})
 
 
-def test_no_circle_of_folders() -> None:
+def test_no_import_cycle_between_packages() -> None:
     folders: dict[str, set[str]] = {}
     for module, path in FILES.items():
         own = folder(module)
         folders.setdefault(own, set()).update({folder(m) for m in imports(path)} - {own, "natslab"})
-    assert not circle({name: used for name, used in folders.items() if name != "natslab"})
+    assert not find_cycle({name: used for name, used in folders.items() if name != "natslab"})
 
 
 def folder(module: str) -> str:
     return module if FILES[module].name == "__init__.py" else module.rpartition(".")[0]
 
 
-def test_the_rules_would_notice() -> None:
+def test_checks_detect_imports_and_cycles() -> None:
     assert imports(ROOT / "lab.py") >= {"natslab.tape.tape", "natslab.loop"}
-    assert len(circle({"a": {"b"}, "b": {"c"}, "c": {"a"}, "d": {"a"}})) == 4
+    assert len(find_cycle({"a": {"b"}, "b": {"c"}, "c": {"a"}, "d": {"a"}})) == 4

@@ -14,7 +14,7 @@ from natslab.errors import CommandError
 from natslab.loop import loop, run
 
 
-def test_run_gives_the_result_and_the_error() -> None:
+def test_run_returns_the_result_or_raises() -> None:
     async def three() -> int:
         await asyncio.sleep(0)
         return 3
@@ -59,13 +59,13 @@ print(cleaned.wait(2), signal.getsignal(signal.SIGINT) == before, run(still_ther
 """
 
 
-def test_an_interrupt_cancels_the_coroutine_and_nothing_else() -> None:
+def test_interrupt_cancels_only_the_running_coroutine() -> None:
     # Use a subprocess, so that the signal does not interrupt the pytest worker.
     done = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, text=True, timeout=30)
     assert done.stdout.split("\n")[:2] == ["cancelled", "True True still there"], done.stderr
 
 
-def test_waiting_on_the_loop_itself_is_refused() -> None:
+def test_run_from_the_loop_thread_is_refused() -> None:
     async def inner() -> None:
         run(asyncio.sleep(0))
 
@@ -73,7 +73,7 @@ def test_waiting_on_the_loop_itself_is_refused() -> None:
         run(inner())
 
 
-def test_what_is_started_does_not_inherit_the_callers_context() -> None:
+def test_coroutine_does_not_inherit_the_callers_context() -> None:
     import contextvars
 
     where: contextvars.ContextVar[str] = contextvars.ContextVar("where", default="nowhere")
@@ -93,7 +93,7 @@ def test_post_calls_on_the_loop() -> None:
     assert inside == [True]
 
 
-def test_a_fork_is_told_that_it_has_no_lab() -> None:
+def test_run_in_a_forked_child_is_refused() -> None:
     run(asyncio.sleep(0))
     heard, tell = os.pipe()
     if (child := os.fork()) == 0:

@@ -13,7 +13,7 @@ ROOT = Path(__file__).parents[1]
 
 
 @pytest.mark.soak
-def test_one_folder_of_wheels_is_enough(tmp_path):
+def test_offline_install_from_a_wheel_directory(tmp_path):
     page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
     lines = page.partition("## Machines")[2].split("```")[1].replace("'.[lab]'", f"'{ROOT}[lab]'")
     older = 'import natslab; print(natslab.Lab.up(version="2.14").server("n1").version)'

@@ -43,7 +43,7 @@ def test_the_wheel_is_complete(wheel: Path) -> None:
 
 
 @pytest.mark.soak
-def test_it_installs_and_teaches_without_node(wheel: Path, tmp_path: Path) -> None:
+def test_wheel_installs_and_runs_a_lesson_without_node(wheel: Path, tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
     python = tmp_path / "venv" / "bin" / "python"
     subprocess.run([python, "-m", "pip", "install", "-q", f"{wheel}[lab,test]"], check=True, timeout=600)
@@ -73,7 +73,7 @@ def test_it_installs_and_teaches_without_node(wheel: Path, tmp_path: Path) -> No
 
 
 @pytest.mark.soak
-def test_a_workshop_from_a_clean_installation(
+def test_workshop_runs_from_a_clean_installation(
     wheel: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)

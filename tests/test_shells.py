@@ -70,7 +70,7 @@ def test_tab_inserts_the_name_as_one_word(shell, environment, tmp_path):
     assert not (tmp_path / "made").exists()
 
 
-def test_a_saved_copy_of_the_old_bash_script_gets_no_name_that_needs_quotes(environment):
+def test_old_bash_script_gets_no_names_that_need_quoting(environment):
     request = {
         "_NATSLAB_COMPLETE": "bash_complete",
         "COMP_WORDS": "natslab nats stream info O",

@@ -74,7 +74,7 @@ def subscriptions() -> set[str]:
     return {subject for c in connections for subject in c.get("subscriptions_list", ())}
 
 
-def test_what_is_piped_is_the_payload_byte_by_byte(nats: Nats) -> None:
+def test_piped_payload_is_sent_byte_for_byte(nats: Nats) -> None:
     sent = b"\x00\xff\xfe half \xed\xa0\x80"
     assert nats("pub", "orders.bytes", "--no-templates", stdin=sent).returncode == 0
     assert parse("stream get ORDERS --last-for orders.bytes").run().data == sent
@@ -82,12 +82,12 @@ def test_what_is_piped_is_the_payload_byte_by_byte(nats: Nats) -> None:
     assert heard.stdout == sent + b"\n"
 
 
-def test_a_payload_on_the_line_wins_over_the_pipe(nats: Nats) -> None:
+def test_payload_argument_overrides_stdin(nats: Nats) -> None:
     nats("pub", "orders.line", "said", stdin=b"piped")
     assert parse("stream get ORDERS --last-for orders.line").run().data == b"said"
 
 
-def test_lines_are_sent_as_they_come(live: Live, env: dict[str, str]) -> None:
+def test_send_on_newline_publishes_each_line_at_once(live: Live, env: dict[str, str]) -> None:
     listener = live("tail", "--raw", "--count", "3")
     words = ["pub", "tail", "--send-on=newline", "-q"]
     with subprocess.Popen([*NATSLAB, *words], stdin=subprocess.PIPE, env=env) as publisher:
@@ -99,13 +99,13 @@ def test_lines_are_sent_as_they_come(live: Live, env: dict[str, str]) -> None:
     assert (listener.stdout.read(), publisher.returncode) == (b"two\nthree\n", 0)
 
 
-def test_every_message_is_printed(nats: Nats) -> None:
+def test_sub_prints_every_stream_message(nats: Nats) -> None:
     parse("pub orders.many {{Count}} --count 5000").run()
     printed = nats("sub", "--stream", "ORDERS", "orders.many", "--all", "--count", "5000", "--raw").stdout
     assert [int(n) for n in printed.split()] == list(range(1, 5001))
 
 
-def test_a_slow_pipe_loses_nothing(live: Live) -> None:
+def test_slow_pipe_loses_no_messages(live: Live) -> None:
     count = 60_000  # more than it buffers before it blocks on the pipe
     listener = live("fast", "--raw", "--count", str(count))
     parse(f"pub fast {{{{Count}}}} --count {count}").run()
@@ -114,7 +114,7 @@ def test_a_slow_pipe_loses_nothing(live: Live) -> None:
     assert [int(n) for n in out.split()] == list(range(1, count + 1))
 
 
-def test_what_comes_is_printed_while_it_waits_for_more(live: Live) -> None:
+def test_sub_prints_messages_as_they_arrive(live: Live) -> None:
     listener = live("slow", "--raw", "--wait", "60s")
     parse("pub slow hello").run()
     assert listener.stdout is not None and listener.stdout.readline() == b"hello\n"
@@ -122,7 +122,7 @@ def test_what_comes_is_printed_while_it_waits_for_more(live: Live) -> None:
     assert (listener.communicate(), listener.returncode) == ((b"", b""), 130)
 
 
-def test_a_subscription_outlives_its_server(live: Live, snapshot) -> None:
+def test_sub_survives_a_server_restart(live: Live, snapshot) -> None:
     listener = live("again", "--raw", "--count", "1")
     current().server("n1").restart()
     assert listener.stdout is not None and listener.stderr is not None
@@ -134,14 +134,14 @@ def test_a_subscription_outlives_its_server(live: Live, snapshot) -> None:
     assert error.decode() == snapshot
 
 
-def test_the_server_is_told_the_true_version(live: Live) -> None:
+def test_connect_reports_the_nats_py_version(live: Live) -> None:
     live("versions")
     report = current().server("n1").report("connz", acc="A", subscriptions=True)["connections"]
     found = [c["version"] for c in report if "versions" in c.get("subscriptions_list", ())]
     assert found == [version("nats-py")]
 
 
-def test_who_reads_may_have_enough(live: Live) -> None:
+def test_closed_stdout_exits_with_sigpipe_status(live: Live) -> None:
     listener = live("much")
     assert listener.stdout is not None and listener.stderr is not None
     listener.stdout.close()
@@ -150,13 +150,13 @@ def test_who_reads_may_have_enough(live: Live) -> None:
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="Linux has a device that is always full")
-def test_a_full_disk_is_no_success(nats: Nats) -> None:
+def test_full_disk_exits_with_an_error(nats: Nats) -> None:
     with open("/dev/full", "wb") as full:
         done = nats("stream", "ls", stdout=full)
     assert (done.returncode, done.stderr) == (1, b"The output cannot be written: No space left on device.\n")
 
 
-def test_what_is_said_beside_the_result_is_not_in_the_pipe(nats: Nats) -> None:
+def test_notes_and_traces_go_to_stderr(nats: Nats) -> None:
     done = nats("pub", "orders.note", "{id:1}", "--trace")
     assert done.stdout == b"Published 6 bytes to orders.note\n"
     assert done.stderr.startswith(b"Note: {id:1} was sent. Single quotes around JSON keep its double quotes")
@@ -164,7 +164,7 @@ def test_what_is_said_beside_the_result_is_not_in_the_pipe(nats: Nats) -> None:
     assert done.stdout == b"ORDERS\n" and done.stderr.startswith(b">>> $JS.API.STREAM.LIST")
 
 
-def test_messages_for_xargs(live: Live) -> None:
+def test_dump_to_stdout_is_nul_separated(live: Live) -> None:
     listener = live("dumped", "--dump=-", "--count", "2")
     parse("pub dumped {{Count}} --count 2").run()
     out, _ = listener.communicate()
@@ -180,7 +180,7 @@ def test_messages_for_xargs(live: Live) -> None:
         ("natslab nats -s {url} consumer info ORDERS ", ["shop"]),
     ],
 )
-def test_a_shell_completes(env: dict[str, str], line: str, found: list[str]) -> None:
+def test_bash_completes_commands_values_and_names(env: dict[str, str], line: str, found: list[str]) -> None:
     parse("consumer add ORDERS shop --pull --defaults").run()
     words = line.format(url=env["NATS_URL"].replace(":", " : ").replace("@", " @ ")).split(" ")
     asked = {"_NATSLAB_COMPLETE": "bash_complete", "COMP_WORDS": "\n".join(words)}
@@ -205,7 +205,7 @@ def test_completion_waits_for_a_slow_server_as_long_as_nats_timeout(env):
 
 @pytest.mark.parametrize("shell", ["zsh", "fish"])
 @pytest.mark.parametrize("word", ["--storage=memory", "--payload=order.json"])
-def test_a_value_is_completed_in_the_word_of_its_flag(
+def test_flag_value_is_completed_after_equals_sign(
     env: dict[str, str], tmp_path: Path, shell: str, word: str
 ) -> None:
     (tmp_path / "order.json").touch()
@@ -215,7 +215,7 @@ def test_a_value_is_completed_in_the_word_of_its_flag(
     assert word in subprocess.check_output(NATSLAB[:1], text=True, env={**env, **asked}, cwd=tmp_path)
 
 
-def test_a_hint_is_a_line_of_a_terminal(nats: Nats) -> None:
+def test_hints_use_terminal_syntax(nats: Nats) -> None:
     done = nats("kv", "get", "NOTHING", "key")
     assert done.returncode == 1
     assert b"natslab nats" in done.stderr
@@ -223,17 +223,17 @@ def test_a_hint_is_a_line_of_a_terminal(nats: Nats) -> None:
 
 
 @pytest.mark.parametrize(("limit", "status"), [("0", 0), ("100000", 2)])
-def test_a_check_exits_as_monitoring_expects(nats: Nats, limit: str, status: int) -> None:
+def test_server_check_uses_nagios_exit_codes(nats: Nats, limit: str, status: int) -> None:
     done = nats("server", "check", "stream", "--stream", "ORDERS", "--msgs-critical", limit)
     assert done.returncode == status, done.stdout
 
 
-def test_no_message_is_no_success(nats: Nats) -> None:
+def test_consumer_next_without_a_message_fails(nats: Nats) -> None:
     parse("consumer add ORDERS nobody --pull --filter orders.none --defaults").run()
     assert nats("consumer", "next", "ORDERS", "nobody", "--timeout", "200ms").returncode == 1
 
 
-def test_json_has_the_shape_that_other_programs_read(nats: Nats) -> None:
+def test_json_output_has_the_expected_shape(nats: Nats) -> None:
     parse("pub orders.json one -J").run()
 
     def read(*words: str) -> object:
@@ -245,19 +245,19 @@ def test_json_has_the_shape_that_other_programs_read(nats: Nats) -> None:
     assert read("stream", "report")[0]["config"]["name"] == "ORDERS"  # type: ignore[index]
 
 
-def test_what_differs_from_run_to_run_is_shown_here(nats: Nats) -> None:
+def test_terminal_output_shows_timestamps_and_timings(nats: Nats) -> None:
     assert re.search(
         rb"Information for Stream ORDERS created 20\d\d-", nats("stream", "info", "ORDERS").stdout
     )
     assert re.search(rb"\d ms on average", nats("rtt").stdout)
 
 
-def test_a_dry_run_tells_whether_something_would_change(nats: Nats) -> None:
+def test_dry_run_exit_code_reports_changes(nats: Nats) -> None:
     assert nats("stream", "edit", "ORDERS", "--max-msgs", "7000000", "--dry-run").returncode == 1
     assert nats("stream", "edit", "ORDERS", "--max-msgs=-1", "--dry-run").returncode == 0
 
 
-def test_a_line_loads_only_what_it_needs(nats: Nats) -> None:
+def test_pub_imports_no_heavy_modules(nats: Nats) -> None:
     """Importing all of natslab takes too long for a command that sends one message."""
     heavy = {
         "IPython", "anywidget", "email", "yaml", "nbformat", "nats.js.api", "natslab.lab",
@@ -281,7 +281,7 @@ def test_object_put_reads_standard_input(nats: Nats, tmp_path: Path, content: by
     assert (tmp_path / "a").read_bytes() == content
 
 
-def test_an_empty_pipe_is_an_empty_value(nats: Nats) -> None:
+def test_kv_put_with_empty_stdin_stores_an_empty_value(nats: Nats) -> None:
     parse("kv add EMPTY").run()
     assert nats("kv", "put", "EMPTY", "a").returncode == 0
     assert not parse("kv get EMPTY a").run().value

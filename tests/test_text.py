@@ -25,6 +25,6 @@ def test_a_negative_duration_stays_a_number():
     assert format_ns(-1) == "-1"
 
 
-def test_a_long_list_of_names_is_cut_and_counted():
+def test_long_name_list_is_truncated_with_a_count():
     hint = available_hint([f"n{number}" for number in range(1, 21)])
     assert mentions(hint, "n8", 12) and not mentions(hint, "n9")

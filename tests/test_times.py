@@ -22,12 +22,12 @@ def test_parse_duration(text, go, cli):
 
 
 @given(st.integers(0, 10**17))
-def test_a_written_duration_is_read_back(nanoseconds):
+def test_formatted_duration_round_trips(nanoseconds):
     assert parse_duration(format_ns(nanoseconds)) == pytest.approx(nanoseconds / 1e9)
 
 
 @given(st.text("0123456789.nuµmshd -+e", max_size=12))
-def test_any_text_is_a_duration_or_none(text):
+def test_parse_duration_accepts_arbitrary_text(text):
     assert (parse_duration(text) or 0) >= 0
 
 

@@ -10,7 +10,7 @@ from tests.plugins.missing_programs import require
 HOME = Path(__file__).parents[1] / "labextension"
 
 
-def test_what_is_pure() -> None:
+def test_typescript_unit_tests_pass() -> None:
     node = require("node")
     done = subprocess.run([node, "scripts/test.mjs"], cwd=HOME, capture_output=True, text=True, timeout=100)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -97,7 +97,7 @@ def assert_is_text(output, line, *, payload=False):
     assert payload or not re.search(r"^\s*FORGED", output, re.MULTILINE), (line, output)
 
 
-def in_terminal(foreign, capfdbinary, line, user="app"):
+def run_in_terminal(foreign, capfdbinary, line, user="app"):
     try:
         nats_command.run_words(
             ["--server", foreign.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))]
@@ -138,7 +138,7 @@ def lines(text):
 )
 def test_read_only_commands_print_no_controls_and_forge_no_rows(foreign, capfdbinary, user, line):
     payload = line in lines(WITH_PAYLOAD)
-    printed = in_terminal(foreign, capfdbinary, line, user).decode()
+    printed = run_in_terminal(foreign, capfdbinary, line, user).decode()
     assert_is_text(printed, line, payload=payload)
     assert "odd" in printed.lower(), "the command shows none of the names"
     try:
@@ -177,12 +177,12 @@ def test_an_attached_system_escapes_names(foreign, capfdbinary):
 
 def test_raw_and_json_stay_exact(foreign, capfdbinary):
     def output(line):
-        return in_terminal(foreign, capfdbinary, line)
+        return run_in_terminal(foreign, capfdbinary, line)
 
     for line in ("request ask x --raw", "stream view {S} --subject typed.plain --raw"):
         assert output(line) == PAYLOAD + b"\n"
     assert json.loads(output("stream info {S} --json"))["config"]["metadata"][TEXT] == TEXT
-    report = in_terminal(foreign, capfdbinary, "server request connections", "admin")
+    report = run_in_terminal(foreign, capfdbinary, "server request connections", "admin")
     assert TEXT in [connection.get("name") for connection in json.loads(report)["data"]["connections"]]
 
 

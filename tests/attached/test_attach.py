@@ -17,7 +17,7 @@ from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions
 
 
-def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
+def test_attach_uses_only_the_expected_subjects(tmp_path):
     with Foreign(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
         with shop.attach("app", "admin") as there:
             before = there.look().cost.requests
@@ -34,7 +34,7 @@ def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
         until(lambda: "watching" not in repr(go(f"server report connections -s {shop.url('admin')}")))
 
 
-def test_lines_that_change_something_need_f(shop):
+def test_mutating_commands_need_force(shop):
     there = shop.attach("app", "admin")
     for line in ("stream add S --subjects s --defaults", "pub s x -J", "kv add B", "sub s --queue q"):
         refused(line, CommandError, "shop", "-f")
@@ -50,7 +50,7 @@ def test_lines_that_change_something_need_f(shop):
     assert job.ended
 
 
-def test_beside_a_lab(shop):
+def test_commands_follow_the_target_with_a_lab_and_attach(shop):
     with Lab.up() as lab:
         ours = lab.view("overview")
         there = shop.attach("app")
@@ -66,7 +66,7 @@ def test_beside_a_lab(shop):
         go("stream rm OURS -f")
 
 
-def test_a_context_and_the_environment(shop, monkeypatch, tmp_path, snapshot):
+def test_attach_reads_a_context_or_nats_url(shop, monkeypatch, tmp_path, snapshot):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     go(f"context add prod --server {shop.url('')} --user viewer --password {PASSWORD}")
     result = go(f"natslab attach prod --system-user watcher --system-password {PASSWORD}")
@@ -81,14 +81,14 @@ def test_a_context_and_the_environment(shop, monkeypatch, tmp_path, snapshot):
 @pytest.mark.parametrize(
     ("operation", "subject"), [("publish", "$SYS.REQ.USER.INFO"), ("subscribe", "_INBOX.natslab.>")]
 )
-def test_the_first_refusal_is_the_last_request(tmp_path, operation, subject):
+def test_attach_stops_at_the_first_permissions_violation(tmp_path, operation, subject):
     user = f'{{user: narrow, password: {PASSWORD}, permissions: {{{operation}: "shop.>"}}}}'
     with Foreign(tmp_path, users=user) as shop:
         refused(f"natslab attach {shop.url('narrow')}", ClientError, subject)
         assert shop.log().count("Violation") == 1
 
 
-def test_logins_that_cannot_work(shop, snapshot):
+def test_unusable_credentials_and_subjects_are_explained(shop, snapshot):
     text = refused(f"natslab attach {shop.url('nobody').removeprefix('nats://')}", ClientError)
     assert "authorization violation" in text.lower() and PASSWORD not in text
     for first, second in (("viewer", "app"), ("watcher", "admin")):
@@ -102,14 +102,14 @@ def test_logins_that_cannot_work(shop, snapshot):
 
 
 @pytest.mark.parametrize("system", ["watcher", None])
-def test_without_jetstream(tmp_path, system, snapshot):
+def test_disabled_jetstream_is_reported_as_a_gap(tmp_path, system, snapshot):
     with Foreign(tmp_path, jetstream=False) as shop:
         seen = shop.attach(system=system).look()
         assert seen.complete and mentions(seen.gaps[0], "JetStream")
         assert seen.gaps == snapshot
 
 
-def test_a_connection_that_comes_and_goes(shop, snapshot):
+def test_monitoring_recovers_after_a_disconnect(shop, snapshot):
     there = shop.attach()
     shop.kill("e1")
     until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
@@ -129,7 +129,7 @@ def test_a_saved_tape_has_the_verdict_and_no_secret(shop, tmp_path):
     assert natslab.open(tmp_path / "tape").view("overview").state.findings[0].name == "EXPORTS"
 
 
-def test_doctor_in_a_terminal(shop):
+def test_doctor_exit_status_and_output_in_a_terminal(shop):
     def doctor(user, *more):
         line = [sys.executable, "-m", "natslab", "doctor", shop.url(user), "--wait", "0s", *more]
         return subprocess.run(line, capture_output=True, text=True, check=False)
@@ -142,7 +142,7 @@ def test_doctor_in_a_terminal(shop):
     assert [one["rule"] for one in json.loads(doctor("watcher", "--json").stdout)] == ["full"]
 
 
-def test_the_guard_knows_the_address_and_listeners_with_effects(shop):
+def test_guard_covers_explicit_urls_and_risky_subscriptions(shop):
     shop.attach("app")
     for line in (f"pub s x -s {shop.url()}", "sub '>'", "sub s --match-replies", "events --all"):
         refused(line, CommandError, "shop", "-f")
@@ -150,7 +150,7 @@ def test_the_guard_knows_the_address_and_listeners_with_effects(shop):
     assert "DRY" not in repr(go("stream ls"))
 
 
-def test_what_a_login_may_not_is_not_sent_until_a_reload_allows_it(shop):
+def test_denied_requests_are_not_sent_until_a_reload(shop):
     go(f"kv add K -s {shop.url()}")
     shop.attach()
     for line in ("service ls", "kv watch K", "kv get K a", "stream purge KV_K -f"):
@@ -178,7 +178,7 @@ def test_errors_name_no_password_and_no_lab(shop):
         assert PASSWORD not in text and not mentions(text, "lab")
 
 
-def test_doctor_reads_the_environment_and_its_lines_go_to_the_same_nats(shop, monkeypatch, tmp_path):
+def test_doctor_and_its_suggestions_use_nats_context(shop, monkeypatch, tmp_path):
     run(troubles.full(shop))
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     go(f"context add prod --server {shop.url('viewer')}")
@@ -187,13 +187,13 @@ def test_doctor_reads_the_environment_and_its_lines_go_to_the_same_nats(shop, mo
     assert go(found.line).config.name == "EXPORTS"
 
 
-def test_who_may_not_see_the_streams_cannot_say_that_all_is_well(tmp_path):
+def test_doctor_fails_when_it_cannot_see_the_streams(tmp_path):
     user = f'{{user: narrow, password: {PASSWORD}, permissions: {{publish: "$SYS.REQ.>"}}}}'
     with Foreign(tmp_path, users=user) as shop:
         assert go(f"natslab doctor {shop.url('narrow')} --wait 0s").exit_status == 1
 
 
-def test_the_second_round_comes_early_and_unasked(shop, monkeypatch):
+def test_second_poll_runs_early_and_automatically(shop, monkeypatch):
     monkeypatch.setattr("natslab.sources.survey.source.SECOND_POLL_DELAY", 0.2)
     run(troubles.no_limits(shop))
     there = shop.attach(every=3600)

@@ -55,7 +55,7 @@ def test_a_second_attach_closes_the_first(shop):
     assert current_session().attached.name == "second"
 
 
-def test_the_system_login_does_not_inherit_the_first_ones_password(shop):
+def test_system_login_does_not_inherit_the_main_credentials(shop):
     result = go(f"natslab attach {shop.url('viewer')} --system-user watcher --system-password {PASSWORD}")
     assert result.json()["accounts"] == ["SYS", "SHOP"]
     refused(f"natslab attach {shop.url('viewer')} --system-inbox-prefix mine", ClientError)
@@ -77,7 +77,7 @@ def test_the_doctors_next_step_names_the_context_and_the_domain(deployment):
     assert f"<p>EXPORTS: {html.escape(finding.advice)}" in result._repr_mimebundle_()["text/html"]
 
 
-def test_metrics_once_and_as_rules(shop, snapshot):
+def test_metrics_prints_series_and_rules_and_writes_config(shop, snapshot):
     assert re.search(r"^nats_\w+\{.*e1", repr(go(f"natslab metrics {shop.url('admin')}")), re.MULTILINE)
     assert repr(go("natslab metrics --rules")).count("- alert:") == 12
     attached = shop.attach()
@@ -106,7 +106,7 @@ def test_the_doctor_suggests_a_sample_and_takes_it(shop, monkeypatch):
     assert "shop.clicks" in [f.name for f in go(f"natslab doctor {shop.url()} --wait 0s --sample").findings]
 
 
-def test_a_meta_group_without_a_leader(deployment, snapshot):
+def test_server_commands_report_a_missing_meta_leader(deployment, snapshot):
     deployment.start("e1", deployment.cluster("e1", "e2"))
     system = f"-s {deployment.url('admin')}"
     until(lambda: go(f"server request raft {system}")[0].facts)
@@ -128,7 +128,7 @@ def test_the_next_step_for_a_server_uses_the_system_context(deployment, monkeypa
     )
 
 
-def test_replies_that_are_no_reports_are_ignored(deployment):
+def test_replies_that_are_not_monitoring_reports_are_ignored(deployment):
     deployment.start(accounts=False, jetstream=None)
     server = f"-s {deployment.url('')}"
     refused(f"server list {server} --timeout 30s", Timeout, "$SYS.REQ.SERVER.PING.VARZ")

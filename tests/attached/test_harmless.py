@@ -115,9 +115,7 @@ async def snapshot(deployment):
     return state
 
 
-def test_every_read_only_command_and_view_leaves_a_busy_deployment_as_it_was(
-    deployment, tmp_path, monkeypatch
-):
+def test_read_only_commands_and_views_change_nothing(deployment, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     commands = [command.strip() for command in re.split("[;\n]", READ_ONLY) if command.strip()]
     read_only = {" ".join(path) for path, verb in NATS.walk() if not verb.records}
@@ -221,7 +219,7 @@ def test_pages_add_up_to_all_subscriptions_behind_a_leafnode(deployment, user, s
     assert_no_link_closed(deployment)
 
 
-def test_what_fits_into_no_page_is_left_out_and_named(deployment):
+def test_data_too_large_for_a_page_is_reported_as_a_gap(deployment):
     hub_and_leaf(deployment)
     run(crowd(deployment, "edge", 2, 3))
     run(crowd(deployment, "edge", 1, 5000))
@@ -238,7 +236,7 @@ def test_what_fits_into_no_page_is_left_out_and_named(deployment):
     assert_no_link_closed(deployment)
 
 
-def test_the_api_of_a_domain_behind_a_leafnode(deployment):
+def test_api_replies_from_a_leaf_domain_fit_max_payload(deployment):
     hub_and_leaf(deployment)
     run(many_consumers(deployment, "edge", 150))
     js = run(deployment.jetstream("edge"))
@@ -253,7 +251,7 @@ def test_the_api_of_a_domain_behind_a_leafnode(deployment):
     assert_no_link_closed(deployment)
 
 
-def test_accounts_beyond_the_first_page_of_jsz(deployment):
+def test_accounts_beyond_the_first_jsz_page_are_read(deployment):
     deployment.start(accounts="\n".join(f"A{n:04} {{jetstream: true}}" for n in range(1030)))
     go(f"stream add LAST --subjects last --defaults -s {deployment.url()}")
     attached = deployment.attach()
@@ -277,7 +275,7 @@ def test_the_guard_identifies_servers_by_what_they_report(tmp_path, system):
 
 
 @pytest.mark.parametrize("system", ["watcher", None])
-def test_listening_needs_force_only_where_a_push_consumer_delivers(deployment, system):
+def test_subscribing_needs_force_only_on_a_deliver_subject(deployment, system):
     deployment.start()
     attached = deployment.attach("app", system)
     go("stream add ORDERS --subjects orders --retention interest --defaults -f")
@@ -296,7 +294,7 @@ def test_listening_needs_force_only_where_a_push_consumer_delivers(deployment, s
     assert go("sub to.billing -f").wait(count=3).count == 3
 
 
-def test_listening_needs_force_where_consumers_cannot_be_seen(tmp_path):
+def test_subscribing_needs_force_if_consumers_are_hidden(tmp_path):
     user = f'{{user: blind, password: {PASSWORD}, permissions: {{publish: {{deny: "$JS.API.>"}}}}}}'
     with Foreign(tmp_path, users=user) as shop:
         shop.attach("blind", None)
@@ -316,7 +314,7 @@ def test_replies_that_return_over_the_system_accounts_link_are_paged(deployment,
     assert_no_link_closed(deployment)
 
 
-def test_a_login_never_takes_the_permissions_of_a_leafnode_link_for_its_own(deployment):
+def test_user_info_reply_from_a_leafnode_is_ignored(deployment):
     hub_and_leaf(deployment)
 
     async def identify():
@@ -364,7 +362,7 @@ def test_a_push_consumer_behind_an_import_with_a_prefix_is_protected(deployment)
     go("sub auto.billing")
 
 
-def test_backup_and_gaps_of_a_stream_behind_a_leafnode(deployment, tmp_path):
+def test_backup_and_gaps_do_not_close_a_leafnode_link(deployment, tmp_path):
     hub_and_leaf(deployment)
 
     async def fill():
@@ -390,7 +388,7 @@ def test_the_list_of_servers_fits_a_tiny_max_payload(deployment):
     assert_no_link_closed(deployment)
 
 
-def test_a_filter_finds_its_server_whichever_answers_first(tmp_path):
+def test_name_filter_finds_its_server_in_any_reply_order(tmp_path):
     with Foreign(tmp_path, 2, jetstream=False) as shop:
         at_first = f"-s {shop.url('admin')}"
         until(lambda: len(go(f"server request variables {at_first}").json()) == 2)

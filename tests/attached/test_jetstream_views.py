@@ -32,7 +32,7 @@ async def read(js, stream, name, fetched, acked, **config):
     return sub
 
 
-async def stock(shop):
+async def populate_jetstream(shop):
     js = (await shop.connect("stock")).jetstream()
     await js.add_stream(name="ORDERS", subjects=["orders.>"], max_msgs=20, max_age=3600)
     await js.add_stream(name="FULL", max_msgs=1, discard="new")
@@ -56,8 +56,8 @@ async def stock(shop):
 
 
 @pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
-def test_views_say_what_the_server_counts(shop, logins, tmp_path, snapshot):
-    js = run(stock(shop))
+def test_views_match_the_servers_counters(shop, logins, tmp_path, snapshot):
+    js = run(populate_jetstream(shop))
     until(lambda: run(js.stream_info("COPY")).state.last_seq == 25)
     there = shop.attach(*logins)
     there.look()
@@ -85,7 +85,7 @@ def test_views_say_what_the_server_counts(shop, logins, tmp_path, snapshot):
             lacking()
 
 
-def test_only_changes_are_told_and_keeping_up_is_none(shop):
+def test_only_changes_are_emitted_and_not_caught_up_consumers(shop):
     js = run(shop.connect("app")).jetstream()
     for name in ("BUSY", "IDLE", "OLD"):
         run(js.add_stream(name=name))
@@ -122,7 +122,7 @@ def test_equal_names_in_two_accounts_stay_apart(tmp_path):
 
 
 @pytest.mark.live_pictures
-def test_a_mirror_finds_its_namesake_in_another_domain(tmp_path_factory, snapshot):
+def test_mirror_finds_a_same_named_origin_in_another_domain(tmp_path_factory, snapshot):
     def domain(name, leafnodes):
         folder = tmp_path_factory.mktemp(name)
         store = f'jetstream {{domain: {name}, store_dir: "{folder}"}}'
@@ -160,8 +160,8 @@ def test_many_long_names_stay_legible(shop):
         assert mentions(rows(there, view, name)["all"], 20)
 
 
-def test_what_is_unseen_is_not_called_empty(shop, snapshot):
-    run(stock(shop))
+def test_views_keep_the_last_state_when_disconnected(shop, snapshot):
+    run(populate_jetstream(shop))
     there = shop.attach()
     there.look()
     shop.kill("e1")
@@ -175,7 +175,7 @@ def test_what_is_unseen_is_not_called_empty(shop, snapshot):
 
 @pytest.mark.soak
 @pytest.mark.live_pictures
-def test_a_server_of_a_cluster_dies(tmp_path, snapshot):
+def test_views_show_a_killed_cluster_member(tmp_path, snapshot):
     with Foreign(tmp_path, servers=3) as shop:
         js = run(shop.connect("app")).jetstream(timeout=1)
 

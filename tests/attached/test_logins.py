@@ -32,7 +32,7 @@ def own_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
 
 
-def sees(url, **flags):
+def attached_accounts(url, **flags):
     with natslab.attach(url, **flags) as there:
         go("stream ls")
         seen = there.look()
@@ -41,23 +41,23 @@ def sees(url, **flags):
         return [account for account, _ in seen.logins]
 
 
-def test_a_token(tmp_path):
+def test_attach_with_a_token(tmp_path):
     shop = Foreign(tmp_path)
     conf = tmp_path / "e1.conf"
     conf.write_text(conf.read_text().partition("system_account")[0] + f"authorization {{token: {PASSWORD}}}")
     with shop:
-        assert sees(shop.url(""), token=PASSWORD) == ["$G"]
+        assert attached_accounts(shop.url(""), token=PASSWORD) == ["$G"]
 
 
-def test_an_nkey(tmp_path):
+def test_attach_with_an_nkey(tmp_path):
     seed = nkeys.encode_seed(nacl.signing.SigningKey.generate().encode(), nkeys.PREFIX_BYTE_USER)
     (tmp_path / "me.nk").write_bytes(seed)
     with Foreign(tmp_path, users=f"{{nkey: {nkeys.from_seed(seed).public_key.decode()}}}") as shop:
-        assert sees(shop.url(""), nkey="me.nk") == ["SHOP"]
+        assert attached_accounts(shop.url(""), nkey="me.nk") == ["SHOP"]
 
 
 @pytest.mark.parametrize("name", ["127.0.0.1", "another.example"])
-def test_mutual_tls(tmp_path, name):
+def test_attach_with_mutual_tls_checks_the_host_name(tmp_path, name):
     authority = trustme.CA()
     authority.cert_pem.write_to_path("ca.pem")
     authority.issue_cert(name).private_key_and_cert_chain_pem.write_to_path("both.pem")
@@ -65,33 +65,33 @@ def test_mutual_tls(tmp_path, name):
     conf = "tls {cert_file: both.pem, key_file: both.pem, ca_file: ca.pem, verify: true}"
     with Foreign(tmp_path, conf=conf) as shop:
         if name == "127.0.0.1":
-            assert sees(shop.url("viewer"), **flags) == ["SYS", "SHOP"]
+            assert attached_accounts(shop.url("viewer"), **flags) == ["SYS", "SHOP"]
         else:
             with pytest.raises(ClientError) as caught:
-                sees(shop.url("viewer"), **flags)
+                attached_accounts(shop.url("viewer"), **flags)
             assert mentions(caught.value, "TLS", "'127.0.0.1'", "SAN")
 
 
-def test_a_websocket(tmp_path):
+def test_attach_over_websocket(tmp_path):
     port = free_port()
     with Foreign(tmp_path, conf=f'websocket {{listen: "127.0.0.1:{port}", no_tls: true}}'):
         url = f"ws://viewer:{PASSWORD}@127.0.0.1:{port}"
-        assert sees(url) == ["SHOP"]
+        assert attached_accounts(url) == ["SHOP"]
         subprocess.run([sys.executable, "-m", "natslab", "nats", "-s", url, "rtt"], check=True)
 
 
-def test_credentials_until_they_expire():
+def test_attach_with_a_creds_file_until_it_expires():
     with Lab.up(auth="jwt") as lab:
         go("auth user add joe A --credential joe.creds")
         system = lab.fleet.login("sys")["user_credentials"]
-        assert sees(lab.url, creds="joe.creds", system_creds=system) == ["SYS", "A"]
+        assert attached_accounts(lab.url, creds="joe.creds", system_creds=system) == ["SYS", "A"]
         go("auth user credential old.creds joe A --expire 1ms")
         expiry = claims.read(login_files.read_jwt(Path("old.creds")))["exp"]
         until(lambda: time.time() > expiry + 1)
         assert refusal(f"natslab attach {lab.url} --creds old.creds").reason == "expired"
 
 
-def test_a_domain():
+def test_attach_with_a_jetstream_domain():
     with Lab.leafnodes() as lab:
         go("--js-domain edge1 stream add FAR --subjects far --max-msgs 1 --discard new --defaults")
         go("pub far x -J --on edge1")
@@ -100,7 +100,7 @@ def test_a_domain():
             assert go(found.line).state.messages == 1
 
 
-def test_a_login_that_is_withdrawn_is_not_tried_for_ever(shop, snapshot):
+def test_revoked_credentials_are_not_retried_forever(shop, snapshot):
     there = shop.attach(system=None)
     shop.kill("e1")
     conf = shop.folder / "e1.conf"
@@ -110,7 +110,7 @@ def test_a_login_that_is_withdrawn_is_not_tried_for_ever(shop, snapshot):
     assert there.look().gaps == snapshot
 
 
-def test_a_lame_duck_hands_over(tmp_path):
+def test_attach_fails_over_from_a_lame_duck_server(tmp_path):
     with Foreign(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
         there = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
         until(lambda: len(there.look().servers) == 2)
@@ -119,7 +119,7 @@ def test_a_lame_duck_hands_over(tmp_path):
         assert [node.up for node in seen.servers] == [False, True] and not seen.findings
 
 
-def test_the_context_of_a_lab_goes_with_it():
+def test_lab_context_is_removed_when_the_lab_stops():
     go("context add natslab --server nats://127.0.0.1:1")  # the user's own context
     stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.LAB_FIELD: "gone"}))
     go("natslab up")
@@ -132,7 +132,7 @@ def test_the_context_of_a_lab_goes_with_it():
     assert stored_context.list_names() == ["natslab"]
 
 
-def test_and_with_a_kernel_that_is_killed():
+def test_lab_context_is_removed_when_the_kernel_is_killed():
     program = "from natslab.commands import parse; parse('natslab up').run(); input()"
     with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as kernel:
         until(stored_context.list_names)
@@ -140,7 +140,7 @@ def test_and_with_a_kernel_that_is_killed():
     until(lambda: not stored_context.list_names())
 
 
-def test_credentials_that_expire_while_attaching_are_named(monkeypatch):
+def test_credentials_expiring_during_attach_are_reported(monkeypatch):
     async def start_late(observer):
         while not observer.client.refusal:
             await asyncio.sleep(0.01)

@@ -5,7 +5,7 @@ from tests.kit.foreign import go
 from tests.views.pictures import check
 
 
-def test_a_benchmark_is_seen_as_a_run_and_as_load(shop):
+def test_benchmark_appears_in_the_latency_and_servers_views(shop):
     there = shop.attach("app")
     there.look()
     go("bench pub a --msgs 500 -f")
@@ -18,5 +18,5 @@ def test_a_benchmark_is_seen_as_a_run_and_as_load(shop):
     check(latency, runs)
 
 
-def test_load_needs_the_system_account(shop):
+def test_servers_view_needs_the_system_account(shop):
     assert "--system CONTEXT" in shop.attach(system=None).view("servers").describe()

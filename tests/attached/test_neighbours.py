@@ -17,17 +17,17 @@ def sooner(monkeypatch):
         monkeypatch.setattr(module, name, 0.001)
 
 
-def found(there):
+def rules_and_levels(there):
     return [(one.rule, one.level) for one in there.look().findings]
 
 
-def test_a_publisher_that_asked_once_and_has_reconnected(shop):
+def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
     def publishing(there):
         for _ in range(3):
             for _ in range(5):
                 run(client.publish("shop.news"))
             there.look()
-        return found(there)
+        return rules_and_levels(there)
 
     client = run(shop.connect("web", reconnect_time_wait=0.05))
     run(client.request("$JS.API.INFO", timeout=5))
@@ -39,24 +39,24 @@ def test_a_publisher_that_asked_once_and_has_reconnected(shop):
     assert publishing(shop.attach()) == [("never answered", "note")]  # it missed the reconnect
 
 
-def test_but_a_sample_sees_who_asks_in_vain(shop):
+def test_sample_confirms_unanswered_requests(shop):
     run(troubles.never_answered(shop))
     there = shop.attach("app")
     go("sub shop.resreve.eu")
     there.sample(count=20)
-    until(lambda: found(there) == [("never answered", "trouble")])
+    until(lambda: rules_and_levels(there) == [("never answered", "trouble")])
 
 
-def test_a_retry_with_a_delay(shop):
+def test_delayed_retries_are_not_reported(shop):
     run(troubles._stream(shop, "MAIL", 3))
     there = shop.attach()
     run(troubles._worker(shop, "MAIL", "mailer", lambda msg: msg.nak(delay=1)))
     until(lambda: go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] >= 3)
     while go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] < 12:
-        assert found(there) == []
+        assert rules_and_levels(there) == []
 
 
-def test_troubles_that_are_over(shop):
+def test_past_problems_are_at_most_a_note(shop):
     run(troubles.service_errors(shop))
     run(troubles._stream(shop, "PDF", 10))
     run(
@@ -65,31 +65,31 @@ def test_troubles_that_are_over(shop):
         )
     )
     until(lambda: go(f"consumer info PDF render -s {shop.url()}").json()["ack_floor"]["stream_seq"] == 10)
-    assert found(shop.attach()) == [("service errors", "note")]
+    assert rules_and_levels(shop.attach()) == [("service errors", "note")]
 
 
-def test_one_batch_and_a_consumer_that_a_watcher_left_behind(shop):
+def test_single_batch_and_leftover_consumer_are_not_reported(shop):
     js = run(troubles._stream(shop, "IMPORTS", max_msgs=100, discard="new"))
     run(js.add_consumer("IMPORTS", deliver_subject="_INBOX.gone", ack_policy="none", inactive_threshold=300))
     there = shop.attach("app")
     there.look()
     go("pub shop.imports x --count 10 -J -f")
-    assert found(there) == []
+    assert rules_and_levels(there) == []
 
 
-def test_a_lame_duck_has_its_time(tmp_path, monkeypatch):
+def test_lame_duck_is_a_note_during_its_grace_period(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 2, jetstream=False) as shop:
         run(shop.connect("web", "e2", allow_reconnect=False))
         there = shop.attach()
         until(lambda: len(there.look().servers) == 2)
         shop.processes["e2"].send_signal(signal.SIGUSR2)
-        assert until(lambda: found(there)) == [("server down", "note")]
+        assert until(lambda: rules_and_levels(there)) == [("server down", "note")]
         monkeypatch.setattr(servers, "LAME_DUCK_GRACE", 0.0)
-        assert found(there) == [("server down", "trouble")]
+        assert rules_and_levels(there) == [("server down", "trouble")]
 
 
-def test_frequent_rounds_do_not_shrink_the_window():
+def test_frequent_polls_do_not_shrink_the_window():
     last = None
     for at in range(0, 100, 2):
         entry = Entry("e1", at, {})

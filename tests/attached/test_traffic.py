@@ -50,7 +50,7 @@ def send(by, subject, count=1, payload=b"", headers=None):
     run(all_of_them())
 
 
-def told(there, kind):
+def events_of(there, kind):
     return [event for event in there.tape.between(0, there.tape.head) if isinstance(event, kind)]
 
 
@@ -58,7 +58,7 @@ def totals(view):
     return {row[0]: int(row[3]) for row in view.table().rows}
 
 
-def all_hold(there):
+def check_all_views(there):
     for name in VIEWS:
         view = there.view(name)
         check(load(name), view.state)
@@ -67,9 +67,9 @@ def all_hold(there):
 
 
 @pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
-def test_counters_of_all_clients(shop, logins):
+def test_views_show_the_counters_of_all_clients(shop, logins):
     there = shop.attach(*logins)
-    all_hold(there)
+    check_all_views(there)
     web, audit = client(shop, "web"), client(shop, "audit", "orders.>")
     for _ in range(2):
         client(shop, "billing", "orders.new", queue="billers")
@@ -86,17 +86,17 @@ def test_counters_of_all_clients(shop, logins):
     }
     shares = totals(there.view("queue"))
     assert shares["billing"] + shares["billing#2"] == 30
-    all_hold(there)
+    check_all_views(there)
 
     run(audit.close())
     run(client(shop, "cron").close())
-    until(lambda: there.look() and len(told(there, Conn)) >= 7)
-    assert sorted(e.client for e in told(there, Conn) if e.state == "closed") == ["audit", "cron"]
+    until(lambda: there.look() and len(events_of(there, Conn)) >= 7)
+    assert sorted(e.client for e in events_of(there, Conn) if e.state == "closed") == ["audit", "cron"]
     assert "orders.>" not in totals(routing)
     assert "Violation" not in shop.log()
 
 
-def test_services_and_who_is_answered(shop, snapshot):
+def test_services_and_requests_views_count_replies(shop, snapshot):
     async def serve():
         service = await nats.micro.add_service(await shop.connect("pricer"), name="prices", version="1.0.0")
         await service.add_endpoint(name="get", handler=lambda request: request.respond(b"1"))
@@ -113,35 +113,35 @@ def test_services_and_who_is_answered(shop, snapshot):
     assert list(totals(there.view("requests")))[1::2] == ["pricer", "legacy"]
     assert totals(there.view("requests")) == snapshot
     assert mentions(there.view("events").text(), "2 clients", "e1")
-    all_hold(there)
+    check_all_views(there)
 
 
-def test_a_slow_consumer_is_named_once(shop):
+def test_slow_consumer_is_reported_once(shop):
     there, web = shop.attach(), client(shop, "web")
     with socket.create_connection(("127.0.0.1", shop.ports["e1"])) as deaf:
         login = json.dumps({"user": "app", "pass": PASSWORD, "name": "deaf"})
         deaf.sendall(f"CONNECT {login}\r\nSUB ticks word\r\n".encode())
-        until(lambda: there.look() and told(there, Sub))
+        until(lambda: there.look() and events_of(there, Sub))
         until(lambda: send(web, "ticks", 10, bytes(500_000)) or "Slow Consumer" in shop.log())
         until(lambda: there.look() and "slow" in [getattr(e, "what", "") for e in there.events])
         assert mentions(there.view("slow").describe(), "deaf")
     head = there.tape.head
     there.look()
     assert "slow" not in [getattr(e, "what", "") for e in there.tape.between(head, there.tape.head)]
-    all_hold(there)
+    check_all_views(there)
 
 
-def test_too_many_subscriptions_are_counted(shop):
+def test_subscriptions_beyond_the_limit_are_only_counted(shop):
     client(shop, "hoarder", *(f"item.{n}" for n in range(clients.MAX_SUBS_PER_CLIENT + 7)))
     there = shop.attach()
     there.look()
-    assert len(told(there, Sub)) == clients.MAX_SUBS_PER_CLIENT
+    assert len(events_of(there, Sub)) == clients.MAX_SUBS_PER_CLIENT
     assert re.search(r">[^<]*\b7 \D*subscriptions", there.view("routing").svg())
-    all_hold(there)
+    check_all_views(there)
 
 
 @pytest.mark.parametrize("shop", [3], indirect=True)
-def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
+def test_views_follow_traces_in_a_cluster_that_loses_a_server(shop, tmp_path, snapshot):
     web, audit = client(shop, "web"), client(shop, "audit", "orders.>", on="e2")
     client(shop, "far", "orders.new", on="e3")
     there = shop.attach("app", traces="ops.trace")
@@ -152,11 +152,11 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
 
     send(web, "orders.paid", 1, b"hush", SAMPLED)
     until(lambda: routing.state.reached("orders.paid") == ["audit"])
-    assert told(there, Pub)[-1].headers == [("Authorization", ""), ("traceparent", "")]
+    assert events_of(there, Pub)[-1].headers == [("Authorization", ""), ("traceparent", "")]
     assert not re.search("hush|a{32}", there.tape.save(tmp_path / "tape").read_text())
     assert mentions(there.view("journey").describe(), "orders.paid", "audit")
     assert there.view("journey").describe() == snapshot
-    all_hold(there)
+    check_all_views(there)
 
     shop.kill("e3")  # a subscriber that left since the last report is not counted as a loss
     until(
@@ -171,7 +171,7 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
     assert mentions(topology.describe(), "e3")
     assert topology.state.connected == {"e1": ["web"], "e2": ["audit"], "e3": []}
     assert list(topology.state.wires) == ["e1>e2"]
-    all_hold(there)
+    check_all_views(there)
 
 
 def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
@@ -185,7 +185,7 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
     before = stats["in_msgs"]
     send(web, "ops.trace", 1, b"\xff no report")
     send(web, "orders.new", 2000, headers=SAMPLED)
-    until(lambda: len(told(there, Pub)) == traces.MAX_MESSAGES)
+    until(lambda: len(events_of(there, Pub)) == traces.MAX_MESSAGES)
     assert stats["in_msgs"] - before <= traces.MAX_REPORTS + 1  # plus one monitoring reply
 
 
@@ -194,6 +194,6 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
     [("app", ">", CommandError), ("viewer", "ops.trace", ClientError), ("watcher", "x", NatslabError)],
     ids=["wildcard", "denied", "system"],
 )
-def test_traces_that_cannot_be_had(shop, user, subject, kind, snapshot):
+def test_unusable_traces_subject_is_rejected(shop, user, subject, kind, snapshot):
     assert refused(f"natslab attach {shop.url(user)} --traces '{subject}'", kind) == snapshot
     assert current_session().attached is None and "Violation" not in shop.log()

@@ -31,7 +31,7 @@ def sooner(monkeypatch):
     monkeypatch.setattr(replication, "MAX_SKEW", 0.3)
 
 
-def found(there):
+def rules_and_names(there):
     return {(one.rule, one.name) for one in there.look().findings}
 
 
@@ -51,12 +51,12 @@ def found(there):
         ("no limits", "AUDIT"),
     ],
 )
-def test_a_trouble_and_its_neighbour(tmp_path, rule, name):
+def test_problem_is_found_but_its_healthy_lookalike_is_not(tmp_path, rule, name):
     with Foreign(tmp_path, conf='write_deadline: "200ms"') as shop:
         run(getattr(troubles, rule.replace(" ", "_"))(shop))
         for system in ("watcher", None):
             there = shop.attach(system=system)
-            assert until(lambda there=there: found(there)) == {(rule, name)}
+            assert until(lambda there=there: rules_and_names(there)) == {(rule, name)}
             state = there.view("overview").state
             pictures.check(overview, state)
             if (line := state.findings[0].line) != "%natslab sample":
@@ -65,7 +65,7 @@ def test_a_trouble_and_its_neighbour(tmp_path, rule, name):
 
 
 @LOGINS
-def test_who_talks_past_whom(shop, system):
+def test_sample_finds_typos_and_subjects_without_subscribers(shop, system):
     run(troubles.never_answered(shop))
     run(troubles.nobody_hears(shop))
     there = shop.attach("app", system)
@@ -75,22 +75,22 @@ def test_who_talks_past_whom(shop, system):
         ("near miss", "shop.resreve.eu"),
         ("nobody hears", "shop.clicks"),
     }
-    assert found(there) == expected
+    assert rules_and_names(there) == expected
     assert mentions(repr(result), "checkout", "inventory", "shop.reserve.*")
     pictures.check(overview, there.view("overview").state)
     go("sub shop.clicks")
-    assert ("nobody hears", "shop.clicks") not in found(there)
+    assert ("nobody hears", "shop.clicks") not in rules_and_names(there)
 
 
 @pytest.mark.parametrize(("limit", "expected"), [("10", {("threshold", "billing")}), ("1000", set())])
-def test_the_operators_threshold_counts_before_ours(shop, limit, expected):
+def test_metadata_threshold_overrides_the_default(shop, limit, expected):
     run(troubles.never_acks(shop, metadata={"io.nats.monitor.unprocessed-critical": limit}))
     there = shop.attach()
     until(lambda: go("consumer info ORDERS billing").json()["delivered"]["consumer_seq"] > 20)
-    assert found(there) == expected
+    assert rules_and_names(there) == expected
 
 
-def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch, snapshot):
+def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatch, snapshot):
     async def make(client, name, **config):
         with contextlib.suppress(nats.errors.Error):
             return await client.jetstream(timeout=1).add_stream(name=name, max_msgs=10, **config)
@@ -102,7 +102,7 @@ def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch,
         there = shop.attach()
         monkeypatch.setattr(servers, "RESTART_GRACE", 60.0)
         shop.kill("e3")
-        assert not found(there)
+        assert not rules_and_names(there)
         assert there.view("overview").describe() == snapshot
         monkeypatch.setattr(servers, "RESTART_GRACE", 3.0)
 
@@ -119,10 +119,10 @@ def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch,
             there = shop.attach(system=system)
             until(lambda there=there: only_finding(there) == sentence)
         shop.start("e3")
-        until(lambda: not found(there))
+        until(lambda: not rules_and_names(there))
 
 
-def test_a_mirror_behind_a_slow_line():
+def test_mirror_behind_a_slow_link_is_reported():
     with Lab.leafnodes() as lab:
         go("stream add ORDERS --subjects orders --max-msgs 1000 --defaults")
         go("stream add NEAR --mirror ORDERS --max-msgs 1000 --defaults")
@@ -142,7 +142,7 @@ def test_a_mirror_behind_a_slow_line():
         ]
 
 
-def test_a_replica_behind_a_slow_line(monkeypatch):
+def test_replica_behind_a_slow_link_is_reported(monkeypatch):
     monkeypatch.setattr(replication, "MAX_LAG", 20)
     monkeypatch.setattr(replication, "CATCH_UP", 0.5)
 
@@ -172,7 +172,7 @@ def test_a_replica_behind_a_slow_line(monkeypatch):
         until(lambda: not said())
 
 
-def test_the_doctors_sentences_are_aligned_left_and_figures_are_not(shop):
+def test_findings_are_left_aligned_and_numbers_are_not(shop):
     run(troubles.full(shop))
     shop.attach()
     result = go("natslab doctor")
@@ -181,22 +181,24 @@ def test_the_doctors_sentences_are_aligned_left_and_figures_are_not(shop):
     assert "<td>0</td>" in go("stream report")._repr_mimebundle_()["text/html"]
 
 
-def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):
+def test_mirror_with_a_missing_origin_is_reported(shop, monkeypatch):
     monkeypatch.setattr(replication, "CATCH_UP", 0.0)
     there = shop.attach("app")
     go("stream add ORDERS --subjects orders --defaults -f")
     go("stream add GOOD --mirror ORDERS --defaults -f")
     go("stream add LOST --mirror ORDRES --defaults -f")
-    until(lambda: found(there) == {("origin lost", "LOST")})  # GOOD needs a moment for its first contact
+    until(
+        lambda: rules_and_names(there) == {("origin lost", "LOST")}
+    )  # GOOD needs a moment for its first contact
     pictures.check(overview, there.view("overview").state)
 
 
-def test_a_meta_group_without_a_majority(tmp_path, monkeypatch):
+def test_meta_group_without_a_majority_is_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 3) as shop:
         for name in shop.ports:
             shop.kill(name)
         shop.start("e1")
         there = shop.attach()
-        until(lambda: found(there) == {("no meta leader", "JetStream"), ("route down", "e1")})
+        until(lambda: rules_and_names(there) == {("no meta leader", "JetStream"), ("route down", "e1")})
         pictures.check(overview, there.view("overview").state)

@@ -15,7 +15,7 @@ from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 
 
-def test_2_10_gets_a_verdict_and_no_trace(tmp_path):
+def test_doctor_works_on_2_10_but_trace_is_rejected(tmp_path):
     with Foreign(tmp_path, program=releases.program("2.10.26")) as shop:
         run(troubles.full(shop))
         seen = shop.attach("app").look()
@@ -30,7 +30,7 @@ def test_2_10_gets_a_verdict_and_no_trace(tmp_path):
 
 @pytest.mark.soak
 @pytest.mark.parametrize("version", ["2.10.26", "2.11.11", "2.12.8", "2.14.6"])
-def test_every_trouble(version):
+def test_every_problem_is_found_on_older_servers(version):
     env = {**os.environ, "NATSLAB_FOREIGN_SERVER": str(releases.program(version))}
     tests = os.path.join(os.path.dirname(__file__), "test_troubles.py")
     subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:nbval", tests], env=env, check=True)

@@ -27,7 +27,7 @@ def hub():
     made.close()
 
 
-def test_every_view_of_a_foreign_tape_has_the_badge_and_nothing_that_acts():
+def test_external_views_have_the_badge_and_read_only_actions():
     tape = Tape.open(Path(__file__).parents[1] / "data" / "raft.tape")
     for tape.foreign in (False, True):
         scenes = [Player(tape, name).scene(width=w) for name in views.names() for w in (WIDTH, NARROW)]
@@ -37,7 +37,7 @@ def test_every_view_of_a_foreign_tape_has_the_badge_and_nothing_that_acts():
         assert all(a.reads for a in controls) == all(a.reads for a in menus) == tape.foreign
 
 
-def test_a_sample_takes_a_second_click(shop):
+def test_sample_action_is_in_a_menu_not_a_button(shop):
     run(troubles.never_answered(shop))
     there = shop.attach()
     until(lambda: there.look().findings)
@@ -45,7 +45,7 @@ def test_a_sample_takes_a_second_click(shop):
     assert chip.actions[0].line == "natslab sample" and "button" not in chip.classes
 
 
-def test_the_panel_is_bounded_begins_with_troubles_and_asks_nothing(shop, hub):
+def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     async def many():
         js = (await shop.connect("maker")).jetstream()
         for n in range(35):
@@ -70,7 +70,7 @@ def test_the_panel_is_bounded_begins_with_troubles_and_asks_nothing(shop, hub):
     assert there.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
 
 
-def test_clicks_and_docked_views_keep_to_their_nats(shop, hub, snapshot):
+def test_clicks_and_docked_views_stay_with_their_target(shop, hub, snapshot):
     def docked(attached):
         comm = Comm()
         hub.open_view(comm, {"content": {"data": {"view": "overview", "attached": attached}}})

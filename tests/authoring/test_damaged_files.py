@@ -32,7 +32,7 @@ def test_full_disk_leaves_the_folder_as_it_was(typed: Typed, options: str) -> No
     assert "too large" in output and snapshot(Path("w")) == before
 
 
-def test_a_cut_copy_is_replaced_unless_it_holds_work(typed: Typed) -> None:
+def test_truncated_copy_is_replaced_unless_edited(typed: Typed) -> None:
     typed("natslab lessons w --only 00")
     whole = FIRST.read_bytes()
     FIRST.write_bytes(whole[:999])
@@ -65,7 +65,7 @@ def test_damaged_course_file_keeps_the_present_lessons(typed: Typed, damage: byt
 
 
 @DAMAGE
-def test_damaged_authors_edition_is_not_handed_out(typed: Typed, damage: bytes) -> None:
+def test_damaged_authors_edition_is_not_distributed(typed: Typed, damage: bytes) -> None:
     Path("w", course.ADDED_FOLDER).mkdir(parents=True)
     Path("w", course.ADDED_FOLDER, "60-a.ipynb").write_bytes(damage)
     assert "60-a.ipynb" in typed("natslab lessons w --only 00,60", 1)

@@ -23,12 +23,12 @@ def numbers(folder: str) -> list[str]:
     return sorted(path.name[:2] for path in Path(folder).glob("[0-9]*.ipynb"))
 
 
-def work_in(path: Path) -> bytes:
+def edit_as_learner(path: Path) -> bytes:
     path.write_bytes(path.read_bytes().replace(GAP.encode(), b"mine = 1"))
     return path.read_bytes()
 
 
-def test_the_lines_of_the_teachers_page(typed: Typed) -> None:
+def test_documented_handout_commands_work(typed: Typed) -> None:
     page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
     section = page.partition("## Handing out")[2].partition("\n## ")[0]
     typed("natslab new 30-parking-garage")
@@ -41,9 +41,9 @@ def test_the_lines_of_the_teachers_page(typed: Typed) -> None:
     assert lessons.resolve_lesson("30", Path("workshop")) == "30-parking-garage.ipynb"
 
 
-def test_another_choice_takes_away_only_what_is_untouched(typed: Typed) -> None:
+def test_new_selection_removes_only_unedited_lessons(typed: Typed) -> None:
     typed("natslab lessons w --only 0,3,15")
-    work = work_in(REPLY)
+    work = edit_as_learner(REPLY)
     assert "Took away 3 untouched" in typed("natslab lessons w --only 01")
     assert numbers("w") == ["01", "03"] and REPLY.read_bytes() == work
     typed("natslab lessons w --only all --reset 3")
@@ -52,12 +52,12 @@ def test_another_choice_takes_away_only_what_is_untouched(typed: Typed) -> None:
 
 
 @pytest.mark.parametrize("name", ["my notes.ipynb", "07-mine.ipynb"])
-def test_a_renamed_lesson_stays_that_lesson(
+def test_renamed_lesson_keeps_its_identity(
     typed: Typed, name: str, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
     typed("natslab lessons w --only 03")
     renamed = REPLY.rename(REPLY.with_name(name))
-    work = work_in(renamed)
+    work = edit_as_learner(renamed)
     monkeypatch.setenv("JPY_SESSION_NAME", str(renamed))
     assert progress.current_lesson() == REPLY
     assert mentions(typed("natslab lessons w"), "w", 1) and renamed.read_bytes() == work
@@ -102,12 +102,12 @@ def test_wrong_input_changes_nothing(typed: Typed, line: str, facts: list[str], 
 
 
 @pytest.mark.parametrize(("text", "said"), [("{", "cannot be read"), ('{"format": 2}', "newer natslab")])
-def test_a_choice_that_cannot_be_read(typed: Typed, text: str, said: str) -> None:
+def test_unreadable_course_file_is_reported(typed: Typed, text: str, said: str) -> None:
     Path(course.FILE).write_text(text)
     assert said in typed("natslab lessons .", 1)
 
 
-def test_solutions_with_unknown_marks_are_named(typed: Typed) -> None:
+def test_unrecognised_solution_markers_are_reported(typed: Typed) -> None:
     code = nbformat.v4.new_code_cell
     cells = [
         code("### begin solution (2 points)\nx = 1\n### end solution (2 points)"),

@@ -10,7 +10,7 @@ from nbformat.v4 import new_code_cell, new_notebook
 from tests.authoring.conftest import Typed
 
 
-def test_store_and_test_agree(typed: Typed) -> None:
+def test_store_and_test_obey_the_same_markers(typed: Typed) -> None:
     tags = ["nbval-skip", "skip-execution", "nbval-raises-exception", "raises-exception"]
     cells = [new_code_cell("1 / 0", metadata={"tags": [tag]}) for tag in tags]
     cells += [new_code_cell(f"{comment}\n1 / 0") for comment in ("#NBVAL_SKIP", "## NBVAL_RAISES_EXCEPTION ")]

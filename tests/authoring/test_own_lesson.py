@@ -18,7 +18,7 @@ PAGE = ROOT / "docs" / "your-own-lesson.md"
 
 
 @pytest.mark.timeout(300)  # four kernels, one after the other
-def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
     assert mentions(typed(new), "30-authentication.ipynb")
     path = Path("30-parking-garage.ipynb")
@@ -50,7 +50,7 @@ def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> Non
 
 
 @pytest.mark.soak
-def test_the_skeleton_passes_until_its_check_accepts_a_wrong_solution(typed: Typed) -> None:
+def test_skeleton_fails_if_check_accepts_a_wrong_solution(typed: Typed) -> None:
     typed("natslab new 60-a")
     typed("natslab test 60-a.ipynb")
     path = Path("60-a.ipynb")

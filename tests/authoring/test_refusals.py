@@ -42,7 +42,7 @@ def test_unusable_input_is_refused(typed, command, snapshot):
     assert {path: path.read_bytes() for path in Path().rglob("*.*")} == before
 
 
-def test_lessons_are_not_handed_out_over_the_authors_editions(typed, tmp_path, monkeypatch):
+def test_lessons_do_not_overwrite_the_authors_editions(typed, tmp_path, monkeypatch):
     shipped = tmp_path / "shipped"
     shipped.mkdir()
     edition = Path(shutil.copy(lessons.shipped() / "01-publish-subscribe.ipynb", shipped))

@@ -16,7 +16,7 @@ CHECK = "%%natslab check n\nassert n == 1, 'n is not 1'\n# hint: type n = 1"
 PROOF = "%%natslab proves One is one.\nassert 1 == 1"
 
 
-def test_a_bet_a_check_and_a_hint(notebook: Callable[..., Notebook]) -> None:
+def test_bet_check_hint_and_proof_cards_work(notebook: Callable[..., Notebook]) -> None:
     cells = ["%load_ext natslab", BET, "n = 2", ANSWER, CHECK, "n = 1", CHECK, PROOF]
     one = notebook("cards.ipynb", cells)
     cards = one.page.locator(".nl-card")
@@ -50,7 +50,7 @@ def test_a_bet_a_check_and_a_hint(notebook: Callable[..., Notebook]) -> None:
     assert one.faults == []
 
 
-def test_what_was_missed_is_shown_by_a_key_and_skipped_by_another(
+def test_recall_card_reveals_and_skips_by_keyboard(
     notebook: Callable[..., Notebook], jupyter: Jupyter
 ) -> None:
     folder = jupyter.docs / "learner"
@@ -71,7 +71,7 @@ def test_what_was_missed_is_shown_by_a_key_and_skipped_by_another(
     assert one.faults == []
 
 
-def test_a_bet_made_before_its_card_is_there(notebook: Callable[..., Notebook]) -> None:
+def test_keys_typed_before_the_bet_card_renders_count(notebook: Callable[..., Notebook]) -> None:
     typed = "%%natslab predict n\nHow many?"
     one = notebook("early.ipynb", ["%load_ext natslab", BET, typed, "1 + 1"])
     one.run(0)
@@ -91,7 +91,7 @@ def test_a_bet_made_before_its_card_is_there(notebook: Callable[..., Notebook]) 
 HERE = "() => window.jupyterapp.shell.currentWidget.content.activeCellIndex"
 
 
-def test_a_bet_with_one_hand_and_the_next_day(notebook: Callable[..., Notebook]) -> None:
+def test_bet_keeps_keyboard_flow_and_survives_reopening(notebook: Callable[..., Notebook]) -> None:
     cells = [
         "%load_ext natslab\n%natslab up\nimport natslab\nrouting = natslab.current().view('routing')",
         BET,

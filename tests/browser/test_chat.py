@@ -22,7 +22,7 @@ kinds = {one["name"]: one["type"] for one in lab.server("n1").report("connz")["c
 kinds["browser"], lab.login["password"] in str([ipywidgets.Widget.get_manager_state(), Out])"""
 
 
-def test_the_page_chats_with_a_cell_directly_or_through_the_kernel(notebook: Callable[..., Notebook]) -> None:
+def test_browser_chats_directly_or_through_the_kernel(notebook: Callable[..., Notebook]) -> None:
     cells = [UP.format(""), ANSWER, UP.format("--tls"), ANSWER, UP.format("--origin https://shop.example")]
     one = notebook("chat.ipynb", cells)
     for cell, way in ((0, "WebSocket of its own"), (2, "through the kernel")):

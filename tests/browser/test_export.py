@@ -65,7 +65,7 @@ def exported(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
-def test_a_page_is_scrubbed_without_kernel_and_network(
+def test_exported_page_scrubs_without_kernel_or_network(
     offline: Callable[..., tuple[Page, list[str]]], exported: Path, scheme: str
 ) -> None:
     page, trouble = offline(exported, scheme)
@@ -102,7 +102,7 @@ def test_a_page_is_scrubbed_without_kernel_and_network(
     assert trouble == []
 
 
-def test_a_mark_of_a_page_is_looked_into(
+def test_exported_page_has_a_read_only_inspector(
     offline: Callable[..., tuple[Page, list[str]]], exported: Path
 ) -> None:
     page, trouble = offline(exported)
@@ -115,7 +115,7 @@ def test_a_mark_of_a_page_is_looked_into(
     assert trouble == []
 
 
-def test_the_arrow_keys_go_through_the_story(
+def test_arrow_keys_step_through_the_views_stops(
     offline: Callable[..., tuple[Page, list[str]]], tmp_path: Path
 ) -> None:
     tape = Tape.open(TAPE)
@@ -161,7 +161,7 @@ CELLS = [
 ]
 
 
-def test_a_notebook_becomes_a_page_that_is_scrubbed(
+def test_notebook_exports_to_a_scrubbable_page(
     offline: Callable[..., tuple[Page, list[str]]], tmp_path: Path
 ) -> None:
     source, target = tmp_path / "jobs.ipynb", tmp_path / "jobs.html"

@@ -64,7 +64,7 @@ def sentence(page: Page) -> Any:
     return page.locator(f"{STAGE} [data-key='sentence']")
 
 
-def test_a_message_is_seen_travelling(routing: Any) -> None:
+def test_published_message_is_animated(routing: Any) -> None:
     page = routing.page
     page.evaluate(
         """() => {
@@ -84,7 +84,7 @@ def test_a_message_is_seen_travelling(routing: Any) -> None:
     page.wait_for_function("() => new Set(window.seen).size > 20")
 
 
-def test_the_time_line_goes_back_and_comes_again(routing: Any) -> None:
+def test_timeline_rewinds_and_returns_to_live(routing: Any) -> None:
     page, stage = routing.page, routing.page.locator(STAGE)
     routing.run(2)
     expect(sentence(page)).to_contain_text("orders.new")
@@ -126,7 +126,7 @@ def test_all_views_of_a_lab_rewind_together(notebook: Callable[..., Any]) -> Non
         expect(stages.nth(i)).to_have_attribute("data-mode", "live")
 
 
-def test_hover_and_keyboard_explain_a_mark(routing: Any) -> None:
+def test_hover_shows_tooltip_and_enter_opens_inspector(routing: Any) -> None:
     page, stage = routing.page, routing.page.locator(STAGE)
     routing.run(2)
     row = stage.locator("[data-key^='sub/billing/']").first
@@ -142,7 +142,7 @@ def test_hover_and_keyboard_explain_a_mark(routing: Any) -> None:
     expect(inspector).to_be_hidden()
 
 
-def test_the_table_says_the_same(routing: Any) -> None:
+def test_table_lists_the_subscriptions(routing: Any) -> None:
     page, stage = routing.page, routing.page.locator(STAGE)
     routing.run(2)
     stage.focus()
@@ -155,7 +155,7 @@ def test_the_table_says_the_same(routing: Any) -> None:
     expect(table).to_be_hidden()
 
 
-def test_it_follows_the_theme(routing: Any) -> None:
+def test_view_follows_the_jupyterlab_theme(routing: Any) -> None:
     stage = routing.page.locator(STAGE)
 
     def ground() -> str:
@@ -171,7 +171,7 @@ def test_it_follows_the_theme(routing: Any) -> None:
     assert ground() == "#FFFFFF"
 
 
-def test_it_lives_on_after_a_reload(routing: Any) -> None:
+def test_view_stays_live_after_a_page_reload(routing: Any) -> None:
     page = routing.page
     routing.run(2)
     routing.command("docmanager:save")
@@ -184,7 +184,7 @@ def test_it_lives_on_after_a_reload(routing: Any) -> None:
     expect(sentence(page)).to_contain_text("nobody.here", timeout=30_000)
 
 
-def test_it_says_when_its_lab_is_gone(routing: Any) -> None:
+def test_view_shows_ended_after_the_lab_stops(routing: Any) -> None:
     pill = routing.page.locator(f"{STAGE} .nl-pill")
     expect(pill).to_have_text("LIVE")
     routing.run(6)
@@ -194,7 +194,7 @@ def test_it_says_when_its_lab_is_gone(routing: Any) -> None:
 NASTY = "<img src=x onerror=window.hacked=1><script>window.hacked=2</script>\"'&"
 
 
-def test_foreign_text_stays_text(notebook: Callable[..., Any]) -> None:
+def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
     subject = NASTY.replace(" ", "-")
     nb = notebook(
         "nasty.ipynb",
@@ -261,7 +261,7 @@ def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any]) -> N
     assert not [line for line in nb.console if line.startswith("pageerror")]
 
 
-def test_a_still_is_whole_in_a_narrow_notebook(notebook: Callable[..., Any]) -> None:
+def test_static_image_fits_a_narrow_notebook(notebook: Callable[..., Any]) -> None:
     nb = notebook("still.ipynb", [SETUP, "lab.view('routing').picture()"], width=900)
     nb.run(0)
     nb.run(1)

@@ -24,7 +24,7 @@ CELLS = [
 STAGE = ".natslab.nl"
 
 
-def test_a_click_kills_a_leader_and_its_election_is_shown_slowly(notebook: Callable[..., Any]) -> None:
+def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., Any]) -> None:
     nb = notebook("raft.ipynb", CELLS)
     nb.run(0)
     nb.run(1)
@@ -79,7 +79,7 @@ print("routes", routes("n1"), routes("n2"), routes("n3"))
 """
 
 
-def across(stage: Any, view: str) -> tuple[tuple[float, float], tuple[float, float]]:
+def isolating_drag(stage: Any, view: str) -> tuple[tuple[float, float], tuple[float, float]]:
     """Return the start and end of a drag that separates n1 from the other servers, in a ring or a row."""
     n1, n2, n3 = (stage.locator(f"[data-key='srv/n{i}']").bounding_box() for i in (1, 2, 3))
     if view == "topology":  # n1, n2 and n3 are in a row, and the n1-n3 link runs below
@@ -90,7 +90,7 @@ def across(stage: Any, view: str) -> tuple[tuple[float, float], tuple[float, flo
 
 
 @pytest.mark.parametrize("view", ["raft", "topology"])
-def test_a_line_across_the_wires_of_a_server_cuts_it_off(notebook: Callable[..., Any], view: str) -> None:
+def test_drag_across_a_servers_links_isolates_it(notebook: Callable[..., Any], view: str) -> None:
     nb = notebook(f"cut-{view}.ipynb", [CELLS[0], f"%natslab view {view}", ROUTES, "%natslab down"])
     nb.run(0)
     nb.run(1)
@@ -98,7 +98,7 @@ def test_a_line_across_the_wires_of_a_server_cuts_it_off(notebook: Callable[...,
     stage = page.locator(STAGE)
     expect(stage.locator("[data-key='srv/n3']")).to_be_visible(timeout=30_000)
     stage.locator(".nl-picture").scroll_into_view_if_needed()
-    begin, end = across(stage, view)
+    begin, end = isolating_drag(stage, view)
     page.mouse.move(*begin)
     page.mouse.down()
     page.mouse.move(*end, steps=5)

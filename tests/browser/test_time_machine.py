@@ -49,7 +49,7 @@ def view(page: Page, name: str) -> Locator:
     return page.locator(f'.natslab.nl[data-view="{name}"]').first
 
 
-def same_moment(one: Locator, other: Locator) -> None:
+def wait_for_same_time(one: Locator, other: Locator) -> None:
     """Wait until both views show the same time. Requested steps are drawn one at a time."""
     end = time.monotonic() + SHORT / 1000
     while one.locator(".nl-time").inner_text() != other.locator(".nl-time").inner_text():
@@ -61,7 +61,7 @@ def pills(page: Page) -> list[str]:
     return page.locator(".natslab.nl .nl-pill").all_inner_texts()
 
 
-def test_views_go_back_together_and_one_that_opens_later_is_there_too(lab: Any) -> None:
+def test_open_and_new_views_share_the_playback_position(lab: Any) -> None:
     page = lab.page
     first, second = view(page, "acks"), view(page, "stream")
     first.scroll_into_view_if_needed()
@@ -70,11 +70,11 @@ def test_views_go_back_together_and_one_that_opens_later_is_there_too(lab: Any) 
     for _ in range(12):
         page.keyboard.press("ArrowLeft")
     expect(second.locator(".nl-pill")).to_have_text("PAUSED", timeout=SHORT)
-    same_moment(first, second)
+    wait_for_same_time(first, second)
     lab.run(3)
     later = page.locator('.natslab.nl[data-view="acks"]').nth(1)
     expect(later.locator(".nl-pill")).to_have_text("PAUSED", timeout=SHORT)
-    same_moment(first, later)
+    wait_for_same_time(first, later)
     assert (
         later.locator("[data-key='sentence']").text_content()
         == first.locator("[data-key='sentence']").text_content()
@@ -85,7 +85,7 @@ def test_views_go_back_together_and_one_that_opens_later_is_there_too(lab: Any) 
         expect(pill).to_have_text("LIVE", timeout=SHORT)
 
 
-def test_what_is_chosen_in_one_view_is_lit_in_all_and_answered_there(lab: Any) -> None:
+def test_selection_is_shared_and_its_card_can_ack(lab: Any) -> None:
     page = lab.page
     acks, stream = view(page, "acks"), view(page, "stream")
     cell = acks.locator("[data-key='msg/ORDERS/2@billing']")
@@ -102,7 +102,7 @@ def test_what_is_chosen_in_one_view_is_lit_in_all_and_answered_there(lab: Any) -
     expect(lab.cell(4).locator(".jp-OutputArea")).to_contain_text("state acked", timeout=SHORT)
 
 
-def test_a_view_whose_kernel_is_started_again_has_ended(lab: Any) -> None:
+def test_views_show_ended_after_a_kernel_restart(lab: Any) -> None:
     page = lab.page
     assert set(pills(page)) == {"LIVE"}
     page.evaluate(

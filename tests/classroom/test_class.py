@@ -29,7 +29,7 @@ from tests.kit.foreign import Foreign, go, quiet, until
 from tests.kit.wording import mentions, stable
 
 
-def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, forward, monkeypatch, vote):
+def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, monkeypatch, vote):
     network = forward(teacher.ticket.port)
     first, second = join("<b>A"), join("<b>A", network.port)
     room, card = go("natslab class open"), go("natslab predict copies", BET)
@@ -61,7 +61,7 @@ def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, f
         join("late")
 
 
-def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join, vote):
+def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     curious, other = join("curious"), join("other")
     overheard, at_hub = [], []
 
@@ -94,7 +94,7 @@ def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join, vot
     assert teacher.path.stat().st_mode & 0o077 == 0
 
 
-def test_a_learner_takes_only_faults_and_only_in_the_lab(teacher, join, tmp_path):
+def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
     join("A")
     with Foreign(tmp_path, jetstream=False) as shop:
         attached = shop.attach("app")
@@ -108,7 +108,7 @@ def test_a_learner_takes_only_faults_and_only_in_the_lab(teacher, join, tmp_path
             assert lab.servers["n1"].state == "down"
 
 
-def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote):
+def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     card = ClassCard(join("A"))
     scene = Scene(view="v", title="<img>", height=130, marks=[label('"><img>', 0, 0, "<img>")])
     run(teacher.show(lambda: scene))
@@ -132,7 +132,7 @@ def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote)
         ("1. a\n2. b", [["b", "a"], ["a"]], {"b → a": 1}),
     ],
 )
-def test_bars_of_each_kind_of_bet(options, votes, counts):
+def test_votes_are_tallied_for_each_kind_of_bet(options, votes, counts):
     roster = Roster()
     for n, said in enumerate(votes):
         roster.add_report(
@@ -155,7 +155,7 @@ def test_bars_of_each_kind_of_bet(options, votes, counts):
         ("follow", "class"),
     ],
 )
-def test_wrong_lines_leave_nothing(line, fact, snapshot):
+def test_invalid_command_starts_no_class(line, fact, snapshot):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         with pytest.raises(NatslabError) as caught:
@@ -165,14 +165,14 @@ def test_wrong_lines_leave_nothing(line, fact, snapshot):
     assert attendance.current_member() is None
 
 
-def test_yesterday_s_class_is_not_resumed():
+def test_expired_class_is_not_resumed():
     ticket.write(
         ticket.ticket_path(), ticket.Ticket("127.0.0.1", free_port(), "c", "s", time.time() - 86400, "A")
     )
     assert attendance.current_member() is None and not ticket.ticket_path().exists()
 
 
-def test_the_hub_itself_refuses_what_a_leafnode_should_not_have_sent(teacher, join):
+def test_hub_refuses_forbidden_leafnode_messages(teacher, join):
     """A real leafnode server does not forward such a message, so the tests above do not reach this guard."""
     learner = join("A")
     login = json.dumps({"user": "learner", "pass": teacher.ticket.code, "name": "by hand"})

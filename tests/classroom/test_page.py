@@ -30,7 +30,7 @@ def kernel(tmp_path):
     manager.shutdown_kernel(now=True)
 
 
-def test_the_lines_of_the_page_outlast_labs_and_the_teacher_s_kernel(kernel, forward, tmp_path):
+def test_documented_class_survives_lab_and_kernel_restarts(kernel, forward, tmp_path):
     manager, client = kernel
     lines = {line.split()[2]: line for line in re.findall(r"(?m)^%natslab class .*", SECTION)}
     near, far = re.search(r"(?m)^ssh -N -L (\d+):127.0.0.1:(\d+) ", SECTION).groups()

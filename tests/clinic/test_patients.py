@@ -41,7 +41,7 @@ def doctor(lab):
     [*SEEDS.values(), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(21, 101))],
     ids=lambda seed: f"{seed}-{disease_of(seed).__name__}",
 )
-def test_a_patient(seed):
+def test_patient_can_be_diagnosed_and_cured(seed):
     told = repr(go(f"natslab clinic admit {seed}")) + repr(go("natslab clinic programs"))
     patient = Patient.current()
     lab, name, rule = patient.lab, patient.disease.__name__, patient.case.rule
@@ -72,20 +72,20 @@ def test_a_patient(seed):
 
 @pytest.mark.soak
 @pytest.mark.parametrize("name", [one.__name__ for one in DISEASES if one(Plan(Random(1))).rule])
-def test_the_documented_line_with_its_own_patience(name, monkeypatch):
+def test_doctor_finds_the_disease_with_default_timings(name, monkeypatch):
     monkeypatch.undo()
     rule = Patient(SEEDS[name]).case.rule
     assert rule in {found.rule for found in go("natslab doctor --wait 10s --sample").findings}
 
 
-def test_twenty_seeds_have_every_disease_and_a_seed_is_one_patient():
+def test_seeds_cover_every_disease_and_are_deterministic():
     assert len(SEEDS) == len(DISEASES) == 20
     for disease in DISEASES:
         assert disease(Plan(Random(1))) == disease(Plan(Random(1)))
         assert len({repr(disease(Plan(Random(seed)))) for seed in range(10)}) > 1
 
 
-def test_what_only_hides_the_symptom_is_no_cure():
+def test_hiding_the_symptom_is_not_a_cure():
     stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
     go(f"stream edit {stream} --max-msgs 1000 -f")
     until(lambda: "hour" in symptoms())
@@ -96,7 +96,7 @@ def test_what_only_hides_the_symptom_is_no_cure():
     until(lambda: "to everything" in symptoms())
 
 
-def test_bad_lines_change_nothing():
+def test_invalid_commands_change_nothing():
     with Lab.up() as own:
         with pytest.raises(NatslabError, match="yours is up"):
             go("natslab clinic admit")

@@ -17,7 +17,7 @@ from tests.kit.streams import Bench, go
 from tests.kit.wording import mentions
 
 
-def test_a_user_asks_about_its_own_account(lab: Lab, go: Bench) -> None:
+def test_account_reports_cover_only_the_users_account(lab: Lab, go: Bench) -> None:
     go("pub a b --as sue")
     found = go("account report connections --sort in-msgs")
     assert "sue" in [one["name"] for one in found]
@@ -27,7 +27,7 @@ def test_a_user_asks_about_its_own_account(lab: Lab, go: Bench) -> None:
     assert one["statistics"]["acc"] == "A"
 
 
-def test_all_streams_out_and_back(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_account_backup_and_restore_round_trip(go: Bench, tmp_path: Path, snapshot) -> None:
     go("js stream add {S} --subjects {s}.> --defaults")
     go("js stream add {S}M --subjects {s}m.> --storage memory --defaults")
     go("pub {s}.a x --count 3 -J")
@@ -61,7 +61,7 @@ def test_bad_input_is_refused(lab, tmp_path, monkeypatch, snapshot):
     assert refused("account tls", ClientError, "TLS") == snapshot
 
 
-def test_certificates(tmp_path, monkeypatch):
+def test_account_tls_shows_chain_and_warns_of_expiry(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     authority = trustme.CA(organization_name="Test", organization_unit_name="CA")
     tomorrow = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
@@ -81,7 +81,7 @@ def test_certificates(tmp_path, monkeypatch):
         refused(command, ClientError, "--tlsca")
 
 
-def test_a_restore_goes_on_beside_a_damaged_stream(go: Bench, tmp_path: Path) -> None:
+def test_restore_continues_past_a_damaged_stream(go: Bench, tmp_path: Path) -> None:
     go.make()
     go(f"account backup {tmp_path} -f")
     go("js stream rm {S} -f")
@@ -98,7 +98,7 @@ def test_a_restore_goes_on_beside_a_damaged_stream(go: Bench, tmp_path: Path) ->
     refused(f"account restore {tmp_path}", JetStreamError, 10065)
 
 
-def test_a_backup_that_cannot_be_written_or_read(go: Bench, tmp_path: Path) -> None:
+def test_blocked_backup_path_fails_backup_and_restore(go: Bench, tmp_path: Path) -> None:
     go.make()
     (tmp_path / go.stream).write_text("in the way")
     result = go(f"account backup {tmp_path} -f")

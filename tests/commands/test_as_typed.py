@@ -10,7 +10,7 @@ from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 
 
-def test_lists_have_blanks_behind_their_commas(go: Bench) -> None:
+def test_lists_allow_spaces_after_commas(go: Bench) -> None:
     made = go("stream add {S} --subjects '{s}.a, {s}.b' --subjects {s}.c,{s}.d --defaults")
     assert made.config.subjects == [go.fill(f"{{s}}.{x}") for x in "abcd"]
     read = go("consumer add {S} W --pull --filter '{s}.a, {s}.b' --defaults")
@@ -20,13 +20,13 @@ def test_lists_have_blanks_behind_their_commas(go: Bench) -> None:
 @pytest.mark.parametrize(
     ("flag", "field"), [("--heartbeat", "idle_heartbeat"), ("--inactive-threshold", "inactive_threshold")]
 )
-def test_minus_one_is_none(go: Bench, flag: str, field: str) -> None:
+def test_minus_one_leaves_a_duration_unset(go: Bench, flag: str, field: str) -> None:
     go.make()
     made = go(f"consumer add {{S}} W --target out --ack none {flag}=-1 --defaults")
     assert not made.facts["config"].get(field)
 
 
-def test_an_origin_is_a_name_or_json(go: Bench, snapshot) -> None:
+def test_mirror_and_source_accept_a_name_or_json(go: Bench, snapshot) -> None:
     go.make()
     mirror = go("""stream add {S}M --mirror '{"name": "{S}", "opt_start_seq": 3}' --defaults""")
     assert mirror.facts["config"]["mirror"] == {"name": go.stream, "opt_start_seq": 3}
@@ -37,7 +37,7 @@ def test_an_origin_is_a_name_or_json(go: Bench, snapshot) -> None:
     assert_message(refusal("stream add X --mirror '{}'"), snapshot)
 
 
-def test_words_of_a_table_and_units_with_a_blank_are_read(go: Bench) -> None:
+def test_values_copied_from_output_are_accepted(go: Bench) -> None:
     made = go(
         "stream add {S} --subjects {s} --storage Memory --max-age '1 h 30m' --max-bytes '10 MB' --defaults"
     )
@@ -45,7 +45,7 @@ def test_words_of_a_table_and_units_with_a_blank_are_read(go: Bench) -> None:
     assert (config["storage"], config["max_age"], config["max_bytes"]) == ("memory", 5400 * 10**9, 10 << 20)
 
 
-def test_json_with_curly_quotes_is_sent_and_said(go: Bench, snapshot) -> None:
+def test_json_with_curly_quotes_is_sent_with_a_warning(go: Bench, snapshot) -> None:
     assert_message(repr(go("pub a '{“id”: 1}'")), snapshot)
     assert go("""pub a '{"id": "“1”"}'""").notes == []
 
@@ -53,7 +53,7 @@ def test_json_with_curly_quotes_is_sent_and_said(go: Bench, snapshot) -> None:
 @pytest.mark.parametrize(
     "line", ["sub a > out.txt", "sub a >out.txt", "sub a | grep b", "sub a 2>&1", "pub a b > c", "rtt && rtt"]
 )
-def test_a_shell_s_marks_are_named(go: Bench, line: str, snapshot) -> None:
+def test_shell_operators_are_rejected(go: Bench, line: str, snapshot) -> None:
     assert_message(refusal(line), snapshot)
 
 
@@ -68,11 +68,11 @@ def test_a_shell_s_marks_are_named(go: Bench, line: str, snapshot) -> None:
         ("stream add X --subjects x --max-bytes 10 MB", "10MB"),
     ],
 )
-def test_what_was_meant_is_in_the_hint(line: str, hint: str) -> None:
+def test_hint_suggests_the_intended_syntax(line: str, hint: str) -> None:
     assert hint in refusal(line).hint
 
 
-def test_lines_copied_from_a_terminal(go: Bench) -> None:
+def test_script_accepts_prompts_and_continuations(go: Bench) -> None:
     assert len(go("script", "$ nats pub a b\r\n❯ nats pub a \\\r\n  c")) == 2
 
 
@@ -83,12 +83,12 @@ def test_lines_copied_from_a_terminal(go: Bench) -> None:
         ("pub 'a.>' {=text} --password={=text}", "nats pub 'a.>' 'two words' --password=****"),
     ],
 )
-def test_a_line_says_what_a_name_stood_for(line: str, want: str) -> None:
+def test_command_line_shows_expanded_variables(line: str, want: str) -> None:
     command = parse(line, names={"a": "n1", "text": "two words"})
     assert command.line == want  # type: ignore[union-attr]
 
 
-def test_a_hint_keeps_names_names(snapshot) -> None:
+def test_hint_puts_dashes_before_a_flag_like_name(snapshot) -> None:
     """A stream's name may look like a flag."""
     hint = explain(10058, "STREAM.CREATE.-f", {}, "taken")[1]
     assert_message(hint, snapshot, "%js stream edit -- -f")

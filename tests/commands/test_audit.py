@@ -20,7 +20,7 @@ from tests.kit.streams import Bench, go
 from tests.kit.wording import mentions
 
 
-def test_what_the_servers_say_is_kept(lab: Lab, go: Bench, tmp_path: Path) -> None:
+def test_gathered_archive_serves_analysis_and_reports(lab: Lab, go: Bench, tmp_path: Path) -> None:
     watched = "--metadata io.nats.monitor.msgs-critical:50"
     go(f"js stream add {{S}} --subjects {{s}}.> --max-msgs 10 --defaults {watched}")
     go("js consumer add {S} c --pull --defaults")
@@ -45,7 +45,7 @@ def test_what_the_servers_say_is_kept(lab: Lab, go: Bench, tmp_path: Path) -> No
     assert go(f"server request variables {then}")["n1"].data.server_name == "n1"
 
 
-def server(name: str, cluster: str = "C", **changes: Any) -> dict[str, dict[str, Any]]:
+def server_reports(name: str, cluster: str = "C", **changes: Any) -> dict[str, dict[str, Any]]:
     """Return a healthy server's monitoring replies, with overrides such as VARZ={"cpu": 400}."""
     varz = {
         "version": "2.12.0",
@@ -75,7 +75,7 @@ def stream(last: int, **config: Any) -> dict[str, Any]:
     return {"name": "S", "config": config, "state": state}
 
 
-def outcomes(
+def failing_checks(
     path: Path, *servers: dict[str, Any], streams: dict[str, Any] | None = None, account: Any = None
 ) -> set[str]:
     """Write an archive of these reports and return the codes of the checks that warn or fail."""
@@ -124,21 +124,23 @@ def outcomes(
         ("SERVER_008", {"VARZ": {"leaf": {"tls_cert_not_after": "2026-01-20T00:00:00Z"}}}),
     ],
 )
-def test_trouble_of_a_server(tmp_path: Path, code: str, changes: dict[str, Any], snapshot) -> None:
-    assert outcomes(tmp_path / "a.zip", server("n1"), server("n2", **changes)) == {code}
+def test_server_problem_triggers_its_check(
+    tmp_path: Path, code: str, changes: dict[str, Any], snapshot
+) -> None:
+    assert failing_checks(tmp_path / "a.zip", server_reports("n1"), server_reports("n2", **changes)) == {code}
     (result,) = (result for result in go(f"audit analyze {tmp_path}/a.zip") if result["examples"])
     assert [result["outcome_string"], *result["examples"]["examples"]] == snapshot
 
 
-def test_trouble_of_others(tmp_path: Path) -> None:
-    path, well = tmp_path / "a.zip", server("n1")
-    assert outcomes(path, well, streams={"n1": stream(100), "n2": stream(95)}) == set()
-    assert outcomes(path, well, streams={"n1": stream(100), "n2": stream(50)}) == {"JETSTREAM_001"}
-    assert outcomes(path, well, streams={"n1": stream(95, max_msgs=100)}) == {"JETSTREAM_003"}
-    assert outcomes(path, server("n1", "a b")) == {"CLUSTER_004"}
+def test_stream_cluster_and_account_checks(tmp_path: Path) -> None:
+    path, well = tmp_path / "a.zip", server_reports("n1")
+    assert failing_checks(path, well, streams={"n1": stream(100), "n2": stream(95)}) == set()
+    assert failing_checks(path, well, streams={"n1": stream(100), "n2": stream(50)}) == {"JETSTREAM_001"}
+    assert failing_checks(path, well, streams={"n1": stream(95, max_msgs=100)}) == {"JETSTREAM_003"}
+    assert failing_checks(path, server_reports("n1", "a b")) == {"CLUSTER_004"}
     limits = {"decoded_jwt": {"nats": {"limits": {"conn": 10, "subs": -1}}}, "subscriptions": 99}
-    assert outcomes(path, well, account={**limits, "client_connections": 10}) == {"ACCOUNTS_001"}
-    assert outcomes(path, well, account={**limits, "client_connections": 2}) == set()
+    assert failing_checks(path, well, account={**limits, "client_connections": 10}) == {"ACCOUNTS_001"}
+    assert failing_checks(path, well, account={**limits, "client_connections": 2}) == set()
 
 
 @pytest.mark.parametrize(("cluster", "domains"), [("C", ("hub", "edge")), ("", ("", ""))])
@@ -147,19 +149,19 @@ def test_other_domains_and_single_servers_are_not_peers(
 ) -> None:
     differences = {"VARZ": {"mem": 900}, "GATEWAYZ": {"outbound_gateways": {}}}
     servers = [
-        server("n1", cluster),
-        server("n2", cluster, JSZ={"meta_cluster": {"leader": "n2"}}, **differences),
+        server_reports("n1", cluster),
+        server_reports("n2", cluster, JSZ={"meta_cluster": {"leader": "n2"}}, **differences),
     ]
     for answers, domain in zip(servers, domains, strict=True):
         for answer in answers.values():
             answer["server"]["domain"] = domain
     streams = {"n1": stream(100, max_msgs=100), "n2": stream(1)}
-    assert outcomes(tmp_path / "a.zip", *servers, streams=streams) == {"JETSTREAM_003"}
+    assert failing_checks(tmp_path / "a.zip", *servers, streams=streams) == {"JETSTREAM_003"}
     assert mentions(repr(go(f"audit analyze {tmp_path / 'a.zip'}")), "hub") == bool(cluster)
 
 
-def test_an_analysis_is_kept(tmp_path: Path) -> None:
-    outcomes(tmp_path / "a.zip", server("n1", VARZ={"auth_required": False}))
+def test_analysis_can_be_saved_and_loaded(tmp_path: Path) -> None:
+    failing_checks(tmp_path / "a.zip", server_reports("n1", VARZ={"auth_required": False}))
     made = go(f"audit analyze {tmp_path / 'a.zip'} --save {tmp_path / 'a.json'} --skip server_001")
     assert made.facts["skipped_checks"] == ["SERVER_001"]
     assert json.loads((tmp_path / "a.json").read_text()) == made.json()
@@ -168,7 +170,7 @@ def test_an_analysis_is_kept(tmp_path: Path) -> None:
     assert len(go("audit checks")) == len(CHECKS) == 21
 
 
-def test_what_is_no_archive(tmp_path, monkeypatch, snapshot):
+def test_invalid_archives_are_refused(tmp_path, monkeypatch, snapshot):
     monkeypatch.chdir(tmp_path)
     Path("text").write_text("text")
     table = {
@@ -213,11 +215,11 @@ def test_gather_keeps_streams_of_two_domains_apart(tmp_path: Path, flag: str) ->
     assert "domain edge" in results["JETSTREAM_003"]["examples"]["examples"][0]
 
 
-def test_servers_of_one_name_in_two_domains_are_not_pages_of_one_answer(tmp_path: Path) -> None:
-    servers = [server("nats-0"), server("nats-0", VARZ={"auth_required": False})]
+def test_same_name_servers_in_two_domains_are_not_merged(tmp_path: Path) -> None:
+    servers = [server_reports("nats-0"), server_reports("nats-0", VARZ={"auth_required": False})]
     for answer in servers[1].values():
         answer["server"]["domain"] = "edge"
-    assert outcomes(tmp_path / "a.zip", *servers) == {"SERVER_007"}
+    assert failing_checks(tmp_path / "a.zip", *servers) == {"SERVER_007"}
 
 
 def artifacts(path: Path) -> set[str]:
@@ -226,7 +228,7 @@ def artifacts(path: Path) -> set[str]:
     return {tag["Value"] for tags in manifest.values() for tag in tags if tag["Name"] == "artifact_type"}
 
 
-def test_each_flag_of_gather_leaves_out_its_part(go: Bench, tmp_path: Path) -> None:
+def test_each_gather_flag_omits_its_artifacts(go: Bench, tmp_path: Path) -> None:
     go.make()
     parts = {
         "server-endpoints": "variables",
@@ -250,7 +252,7 @@ def test_an_archive_is_filtered_like_a_live_report(go: Bench, tmp_path: Path) ->
     assert go(f"server account info A --archive {tmp_path}/a.zip").facts["account_name"] == "A"
 
 
-def test_how_an_analysis_is_shown(tmp_path: Path, snapshot) -> None:
+def test_analysis_markdown_output(tmp_path: Path, snapshot) -> None:
     expiring = {"tls_cert_not_after": "2026-01-03T00:00:00Z", "auth_required": False}
     replica = stream(1) | {"state": {"last_seq": 1, "num_subjects": 1_000_001}}
     counters = {"num_ack_pending": 0, "num_waiting": 0, "num_pending": 9, "num_redelivered": 0}
@@ -259,16 +261,16 @@ def test_how_an_analysis_is_shown(tmp_path: Path, snapshot) -> None:
         {"name": name, "config": {"metadata": metadata}, "cluster": {"leader": leader}, **counters}
         for name, leader in (("led", "n1"), ("followed", "n2"))
     ]
-    servers = [server(name, VARZ=expiring) for name in ("n1", "n2")]
+    servers = [server_reports(name, VARZ=expiring) for name in ("n1", "n2")]
     path = tmp_path / "a.zip"
-    failing = outcomes(path, *servers, streams={"n1": replica})
+    failing = failing_checks(path, *servers, streams={"n1": replica})
     assert failing == {"JETSTREAM_002", "JETSTREAM_005", "SERVER_007", "SERVER_008"}
     others = " ".join(f"--skip {check.code}" for check in CHECKS if check.code not in failing)
     assert repr(go(f"audit analyze {path} {others} --max-examples 1 --markdown")) == snapshot
 
 
-def test_certificates_are_skipped_where_there_are_none(tmp_path: Path) -> None:
-    outcomes(tmp_path / "a.zip", server("n1"))
+def test_certificate_check_is_skipped_without_tls(tmp_path: Path) -> None:
+    failing_checks(tmp_path / "a.zip", server_reports("n1"))
     results = {
         result["check"]["code"]: result["outcome_string"] for result in go(f"audit analyze {tmp_path}/a.zip")
     }

@@ -55,22 +55,22 @@ def server(home: Path) -> Iterator[str]:
         program.wait()
 
 
-def pushed(server: str, account: str = "TEAM") -> None:
+def push_account(server: str, account: str = "TEAM") -> None:
     """Push the account's JWT to the server and assert that it was updated."""
     result = go(f"auth account push {account} {server} --creds admin.creds")
     assert [state for _, state in result.rows] == ["updated"]
 
 
-def test_a_user_may_do_what_is_signed(server: str) -> None:
+def test_server_enforces_user_permissions(server: str) -> None:
     go("auth user add eve TEAM --pub-allow 'orders.>' --sub-allow '_INBOX.>' --credential eve.creds")
     assert go(f"rtt 1 {server} --creds eve.creds").times
     assert go(f"pub orders.new hi {server} --creds eve.creds").count == 1
     refused(f"pub bills.new hi {server} --creds eve.creds", ClientError, "publish", "bills.new")
 
 
-def test_a_role_says_what_its_users_may_do(server: str) -> None:
+def test_server_enforces_role_permissions(server: str) -> None:
     go("auth account keys add TEAM sensor --pub-allow 'telemetry.{{name()}}.>'")
-    pushed(server)
+    push_account(server)
     go("auth user add s1 TEAM --key sensor --credential s1.creds")
     go(f"pub telemetry.s1.heat 20 {server} --creds s1.creds")
     refused(
@@ -79,13 +79,13 @@ def test_a_role_says_what_its_users_may_do(server: str) -> None:
     assert "sensor" in repr(go("auth user info s1 TEAM"))
 
 
-def test_revoked_and_expired(server: str, wait_for: Callable[..., float]) -> None:
+def test_expired_and_revoked_users_are_rejected(server: str, wait_for: Callable[..., float]) -> None:
     go("auth user add old TEAM --credential old.creds")
     go(f"rtt {server} --creds old.creds")
     go("auth user credential short.creds old TEAM --expire 1s")
     wait_for(lambda: _refused(f"rtt {server} --creds short.creds"))
     go("auth user rm old TEAM --revoke -f")
-    pushed(server)
+    push_account(server)
     assert _refused(f"rtt {server} --creds old.creds")
 
 
@@ -97,11 +97,11 @@ def _refused(line: str) -> bool:
     return False
 
 
-def test_a_subject_of_another_account(server: str) -> None:
+def test_imported_subject_crosses_accounts(server: str) -> None:
     go("auth account exports add weather 'weather.>' TEAM --description 'what it is like'")
     go("auth account imports add w 'weather.>' OTHER --local 'w.>'")
-    pushed(server)
-    pushed(server, "OTHER")
+    push_account(server)
+    push_account(server, "OTHER")
     for name, account in (("a", "TEAM"), ("b", "OTHER")):
         go(f"auth user add {name} {account} --credential {name}.creds")
     heard = go(f"sub 'w.>' --count 1 {server} --creds b.creds")
@@ -111,11 +111,11 @@ def test_a_subject_of_another_account(server: str) -> None:
     assert go("auth account imports ls OTHER").rows == [["w", "stream", "TEAM", "w.>", "weather.>"]]
 
 
-def test_limits_mappings_and_what_a_server_knows(server: str, snapshot) -> None:
+def test_pushed_limits_and_mappings_reach_the_server(server: str, snapshot) -> None:
     go("auth account edit TEAM --connections 7 --js-streams 3 --tags Blue")
     go("auth account mappings add TEAM old.name new.name")
     assert go(f"auth account query TEAM {server} --creds admin.creds").notes == snapshot
-    pushed(server)
+    push_account(server)
     assert not go(f"auth account query TEAM team.jwt {server} --creds admin.creds").notes
     said = claims.read(Path("team.jwt").read_text())["nats"]
     assert (said["limits"]["conn"], said["limits"]["streams"], said["tags"]) == (7, 3, ["blue"])
@@ -126,7 +126,7 @@ def test_limits_mappings_and_what_a_server_knows(server: str, snapshot) -> None:
     heard.wait(count=1)
 
 
-def test_a_backup_brings_all_back(home: Path) -> None:
+def test_operator_backup_and_restore_round_trip(home: Path) -> None:
     go("auth operator add HOME --tags x")
     go("auth account add ONE --operator HOME")
     go("auth user add joe ONE --operator HOME")
@@ -148,7 +148,7 @@ def test_a_backup_brings_all_back(home: Path) -> None:
     assert "TEAM" in go("auth account ls --names").facts
 
 
-def test_no_secret_in_a_cell_nor_open_to_others(home: Path) -> None:
+def test_seeds_are_not_shown_and_files_are_private(home: Path) -> None:
     shown = [
         go(line) for line in ("auth nkey gen user", "auth operator info LAB", "auth user add z TEAM --json")
     ]
@@ -159,7 +159,7 @@ def test_no_secret_in_a_cell_nor_open_to_others(home: Path) -> None:
 
 
 @pytest.mark.parametrize("kind", keys.KINDS)
-def test_keys(kind: str) -> None:
+def test_keys_sign_or_seal_by_kind(kind: str) -> None:
     seed = keys.generate_seed(kind)
     assert keys.kind_of(seed) == keys.kind_of(keys.public_key(seed)) == kind
     if kind == "curve":
@@ -174,7 +174,7 @@ def test_keys(kind: str) -> None:
         assert not keys.verify(keys.public_key(seed), b"hallo", signature)
 
 
-def test_signed_files(home: Path, snapshot) -> None:
+def test_nkey_verify_detects_a_changed_file(home: Path, snapshot) -> None:
     Path("order.txt").write_text("7 hats")
     go("auth nkey gen account --output a.nk")
     Path("order.sig").write_text(repr(go("auth nkey sign order.txt a.nk")))
@@ -191,7 +191,7 @@ def test_a_changed_token_is_refused(home: Path, snapshot) -> None:
     assert stable(caught.value) == snapshot
 
 
-def test_passwords(snapshot) -> None:
+def test_server_passwd_hashes_and_validates(snapshot) -> None:
     hashed = repr(go("server passwd -p 's3cret-s3cret' --cost 4"))
     assert re.fullmatch(r"\$2a\$04\$.{53}", hashed)
     generated = repr(go("server passwd --generate --cost 4")).splitlines()
@@ -200,7 +200,7 @@ def test_passwords(snapshot) -> None:
     assert all_refused(CommandError, table, "server passwd {}") == snapshot
 
 
-def test_refused(snapshot) -> None:
+def test_invalid_auth_commands_are_refused(snapshot) -> None:
     table = {
         "operator add LAB": "LAB",
         "operator info NIX": "NIX",
@@ -218,7 +218,7 @@ def test_refused(snapshot) -> None:
     assert {command: text.splitlines()[0] for command, text in texts.items()} == snapshot
 
 
-def test_a_lab_without_operator_says_so(home: Path) -> None:
+def test_push_without_operator_mode_suggests_auth_jwt(home: Path) -> None:
     parse("natslab up").run()
     try:
         refused("auth account push TEAM --operator LAB", CommandError, "--auth jwt")

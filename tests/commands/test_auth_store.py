@@ -76,7 +76,7 @@ def test_the_only_account_is_the_default():
     refused("auth user info", CommandError, "joe")
 
 
-def test_listings(snapshot):
+def test_listing_and_info_output(snapshot):
     go("auth operator edit ACME --service nats://a:1 --account-server nats://b:2 --tags Blue --tags red")
     go("auth operator edit ACME --no-tags RED")
     go("auth account edit TEAM --jetstream --js-cluster-traffic owner --payload 1KB")
@@ -113,7 +113,7 @@ def test_an_account_is_signed_with_the_requested_key():
     refused(f"auth account add OTHER --key {key}", CommandError, key)
 
 
-def test_removing_an_operators_signing_key(snapshot):
+def test_remove_signing_key_of_a_strict_operator(snapshot):
     (first,) = go("auth operator keys ls ACME").facts
     resign("ACME", strict_signing_key_usage=True)
     assert "Requires Signing Keys" in repr(go("auth operator info"))
@@ -126,7 +126,7 @@ def test_removing_an_operators_signing_key(snapshot):
     assert holder("ACME").signing_keys == [second]
 
 
-def test_an_operator_without_signing_key():
+def test_operator_add_no_signing_key():
     go("auth operator add PLAIN --no-signing-key")
     assert go("auth operator keys ls PLAIN").facts == []
 
@@ -191,7 +191,7 @@ def test_an_empty_rule_removes_the_rule():
     assert go("auth user edit joe TEAM --pub-allow ''").facts["nats"]["pub"] == {"deny": ["b"]}
 
 
-def test_removing_a_user():
+def test_user_rm_deletes_files_and_can_revoke():
     joe = holder("joe")
     seed = seed_file(joe.subject)
     assert not go("auth user rm joe TEAM -f").notes
@@ -202,7 +202,7 @@ def test_removing_a_user():
     assert list(holder("TEAM").nats["revocations"]) == [added.facts["sub"]]
 
 
-def test_tiers(snapshot):
+def test_jetstream_tiers_are_added_edited_and_removed(snapshot):
     for tier in (1, 3):
         go(f"auth account edit TEAM --jetstream --js-tier {tier} --js-streams {tier}")
     go("auth account edit TEAM --no-jetstream --js-tier 1")

@@ -38,7 +38,7 @@ def orders(go: Bench, lab: Lab, wait_for) -> None:
         go(f"js stream rmm ORDERS {seq} -f")
 
 
-def consumer(lab: Lab) -> dict[str, Any]:
+def consumer_state(lab: Lab) -> dict[str, Any]:
     async def ask() -> dict[str, Any]:
         return await Api(await lab.client("you")).call("CONSUMER.INFO.ORDERS.W")
 
@@ -51,8 +51,8 @@ def consumer(lab: Lab) -> dict[str, Any]:
 
 
 @pytest.mark.usefixtures("orders")
-def test_every_message_and_consumer_comes_back(go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
-    before, worker = go("js stream view ORDERS 2000"), consumer(lab)
+def test_restore_recovers_all_messages_and_consumers(go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
+    before, worker = go("js stream view ORDERS 2000"), consumer_state(lab)
     config = go("js stream info ORDERS").facts["config"]
     gaps = [(g.first, g.last) for g in go("js stream gaps ORDERS")]
     made = go(f"js stream backup ORDERS {tmp_path / 'b'} --check")
@@ -71,25 +71,25 @@ def test_every_message_and_consumer_comes_back(go: Bench, lab: Lab, tmp_path: Pa
     assert after[900].headers["Region"] == "eu"
     assert [(g.first, g.last) for g in go("js stream gaps ORDERS")] == gaps
     assert go("js stream info ORDERS").facts["config"] == config
-    assert consumer(lab) == worker
+    assert consumer_state(lab) == worker
 
 
 @pytest.mark.usefixtures("orders")
-def test_without_consumers(go: Bench, tmp_path: Path) -> None:
+def test_backup_no_consumers_omits_consumers(go: Bench, tmp_path: Path) -> None:
     go(f"js stream backup ORDERS {tmp_path / 'b'} --no-consumers")
     go("js stream rm ORDERS -f")
     assert go(f"js stream restore {tmp_path / 'b'}").state.consumer_count == 0
 
 
 @pytest.mark.usefixtures("orders")
-def test_small_chunks(go: Bench, tmp_path: Path) -> None:
+def test_backup_with_small_chunks_is_complete(go: Bench, tmp_path: Path) -> None:
     go(f"js stream backup ORDERS {tmp_path / 'b'} --chunk-size 1KB --window-size 4KB")
     go("js stream rm ORDERS -f")
     assert go(f"js stream restore {tmp_path / 'b'} --no-progress").state.messages == 997
 
 
 @pytest.mark.usefixtures("orders")
-def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_backup_overwrites_only_its_own_older_backup(go: Bench, tmp_path: Path, snapshot) -> None:
     target = tmp_path / "b"
     go(f"js stream backup ORDERS {target}")
     go("js stream edit ORDERS --description new")
@@ -113,7 +113,7 @@ def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path, snapsho
 
 
 @pytest.mark.usefixtures("orders")
-def test_a_broken_backup(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_restore_refuses_a_corrupt_backup(go: Bench, tmp_path: Path, snapshot) -> None:
     target = tmp_path / "b"
     go(f"js stream backup ORDERS {target}")
     go("js stream rm ORDERS -f")
@@ -135,7 +135,7 @@ def test_a_broken_backup(go: Bench, tmp_path: Path, snapshot) -> None:
 
 
 @pytest.mark.usefixtures("orders")
-def test_other_ways_to_restore(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_restore_with_replicas_and_config_overrides(go: Bench, tmp_path: Path, snapshot) -> None:
     go(f"js stream backup ORDERS {tmp_path / 'b'}")
     go("js stream rm ORDERS -f")
     assert_message(refusal(f"js stream restore {tmp_path / 'b'} --replicas 3"), snapshot)
@@ -145,7 +145,7 @@ def test_other_ways_to_restore(go: Bench, tmp_path: Path, snapshot) -> None:
 
 
 @pytest.mark.usefixtures("orders")
-def test_a_frozen_server(go: Bench, lab: Lab, tmp_path: Path) -> None:
+def test_backup_from_a_frozen_server_leaves_no_files(go: Bench, lab: Lab, tmp_path: Path) -> None:
     lab.server("n1").freeze()
     try:
         error = refusal(f"js stream backup ORDERS {tmp_path / 'b'} --timeout 300ms")
@@ -156,6 +156,6 @@ def test_a_frozen_server(go: Bench, lab: Lab, tmp_path: Path) -> None:
     assert go("js stream state ORDERS").messages == 997
 
 
-def test_a_stream_that_is_not_there(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_backup_of_an_unknown_stream_leaves_no_files(go: Bench, tmp_path: Path, snapshot) -> None:
     assert_message(refusal(f"js stream backup NOPE {tmp_path / 'b'}"), snapshot, "NOPE")
     assert list(tmp_path.iterdir()) == []

@@ -45,7 +45,7 @@ def workers() -> list[int]:
     return found
 
 
-def test_publish_and_subscribe(lab: Lab, go: Bench, wait_for: Waiting, snapshot) -> None:
+def test_bench_pub_and_sub_count_all_messages(lab: Lab, go: Bench, wait_for: Waiting, snapshot) -> None:
     heard = go("bench sub {s}.one --msgs 3000 --clients 2")
     said = go("bench pub {s}.one --msgs 3001 --clients 2 --size 16")
     assert said.count == said.facts["counted"] == 3001
@@ -61,7 +61,7 @@ def test_publish_and_subscribe(lab: Lab, go: Bench, wait_for: Waiting, snapshot)
     wait_for(lambda: not workers())
 
 
-def test_what_is_sent(go: Bench, tmp_path: Path) -> None:
+def test_bench_pub_sends_payload_headers_and_subjects(go: Bench, tmp_path: Path) -> None:
     payload = tmp_path / "payload"
     payload.write_bytes(b"one\r\nMSG x 1 3\r\n")
     heard = go("sub {s}.> --count 4")
@@ -75,7 +75,7 @@ def test_what_is_sent(go: Bench, tmp_path: Path) -> None:
     assert measured.result.bytes == 4 * len(payload.read_bytes())
 
 
-def test_messages_that_differ_are_counted_too(go: Bench) -> None:
+def test_bench_sub_counts_messages_of_varying_size(go: Bench) -> None:
     measured = go("bench sub {s}.two --msgs 5000")
     go("pub {s}.two 'n{{Count}}' --count 2500")
     go("pub {s}.two same --count 2501")  # one too many
@@ -84,14 +84,14 @@ def test_messages_that_differ_are_counted_too(go: Bench) -> None:
     assert measured.result.bytes == sum(len(f"n{i}") for i in range(1, 2501)) + 2500 * 4
 
 
-def test_by_the_clock(go: Bench) -> None:
+def test_bench_pub_is_paced_by_throughput_and_duration(go: Bench) -> None:
     said = go("bench pub {s}.three --throughput 2000 --duration 250ms --clients 2")
     assert said.count == 500
     assert 0.2 < said.seconds < 5
     assert json.loads(repr(go("bench pub {s}.three --msgs 3 --sleep 1ms --json")))["messages"] == 3
 
 
-def test_who_gets_less_says_so(go: Bench, wait_for: Waiting, snapshot) -> None:
+def test_bench_sub_reports_missing_messages(go: Bench, wait_for: Waiting, snapshot) -> None:
     short = go("bench sub {s}.four --msgs 10 --timeout 900ms")
     with pytest.raises(Timeout):
         short.wait(0.05)
@@ -105,7 +105,7 @@ def test_who_gets_less_says_so(go: Bench, wait_for: Waiting, snapshot) -> None:
     wait_for(lambda: not workers())
 
 
-def test_a_killed_process(go: Bench, wait_for: Waiting, snapshot) -> None:
+def test_killed_leader_process_fails_the_run(go: Bench, wait_for: Waiting, snapshot) -> None:
     going = go("bench sub {s}.six --clients 2")
     (leader,) = workers()
     os.kill(leader, signal.SIGKILL)
@@ -122,7 +122,9 @@ def clients_of(leader: int) -> list[int]:
     return [int(pid) for pid in Path(f"/proc/{leader}/task/{leader}/children").read_text().split()]
 
 
-def test_a_killed_client(go: Bench, wait_for: Waiting, alive: Callable[[int], bool], snapshot) -> None:
+def test_killed_client_process_fails_the_run(
+    go: Bench, wait_for: Waiting, alive: Callable[[int], bool], snapshot
+) -> None:
     going = go("bench sub {s}.seven --clients 3")
     (leader,) = workers()
     first, *others = clients_of(leader)
@@ -150,7 +152,7 @@ def test_an_interrupt_ends_every_process(go: Bench, wait_for: Waiting, alive: Ca
     wait_for(lambda: not any(map(alive, seen)))
 
 
-def test_nothing_outlives_a_kernel_that_is_killed(wait_for: Waiting, alive: Callable[[int], bool]) -> None:
+def test_workers_exit_when_the_kernel_is_killed(wait_for: Waiting, alive: Callable[[int], bool]) -> None:
     program = """
 import natslab
 from natslab.commands import parse
@@ -172,7 +174,7 @@ input()
 
 
 @pytest.mark.parametrize("way", ["sync", "async", "atomic", "fast"])
-def test_publish_to_a_stream(go: Bench, way: str, snapshot) -> None:
+def test_js_pub_stores_every_message(go: Bench, way: str, snapshot) -> None:
     batch = "" if way == "sync" else "--batch 70"
     line = f"bench js pub {way} {{s}} --stream {{S}} --msgs 301 {batch} --clients 2"
     said = go(f"{line} --create --storage memory")
@@ -187,20 +189,20 @@ def test_publish_to_a_stream(go: Bench, way: str, snapshot) -> None:
     ("msgs", "flags"),
     [(1, ""), (900, "--batch 7 --max-outstanding-acks 3 --dedup"), (50, "--batch 10 --throughput 1000")],
 )
-def test_a_fast_batch(go: Bench, msgs: int, flags: str) -> None:
+def test_fast_batch_is_fully_acked_and_stored(go: Bench, msgs: int, flags: str) -> None:
     said = go(f"bench js pub fast {{s}} --stream {{S}} --create --msgs {msgs} {flags}")
     assert said.counts == {"sent": msgs, "acked": msgs, "stored": msgs}
 
 
 @pytest.mark.parametrize("way", ["atomic", "fast"])
-def test_batches_that_a_stream_refuses(go: Bench, way: str) -> None:
+def test_batch_publish_reports_stream_errors(go: Bench, way: str) -> None:
     go("stream add {S} --subjects {s} --max-msgs 5 --discard new --defaults")
     line = go.fill(f"bench js pub {way} {{s}} --stream {{S}} --msgs 10")
     go(refusal(line).hint.partition("%js ")[2])
     assert "maximum messages exceeded" in refusal(line).what
 
 
-def test_counts_that_differ_are_told(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+def test_duplicates_are_reported_as_not_stored(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 10")
     monkeypatch.setattr(storing.secrets, "token_hex", lambda _: "same")
     line = "bench js pub async {s} --stream {S} --dedup --msgs 30"
@@ -211,7 +213,7 @@ def test_counts_that_differ_are_told(go: Bench, monkeypatch: pytest.MonkeyPatch,
     assert stable(again.did) == snapshot
 
 
-def test_ids_and_many_subjects(go: Bench) -> None:
+def test_dedup_and_multisubject_flags(go: Bench) -> None:
     go("bench js pub async {s} --stream {S} --create --dedup --multisubject --multisubjectmax 10 --msgs 30")
     assert state(go)["num_subjects"] == 10
     [first] = go("js stream view {S} 1")
@@ -221,7 +223,7 @@ def test_ids_and_many_subjects(go: Bench) -> None:
 @pytest.mark.parametrize(
     "line", ["fetch --batch 40", "consume --clients 2", "fetch --acks all", "consume --acks none"]
 )
-def test_read_a_stream(go: Bench, line: str, snapshot) -> None:
+def test_readers_get_all_messages_and_clean_up(go: Bench, line: str, snapshot) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 200")
     for _ in range(2):
         said = go(f"bench js {line} --stream {{S}} --msgs 200")
@@ -230,7 +232,7 @@ def test_read_a_stream(go: Bench, line: str, snapshot) -> None:
     assert state(go)["consumer_count"] == 0
 
 
-def test_read_a_stream_without_acks(go: Bench) -> None:
+def test_ordered_direct_and_double_ack_readers(go: Bench) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 200 --size 10")
     assert go("bench js ordered --stream {S} --msgs 200 --clients 2").count == 400
     assert go("bench js get sync --stream {S} --msgs 100").bytes == 1000
@@ -241,25 +243,25 @@ def test_read_a_stream_without_acks(go: Bench) -> None:
     assert less.count == 200 and mentions(less.did, 200, 300)
 
 
-def test_a_consumer_of_one_s_own(go: Bench) -> None:
+def test_fetch_uses_an_existing_consumer(go: Bench) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 50")
     go("js consumer add {S} W --pull --defaults")
     assert go("bench js fetch --stream {S} --consumer W --msgs 20").count == 20
     assert go.info("W")["num_pending"] == 30
 
 
-def test_answers_come_where_the_line_says(go: Bench) -> None:
+def test_replies_use_the_inbox_prefix(go: Bench) -> None:
     heard = go("sub 'mine.{s}.>' --count 5")
     go("bench js pub sync {s} --stream {S} --create --msgs 5 --inbox-prefix mine.{s}")
     assert heard.wait().count == 5
 
 
-def test_what_a_verb_does_is_explained(go: Bench, snapshot) -> None:
+def test_bench_explain_output(go: Bench, snapshot) -> None:
     lines = ("bench pub a", "bench js pub async a", "bench kv put", "bench js get sync")
     assert {line: repr(go(f"{line} --explain")) for line in lines} == snapshot
 
 
-def test_buckets(go: Bench) -> None:
+def test_kv_put_and_get_benchmarks(go: Bench) -> None:
     go("js kv add {S}")
     said = go("bench kv put --bucket {S} --msgs 30 --clients 2 --size 7")
     assert said.count == said.facts["stored"] == 30
@@ -269,7 +271,7 @@ def test_buckets(go: Bench) -> None:
     go("js kv rm benchbucket -f")
 
 
-def test_requests(go: Bench) -> None:
+def test_service_serve_and_request_benchmarks(go: Bench) -> None:
     serving = go("bench service serve {s} --clients 2")
     assert go("bench service request {s} --msgs 50 --clients 3 --size 5").count == 50
     assert [one["name"] for one in go("service ls").json()] == ["nats-bench-service"] * 2
@@ -277,7 +279,7 @@ def test_requests(go: Bench) -> None:
     refused(go.fill("bench service request {s} --msgs 1"), ClientError, "no responders")
 
 
-def test_what_is_written_down(go: Bench, tmp_path: Path) -> None:
+def test_csv_has_one_row_per_client(go: Bench, tmp_path: Path) -> None:
     file = tmp_path / "runs.csv"
     go(f"bench js pub sync {{s}} --stream {{S}} --create --msgs 7 --clients 2 --csv {file}")
     head, *rows = file.read_text().splitlines()
@@ -285,7 +287,7 @@ def test_what_is_written_down(go: Bench, tmp_path: Path) -> None:
     assert [row.split(",")[1:3] for row in rows] == [["0", "3"], ["1", "4"]]
 
 
-def test_its_picture(go: Bench, snapshot) -> None:
+def test_result_chart_has_titles_and_legend(go: Bench, snapshot) -> None:
     said = go("bench js pub async {s} --stream {S} --create --msgs 100 --throughput 150")
     drawn = picture.draw_benchmark(said)
     assert not unknown_classes(drawn)
@@ -299,7 +301,7 @@ def test_its_picture(go: Bench, snapshot) -> None:
     assert not [mark for mark in walk(short.marks) if "answers/" in mark.key or "course/base" in mark.key]
 
 
-def test_the_course_of_a_run() -> None:
+def test_rate_series_drops_a_partial_first_window() -> None:
     meter = Meter()
     meter.began = 10 * WINDOW - WINDOW // 10
     for at in range(9, 30):
@@ -311,7 +313,7 @@ def test_the_course_of_a_run() -> None:
     assert all(95 <= rate <= 205 for rate in rates)
 
 
-def test_waiting_times() -> None:
+def test_meter_latency_percentiles() -> None:
     meter = Meter()
     for ms in range(1, 1001):
         meter.add_latency(ms * 1_000_000)
@@ -320,7 +322,7 @@ def test_waiting_times() -> None:
     assert meter.percentile(1.0) == meter.longest == 1_000_000_000
 
 
-def test_nats_py_beside(go: Bench) -> None:
+def test_nats_py_flag_adds_a_comparison_rate(go: Bench) -> None:
     said = go("bench js pub async {s} --stream {S} --create --msgs 600 --nats-py")
     assert said.beside["nats-py"] > 0
     assert said.facts["stored"] == 600
@@ -328,7 +330,7 @@ def test_nats_py_beside(go: Bench) -> None:
     assert go("bench js fetch --stream {S} --msgs 600 --nats-py").beside["nats-py"] > 0
 
 
-def test_streams_are_read_afterwards(lab: Lab, go: Bench) -> None:
+def test_tape_counts_stored_messages_after_a_run(lab: Lab, go: Bench) -> None:
     before = lab.tape.head
     go("bench js pub async {s} --stream {S} --create --msgs 9000")
     lab.settle(10)
@@ -372,7 +374,7 @@ def test_bad_input_is_refused(lab: Lab, snapshot) -> None:
     refused(f"bench pub a --server http://{address}", ClientError, "http://")
 
 
-def test_a_server_elsewhere(tmp_path: Path, wait_for: Waiting, snapshot) -> None:
+def test_external_server_with_nkey_login(tmp_path: Path, wait_for: Waiting, snapshot) -> None:
     seed = bytes(nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER))
     (tmp_path / "user.nk").write_bytes(seed)
     user = nkeys.from_seed(seed).public_key.decode()
@@ -392,7 +394,7 @@ def test_a_server_elsewhere(tmp_path: Path, wait_for: Waiting, snapshot) -> None
         server.wait()
 
 
-def test_nobody_listens(lab: Lab, snapshot) -> None:
+def test_unreachable_server_is_reported(lab: Lab, snapshot) -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{taken.getsockname()[1]}"

@@ -25,7 +25,7 @@ def fill(go, count):
     go.fill_with(count)
 
 
-def test_streams_that_do_not_suit_a_run(go, snapshot):
+def test_unsuitable_streams_are_refused(go, snapshot):
     go.make()
     texts = [refused(go.fill("bench js get sync --stream {S}"), ClientError, "--allow-direct")]
     go("stream edit {S} --allow-direct -f")
@@ -76,7 +76,7 @@ def test_messages_that_another_reader_took_are_reported(go, snapshot):
     assert stable(reading.result().did) == snapshot
 
 
-def test_a_consumer_that_is_deleted_during_a_run(go):
+def test_deleting_the_consumer_fails_the_run(go):
     fill(go, 1)
     go("consumer add {S} W --pull --defaults")
     reading = go.later("bench js fetch --stream {S} --consumer W --msgs 5 --timeout 30s")
@@ -93,7 +93,7 @@ def test_a_purge_replaces_the_bucket(go):
     assert (info["state"]["messages"], info["config"]["max_msgs_per_subject"]) == (2, 3)
 
 
-def test_a_service_pauses_counts_and_describes_itself(go):
+def test_service_sleeps_and_serves_info_and_stats(go):
     serving = go("bench service serve {s} --sleep 50ms")
     result = go("bench service request {s} --msgs 3")
     assert result.meter.percentile(0.01) >= 50e6 and result.slower_than(0.04) == 3
@@ -105,7 +105,7 @@ def test_a_service_pauses_counts_and_describes_itself(go):
     assert stats["endpoints"][0]["num_requests"] == 3
 
 
-def test_random_subjects(go):
+def test_multisubjectrandomize_shuffles_subjects(go):
     flags = "--multisubject --multisubjectmax 3 --multisubjectrandomize"
     go(f"bench js pub async {{s}} --stream {{S}} --create --msgs 60 {flags}")
     subjects = [message.subject for message in go("sub --stream {S} --all --count 60 --wait 10s").messages]
@@ -113,7 +113,7 @@ def test_random_subjects(go):
     assert subjects != subjects[:3] * 20
 
 
-def test_results_for_programs(lab, go, tmp_path):
+def test_results_are_in_csv_json_and_on_the_tape(lab, go, tmp_path):
     head = lab.tape.head
     result = go(f"bench js pub sync {{s}} --stream {{S}} --create --msgs 20 --dedup --csv {tmp_path}/a.csv")
     (row,) = csv.DictReader((tmp_path / "a.csv").read_text().splitlines())
@@ -126,7 +126,7 @@ def test_results_for_programs(lab, go, tmp_path):
     assert mentions(run, "--dedup", f"--stream {go.stream}") and sum(n for _, n in run["histogram"]) == 20
 
 
-def test_each_run_says_what_it_waits_for(go, snapshot):
+def test_each_publish_mode_describes_its_ack_window(go, snapshot):
     kinds = ("sync", "async --batch 4", "atomic --batch 4", "fast --batch 4 --max-outstanding-acks 3")
     loops = [go(f"bench js pub {kind} {{s}} --stream {{S}} --create --msgs 8").loop for kind in kinds]
     assert mentions(loops[1], 4) and mentions(loops[2], 4) and mentions(loops[3], 12)
@@ -157,7 +157,7 @@ def test_every_kind_of_run_reports_progress(go, progress, kind):
     assert any(mentions(text, "3 messages") for text in progress)
 
 
-def test_the_picture_of_a_known_run(go, snapshot):
+def test_chart_of_fixed_measurements(go, snapshot):
     result = go("bench js pub sync {s} --stream {S} --create --msgs 1")
 
     def draw(seconds, waits):
@@ -199,7 +199,7 @@ def test_the_picture_of_a_known_run(go, snapshot):
     ],
     ids=["503", "service error", "text", "no stream", "refusal", "gap"],
 )
-def test_a_reply_that_is_no_ack_ends_the_run(headers, data, fact, snapshot):
+def test_non_ack_reply_ends_the_run(headers, data, fact, snapshot):
     with pytest.raises(BenchError) as caught:
         answers.parse_flow_ack(Message(b"inbox", b"", headers, data), Meter())
     assert mentions(caught.value.what, fact) and caught.value.what == snapshot
@@ -214,7 +214,7 @@ def test_a_client_without_messages_does_not_move_the_start_of_a_run():
     assert total.rate == 5
 
 
-def test_the_raw_client_answers_pings_and_notices_the_end(tmp_path):
+def test_raw_client_handles_ping_timeout_and_close(tmp_path):
     with Standalone(tmp_path, 'trace: true\nping_interval: "100ms"\nping_max: 100') as server:
         client = RawClient("127.0.0.1", server.port, {}, 20)
         with contextlib.closing(client):
@@ -249,7 +249,7 @@ def test_messages_larger_than_one_read(go):
     assert (receiving.json()["messages"], receiving.json()["bytes"]) == (4, 4 * 700 * 1024)
 
 
-def test_requests_beside_nats_py(go):
+def test_service_request_with_nats_py_comparison(go):
     go("reply {s} ok")
     assert go("bench service request {s} --msgs 5 --nats-py").beside["nats-py"] > 0
 

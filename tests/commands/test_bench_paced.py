@@ -24,9 +24,7 @@ def stored_seconds(go: Bench) -> float:
 
 @pytest.mark.parametrize("way", PUBLISHERS)
 @pytest.mark.parametrize("pace", ["--throughput 40", "--sleep 100ms", "--sleep 100ms --throughput 4000"])
-def test_paced_publishers_report_the_true_rate_and_not_their_own_pauses(
-    go: Bench, way: str, pace: str
-) -> None:
+def test_paced_rate_is_exact_and_latency_omits_pauses(go: Bench, way: str, pace: str) -> None:
     result = go(
         f"bench js pub {way} {{s}} --stream {{S}} --create --storage memory --msgs 32 --clients 4 {pace}"
     )
@@ -37,7 +35,7 @@ def test_paced_publishers_report_the_true_rate_and_not_their_own_pauses(
     assert 1000 < result.meter.percentile(0.5) < result.seconds * 1e9 / 10
 
 
-def test_clients_take_turns(go: Bench) -> None:
+def test_throughput_is_shared_between_clients(go: Bench) -> None:
     go.make()
     result = go("bench pub {s}.a --msgs 5 --clients 4 --throughput 10")
     assert result.rate <= 10
@@ -60,18 +58,18 @@ def test_a_reader_that_pauses_acks_each_message_at_once(go: Bench) -> None:
     assert go.info("W")["ack_floor"]["consumer_seq"] == 20
 
 
-def test_a_reader_that_pauses_counts_a_batch_that_stays_incomplete(go: Bench) -> None:
+def test_paced_reader_counts_an_incomplete_batch(go: Bench) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 3")
     assert go("bench js fetch --stream {S} --msgs 5 --sleep 1ms --timeout 500ms").count == 3
 
 
-def test_nats_py_beside_a_paced_run_is_marked_as_unpaced(go: Bench) -> None:
+def test_nats_py_comparison_is_marked_as_unpaced(go: Bench) -> None:
     (note,) = go("bench pub {s} --msgs 1 --throughput 10 --nats-py").notes
     assert mentions(note, "nats-py", "--throughput")
 
 
 @pytest.mark.parametrize(("config", "held"), [({"retention": "interest"}, 0), ({"max_msgs": 7}, 7)])
-def test_messages_that_a_stream_dropped_are_not_claimed(
+def test_summary_reports_messages_the_stream_dropped(
     go: Bench, config: dict[str, object], held: int, snapshot
 ) -> None:
     go.make(**config)
@@ -80,7 +78,7 @@ def test_messages_that_a_stream_dropped_are_not_claimed(
     assert mentions(text, 20, held) and stable(text) == snapshot
 
 
-def test_replaced_values_are_claimed_only_when_all_new_ones_are_kept(go: Bench, snapshot) -> None:
+def test_kv_put_summary_accounts_for_replaced_values(go: Bench, snapshot) -> None:
     go("js kv add {S}")
     texts = [go(f"bench kv put --bucket {{S}} --msgs 10 {flags}").did for flags in ("", "", "--randomize 2")]
     assert texts[0] == texts[1] != texts[2]
@@ -119,7 +117,7 @@ def test_every_jetstream_benchmark_follows_the_prefix(
         assert run_line(f"bench {line} --msgs 20 {flag} --server {foreign.url(user)}").count == 20, line
 
 
-def test_an_ack_with_a_domain_takes_the_quick_path(foreign: Foreign) -> None:
+def test_ack_with_a_domain_matches_the_fast_path(foreign: Foreign) -> None:
     async def publish() -> bytes:
         client = await foreign.connect("publisher")
         await client.jetstream().add_stream(name="QUICK", subjects=["quick"])

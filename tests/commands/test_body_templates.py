@@ -16,7 +16,7 @@ def test_count_with_and_without_the_dot(sign: str) -> None:
     assert Template(f"n {sign}!").render(7) == "n 7!"
 
 
-def test_times() -> None:
+def test_time_placeholders() -> None:
     before = int(time.time())
     assert before <= int(Template("{{Unix}}").render(1)) <= before + 5
     assert before * 10**9 <= int(Template("{{UnixNano}}").render(1))
@@ -32,7 +32,7 @@ def test_ids_differ() -> None:
     assert not template.is_constant
 
 
-def test_random() -> None:
+def test_random_placeholder_respects_length_bounds() -> None:
     sizes = {len(Template("{{Random 10 20}}").render(i)) for i in range(300)}
     assert sizes == set(range(10, 21))
     assert len(Template("{{ Random 5 5 }}").render(1)) == 5
@@ -48,7 +48,7 @@ def test_random() -> None:
         ('{{printf "%x %v" Count Count}}', "7 7"),
     ],
 )
-def test_formats(text: str, want: str) -> None:
+def test_printf_formats(text: str, want: str) -> None:
     assert Template(text, request=True).render(7, "hi") == want
 
 
@@ -57,7 +57,7 @@ def test_random_has_a_limit() -> None:
         Template("{{Random 1 99999999999}}")
 
 
-def test_request_only_where_there_is_one() -> None:
+def test_request_placeholder_needs_a_request() -> None:
     assert Template("got {{Request}}", request=True).render(0, "hi") == "got hi"
     assert Template("got {{.Request}}", request=True).render(0, "{{Count}}") == "got {{Count}}"
     template = Template("got {{Request}}")
@@ -83,11 +83,11 @@ def test_request_only_where_there_is_one() -> None:
         "{{1}}",
     ],
 )
-def test_other_braces_are_data(text: str) -> None:
+def test_unknown_placeholders_are_left_unchanged(text: str) -> None:
     assert Template(text).render(1) == text
 
 
-def test_the_quick_way_says_the_same() -> None:
+def test_counting_fast_path_matches_render() -> None:
     for text in ("n {{Count}}", "100% of {{.Count}} and {{Cnt}}", "é {{Count}}", "plain"):
         template = Template(text)
         form = template.count_format()
@@ -97,7 +97,7 @@ def test_the_quick_way_says_the_same() -> None:
     assert Template("{{Count}} {{ID}}").count_format() is None
 
 
-def test_constant() -> None:
+def test_only_plain_text_is_constant() -> None:
     assert Template("hello").is_constant
     assert not Template("{{Count}}").is_constant
 

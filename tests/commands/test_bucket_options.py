@@ -45,7 +45,7 @@ class TestKeyValue:
         mirror = stream_config(go, "KV_COPY")["mirror"]
         assert (mirror["name"], mirror["external"]["api"]) == ("KV_B", "$JS.hub.API")
 
-    def test_mirror_becomes_a_bucket_of_its_own(self, go):
+    def test_no_mirror_makes_the_bucket_independent(self, go):
         go("kv add B")
         go("kv add COPY --mirror B")
         go("kv edit COPY --no-mirror")

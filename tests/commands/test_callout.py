@@ -22,7 +22,7 @@ def down() -> Iterator[None]:
     go("%natslab down")
 
 
-def test_by_default_issued_tokens_get_in_at_every_server_also_after_a_restart(snapshot) -> None:
+def test_issued_tokens_survive_failover_and_restart(snapshot) -> None:
     lab = Lab.up(2, auth="callout")
     token = lab.callout.issue("ann")
     lab.server("n1").kill()
@@ -35,7 +35,7 @@ def test_by_default_issued_tokens_get_in_at_every_server_also_after_a_restart(sn
     assert refused(f"pub a hi --token {token}", LoginRefused, "token") == snapshot
 
 
-def test_a_grant_says_account_and_permissions(snapshot) -> None:
+def test_grant_sets_account_and_permissions(snapshot) -> None:
     lab = Lab.up(auth="callout", tls=True)
     lab.add_account("TEAM")
 
@@ -53,7 +53,7 @@ def test_a_grant_says_account_and_permissions(snapshot) -> None:
     assert refused("%natslab account add AUTH", NatslabError, "AUTH") == snapshot
 
 
-def test_a_client_with_a_token_is_in_the_pictures() -> None:
+def test_token_client_appears_in_the_routing_view() -> None:
     lab = Lab.up(auth="callout")
     go("sub news --as reader")
     ann = lab.do(lab.connect("ann", token=lab.callout.issue("ann")))
@@ -62,7 +62,7 @@ def test_a_client_with_a_token_is_in_the_pictures() -> None:
     assert lab.view("routing").state.last.receivers == ["reader"]
 
 
-def test_whatever_goes_wrong_nobody_gets_in_and_the_error_says_why() -> None:
+def test_callout_failures_deny_login_with_a_reason() -> None:
     lab = Lab.up(auth="callout", websocket=True, mqtt=True)
     late = threading.Event()
     for reason, fact, decide in (
@@ -90,7 +90,7 @@ def test_whatever_goes_wrong_nobody_gets_in_and_the_error_says_why() -> None:
     go("js stream add ORDERS --subjects orders --defaults")
 
 
-def test_another_lab_says_how_to_get_one() -> None:
+def test_callout_command_needs_a_callout_lab() -> None:
     assert "leafnodes" in refusal("%natslab leaf hub edge --auth callout").what
     Lab.up()
     assert "--auth callout" in refusal("%natslab callout").hint

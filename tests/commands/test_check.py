@@ -16,9 +16,7 @@ def visible(markup: str) -> str:
     return " ".join(re.sub(r"(?s)<style.*?</style>|<[^>]+>", " ", markup).split())
 
 
-def test_a_lab_that_a_click_has_started_is_not_called_missing(
-    monkeypatch: pytest.MonkeyPatch, snapshot
-) -> None:
+def test_card_updates_after_its_button_starts_a_lab(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     monkeypatch.setattr(shell_words, "_names", lambda: {"look": natslab.current})
     card = parse("natslab check x", "assert look()").run()
     assert "%natslab up" in card.html(True)
@@ -32,7 +30,7 @@ def test_a_lab_that_a_click_has_started_is_not_called_missing(
         natslab.current().down()
 
 
-def test_what_a_button_is_refused_is_a_sentence(snapshot) -> None:
+def test_card_shows_the_error_of_a_failed_button(snapshot) -> None:
     shown = parse("natslab check x", "assert 1 == 2").run().widget()
     shown._on_message(shown, {"line": "%natslab solution nothing"}, None)
     assert mentions(visible(shown.html), "nothing") and visible(shown.html) == snapshot

@@ -48,7 +48,7 @@ def empty_check(command):
         ),
     ],
 )
-def test_replicas_and_origins_of_a_stream(flags, info, status, snapshot):
+def test_stream_replica_mirror_and_source_thresholds(flags, info, status, snapshot):
     check, limits = empty_check(f"stream --stream S {flags}")
     check_jetstream.evaluate_stream(check, {"config": {}, "state": STATE, **info}, limits)
     assert check.status == status and repr(check) == snapshot

@@ -35,7 +35,7 @@ pytestmark = pytest.mark.lab(servers=3)
 NAMES = ("n1", "n2", "n3")
 
 
-def reported(lab: Lab, stream: str) -> dict[str, str]:
+def reported_leaders(lab: Lab, stream: str) -> dict[str, str]:
     """Map each running server that has a replica of the stream to the leader that it reports."""
     found = {}
     for name, server in lab.fleet.servers.items():
@@ -49,14 +49,14 @@ def reported(lab: Lab, stream: str) -> dict[str, str]:
     return found
 
 
-def other(lab: Lab, leader: str) -> str:
+def other_server(lab: Lab, leader: str) -> str:
     return next(n for n in lab.fleet.servers if n != leader)
 
 
 class TestReplicas:
-    def test_a_stream_on_three_servers(self, lab: Lab, go: Bench) -> None:
+    def test_stream_add_shows_leader_and_replicas(self, lab: Lab, go: Bench) -> None:
         made = go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
-        assert set(reported(lab, "ORDERS")) == set(NAMES)
+        assert set(reported_leaders(lab, "ORDERS")) == set(NAMES)
         leader = made.cluster.leader
         followers = sorted(set(NAMES) - {leader})
         assert [r.name for r in made.cluster.replicas if r.current] == followers
@@ -66,25 +66,25 @@ class TestReplicas:
             assert re.search(rf"^ *Replica: {name}, current$", text, re.M)
         assert "ago" not in text
 
-    def test_an_interest_stream_is_read(self, go: Bench) -> None:
+    def test_interest_stream_can_be_read(self, go: Bench) -> None:
         go("js stream add EVENTS --subjects events --retention interest --replicas 3")
         go("js consumer add EVENTS keeper --pull")
         go("pub events hello -J")
         assert go("sub --stream EVENTS --all --count 1 --wait 10s").messages[0].data == b"hello"
 
-    def test_info_waits_for_what_was_just_published(self, lab: Lab, go: Bench) -> None:
+    def test_info_waits_for_replicas_to_catch_up(self, lab: Lab, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         for _ in range(20):
             go("pub orders.a x -J --count 5")
             info = go("js stream info ORDERS")
             assert not [r for r in info.cluster.replicas if r.get("lag") or not r.current]
 
-    def test_a_stream_that_is_too_large_gets_advice_about_room(self, lab: Lab) -> None:
+    def test_oversized_stream_hint_suggests_max_bytes(self, lab: Lab) -> None:
         error = refusal("js stream add BIG --subjects big --storage memory --max-bytes 500000000 --defaults")
         assert "--max-bytes" in error.hint
         assert "replicas" not in str(error)
 
-    def test_more_replicas_than_servers(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_more_replicas_than_servers_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         error = refusal("js stream add FIVE --subjects five --replicas 5 --defaults")
         assert isinstance(error, JetStreamError)
         assert error.code == 10005
@@ -95,20 +95,20 @@ class TestReplicas:
         refused("js kv add C --replicas 5", JetStreamError, "KV_C", "5 replicas")
         assert go("js stream info ORDERS").config.num_replicas == 1
 
-    def test_places_that_are_not_there(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_unknown_placement_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         table = {"--replicas 3 --cluster WEST": "WEST C1", "--tag ssd --tag eu": "ssd"}
         assert all_refused(JetStreamError, table, "js stream add A --subjects a {} --defaults") == snapshot
         assert go("js stream add A --subjects a --replicas 3 --cluster C1 --defaults").config.placement == {
             "cluster": "C1"
         }
 
-    def test_one_replica_becomes_three(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_edit_scales_one_replica_to_three(self, lab: Lab, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --defaults -q")
         go("pub orders.a x -J --count 200")
-        assert len(reported(lab, "ORDERS")) == 1
+        assert len(reported_leaders(lab, "ORDERS")) == 1
         changed = go("js stream edit ORDERS --replicas 3 -f")
         assert "num_replicas: 1 -> 3" in repr(changed) and repr(changed) == snapshot
-        assert set(reported(lab, "ORDERS")) == set(NAMES)
+        assert set(reported_leaders(lab, "ORDERS")) == set(NAMES)
         assert all(r["current"] for r in changed.cluster["replicas"])
 
     def test_reports_star_the_leader(self, lab: Lab, go: Bench) -> None:
@@ -117,13 +117,13 @@ class TestReplicas:
         assert row[-1] == ", ".join(f"{n}*" if n == leader else n for n in NAMES)
         assert go("js stream report --leaders").leads == [[leader, "1"]]
         assert go(f"js stream find --leader {leader} --names").names == ["ORDERS"]
-        assert go(f"js stream find --leader {other(lab, leader)} --names").names == []
-        assert go(f"js stream find --server-name {other(lab, leader)} --names").names == ["ORDERS"]
+        assert go(f"js stream find --leader {other_server(lab, leader)} --names").names == []
+        assert go(f"js stream find --server-name {other_server(lab, leader)} --names").names == ["ORDERS"]
         first = go("js consumer add ORDERS W --pull --defaults").cluster.leader
         row = go("js consumer report ORDERS").rows[0]
         assert row[-1] == ", ".join(f"{n}*" if n == first else n for n in NAMES)
 
-    def test_a_bucket_tells_its_replicas(self, lab: Lab, go: Bench) -> None:
+    def test_kv_info_shows_replicas(self, lab: Lab, go: Bench) -> None:
         go("js kv add CFG --replicas 3")
         text = repr(go("js kv info CFG"))
         assert "Cluster Information:" in text
@@ -131,7 +131,7 @@ class TestReplicas:
 
 
 class TestStepDown:
-    def test_another_leads_and_keeps_what_is_stored(self, lab: Lab, go: Bench, wait_for, snapshot) -> None:
+    def test_new_leader_keeps_the_messages(self, lab: Lab, go: Bench, wait_for, snapshot) -> None:
         before = go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults").cluster.leader
         go("pub orders.a x -J --count 3")
         led = go("js stream cluster step-down ORDERS")
@@ -139,19 +139,19 @@ class TestStepDown:
         assert led.before == before != led.leader
         assert by_role(repr(led), new=led.leader) == snapshot
         assert 0 < led.took < 10
-        wait_for(lambda: set(reported(lab, "ORDERS").values()) == {led.leader})  # a follower may lag
+        wait_for(lambda: set(reported_leaders(lab, "ORDERS").values()) == {led.leader})  # a follower may lag
         assert go("js stream info ORDERS").state.messages == 3
 
-    def test_the_one_that_is_preferred(self, lab: Lab, go: Bench) -> None:
+    def test_preferred_server_becomes_leader(self, lab: Lab, go: Bench) -> None:
         leader = go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults").cluster.leader
         for verb in ("step-down", "stepdown", "sd", "elect", "down", "d"):
-            leader = other(lab, leader)
+            leader = other_server(lab, leader)
             led = go(f"js stream cluster {verb} ORDERS --preferred {leader}")
             assert led.leader == leader
             assert not led.notes
-            assert reported(lab, "ORDERS")[leader] == leader
+            assert reported_leaders(lab, "ORDERS")[leader] == leader
 
-    def test_who_cannot_lead(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_preferred_is_unknown_or_already_leader(self, lab: Lab, go: Bench, snapshot) -> None:
         leader = go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults").cluster.leader
         command = "js stream cluster step-down ORDERS --preferred"
         assert refused(f"{command} n9", CommandError, "n9", "ORDERS", *NAMES) == snapshot
@@ -160,46 +160,46 @@ class TestStepDown:
         assert by_role(repr(led), leader=leader) == snapshot
         assert go("js stream info ORDERS").cluster.leader == leader
 
-    def test_one_replica(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_single_replica_stream_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         holder = go("js stream add ONE --subjects one --defaults").cluster.leader
         text = refused(
             "js stream cluster step-down ONE", NatslabError, holder, "stream edit ONE --replicas 3"
         )
         assert by_role(text) == snapshot
 
-    def test_names_that_are_not_there(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_unknown_stream_or_consumer_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         refused("js stream cluster step-down NOPE", JetStreamError, "NOPE", 10059)
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         assert refused("js consumer cluster step-down ORDERS X", NatslabError, "ORDERS", "X") == snapshot
 
-    def test_a_consumer_goes_on_where_it_was(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_consumer_keeps_its_position(self, lab: Lab, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         before = go("js consumer add ORDERS W --pull --defaults").cluster.leader
         go("pub orders.a x -J --count 5")
         assert [m.seq for m in go("js consumer next ORDERS W --count 2 --ack")] == [1, 2]
-        wanted = other(lab, before)
+        wanted = other_server(lab, before)
         led = go(f"js consumer cluster down ORDERS W --preferred {wanted}")
         assert (led.before, led.leader) == (before, wanted)
         assert by_role(repr(led), new=wanted) == snapshot
         assert go("js consumer info ORDERS W").cluster.leader == wanted
         assert [m.seq for m in go("js consumer next ORDERS W --count 2 --ack")] == [3, 4]
 
-    def test_explained(self, lab: Lab, go: Bench) -> None:
+    def test_explain_shows_the_step_down_request(self, lab: Lab, go: Bench) -> None:
         said = go("js stream cluster step-down ORDERS --preferred n2 --explain").bytes
         assert said[0].startswith("PUB $JS.API.STREAM.LEADER.STEPDOWN.ORDERS _INBOX.")
         assert json.loads(said[1]) == {"placement": {"preferred": "n2"}}
 
-    def test_traced(self, lab: Lab, go: Bench) -> None:
+    def test_trace_shows_the_step_down_request(self, lab: Lab, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         text = repr(go("js stream cluster step-down ORDERS --trace"))
         assert ">>> $JS.API.STREAM.LEADER.STEPDOWN.ORDERS" in text
 
 
 class TestBalance:
-    def test_leaders_are_spread(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_stream_leaders_are_balanced(self, lab: Lab, go: Bench, snapshot) -> None:
         for i in range(6):
             go(f"js stream add S{i} --subjects s{i} --replicas 3 --defaults")
-            if reported(lab, f"S{i}")["n1"] != "n1":
+            if reported_leaders(lab, f"S{i}")["n1"] != "n1":
                 go(f"js stream cluster step-down S{i} --preferred n1")
         made = go("js stream cluster balance")
         assert made.leaders == {"n1": 2, "n2": 2, "n3": 2}
@@ -209,7 +209,7 @@ class TestBalance:
         assert {n: leads.count(n) for n in NAMES} == made.leaders
         assert go("js stream cluster balance").moves == []
 
-    def test_consumers_too(self, lab: Lab, go: Bench) -> None:
+    def test_consumer_leaders_are_balanced(self, lab: Lab, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         for i in range(3):
             if go(f"js consumer add ORDERS C{i} --pull --defaults").cluster.leader != "n2":
@@ -219,7 +219,7 @@ class TestBalance:
         rows = {row[0]: row[-1] for row in go("js consumer report ORDERS").rows}
         assert sum("n2*" in cell for cell in rows.values()) == 1
 
-    def test_nothing_to_spread(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_nothing_to_balance_is_reported(self, lab: Lab, go: Bench, snapshot) -> None:
         texts = {"no stream": refused("js stream cluster balance", NatslabError)}
         go("js stream add ONE --subjects one --defaults")
         texts["one replica"] = refused("js stream cluster balance", NatslabError)
@@ -231,10 +231,10 @@ class TestBalance:
 
 
 class TestPeerRemove:
-    def test_nobody_to_take_over(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_refused_without_a_spare_server(self, lab: Lab, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         assert refused("js stream cluster peer-remove ORDERS n3", JetStreamError, 10075, *NAMES) == snapshot
-        assert set(reported(lab, "ORDERS")) == set(NAMES)
+        assert set(reported_leaders(lab, "ORDERS")) == set(NAMES)
 
     def test_another_server_takes_over(self, lab: Lab, go: Bench, wait_for, snapshot) -> None:
         made = go("js stream add PAIR --subjects pair --replicas 2 --defaults")
@@ -247,16 +247,16 @@ class TestPeerRemove:
         info = go("js stream info PAIR")
         assert info.state.messages == 50
         assert {info.cluster.leader, *(r.name for r in info.cluster.replicas)} == (peers - {gone}) | {spare}
-        wait_for(lambda: set(reported(lab, "PAIR")) == (peers - {gone}) | {spare})
+        wait_for(lambda: set(reported_leaders(lab, "PAIR")) == (peers - {gone}) | {spare})
 
-    def test_the_only_replica(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_removing_the_only_replica_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         peer = go("js stream add ONE --subjects one --defaults").cluster.leader
         go("pub one x -J --count 2")
         text = refused(f"js stream cluster peer-remove ONE {peer}", CommandError, peer, "ONE", "2 messages")
         assert by_role(text) == snapshot
         assert go("js stream info ONE").state.messages == 2
 
-    def test_who_has_none(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_unknown_or_missing_peer_is_refused(self, lab: Lab, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         table = {"n9": "n9 n1 n2 n3", "": ""}
         assert all_refused(CommandError, table, "js stream cluster peer-remove ORDERS {}") == snapshot
@@ -267,15 +267,15 @@ class TestMeta:
         found = {name: run(lab.fleet.query(name, "raftz"))["SYS"]["_meta_"] for name in lab.fleet.servers}
         return next(n for n, group in found.items() if group["state"] == "LEADER")
 
-    def test_step_down(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_step_down_changes_the_meta_leader(self, lab: Lab, go: Bench, snapshot) -> None:
         before = self.leader(lab)
         led = go("server raft step-down")
         assert led.before == before != led.leader == self.leader(lab)
         assert by_role(repr(led), new=led.leader) == snapshot
-        wanted = other(lab, led.leader)
+        wanted = other_server(lab, led.leader)
         assert go(f"server cluster elect --host {wanted}").leader == wanted == self.leader(lab)
 
-    def test_who_cannot_lead(self, lab: Lab, go: Bench, snapshot) -> None:
+    def test_step_down_to_unknown_or_current_leader(self, lab: Lab, go: Bench, snapshot) -> None:
         leader = self.leader(lab)
         assert refused("server raft step-down --host n9", CommandError, "n9", *NAMES) == snapshot
         led = go(f"server raft step-down --host {leader}")
@@ -286,16 +286,16 @@ class TestMeta:
     def test_removing_needs_force_and_a_name(self, lab: Lab, go: Bench, snapshot) -> None:
         leader = self.leader(lab)
         refused(f"server raft peer-remove {leader} -f", CommandError, leader, "server raft step-down")
-        one = other(lab, leader)
+        one = other_server(lab, leader)
         refused(f"server raft peer-remove {one}", CommandError, f"%nats server raft peer-remove {one} -f")
         assert refused("server raft peer-remove n9 -f", CommandError, "n9", *NAMES) == snapshot
         assert run(lab.fleet.query(leader, "jsz"))["meta_cluster"]["cluster_size"] == 3
 
 
-class TestMissing:
+class TestUnavailableServers:
     """With two of three servers unavailable there is no quorum, and errors say which servers and why."""
 
-    def stream_on_n1(self, go: Bench) -> None:
+    def create_stream(self, go: Bench) -> None:
         end = time.monotonic() + 30
         while True:
             try:
@@ -307,8 +307,8 @@ class TestMissing:
                 time.sleep(0.2)
         go("pub orders.a x -J")
 
-    def test_down_and_frozen(self, lab: Lab, go: Bench, snapshot) -> None:
-        self.stream_on_n1(go)
+    def test_errors_name_down_and_frozen_servers(self, lab: Lab, go: Bench, snapshot) -> None:
+        self.create_stream(go)
         lab.server("n2").kill()
         lab.server("n3").freeze()
         for line in (
@@ -328,11 +328,11 @@ class TestMissing:
         notes = go("server report health").notes
         assert mentions(notes[0], "n2", "down") and mentions(notes[1], "n3", "frozen") and notes == snapshot
 
-    def test_every_verb_says_who_is_missing(self, lab: Lab, go: Bench, tmp_path: Path) -> None:
+    def test_every_command_names_the_down_servers(self, lab: Lab, go: Bench, tmp_path: Path) -> None:
         """Each command names the down servers or succeeds; none overruns its timeout, and no data is lost."""
         file = tmp_path / "file"
         file.write_text("x")
-        self.stream_on_n1(go)
+        self.create_stream(go)
         for line in (
             "kv add CFG --replicas 3", "kv put CFG a 1", "object add FILES --replicas 3",
             f"object put FILES {file} --name f", "consumer add ORDERS W --pull --defaults",
@@ -393,10 +393,10 @@ class TestMissing:
                     raise
                 time.sleep(0.2)
 
-    def test_a_leader_that_has_just_gone(self, lab: Lab, go: Bench, snapshot) -> None:
-        self.stream_on_n1(go)
+    def test_errors_name_a_leader_that_was_just_killed(self, lab: Lab, go: Bench, snapshot) -> None:
+        self.create_stream(go)
         gone = go("js stream info ORDERS").cluster.leader
-        asked = other(lab, gone)
+        asked = other_server(lab, gone)
         lab.server(gone).kill()
         error = refusal(f"pub orders.a x -J --on {asked} --timeout 1s")
         assert by_role(error.what, killed=gone) == snapshot
@@ -404,7 +404,7 @@ class TestMissing:
         assert by_role(refused("natslab kill leader(ORDERS)", NobodyLeads, "ORDERS")) == snapshot
 
     @pytest.mark.parametrize("seen", [True, False])
-    def test_a_stream_that_only_one_server_has(
+    def test_errors_name_the_down_host_of_an_r1_stream(
         self, lab: Lab, go: Bench, seen: bool, wait_for: Callable[..., float], snapshot
     ) -> None:
         """No other server reports the stream, so the lab remembers its host, even if it was just created."""
@@ -425,8 +425,8 @@ class TestMissing:
         assert by_role(refused("natslab kill leader(ONE)", LabError, "ONE", holder)) == snapshot
         assert not mentions(refused("pub nowhere x -J --timeout 700ms", ClientError, "nowhere"), holder)
 
-    def test_cut_off(self, lab: Lab, go: Bench, snapshot) -> None:
-        self.stream_on_n1(go)
+    def test_errors_and_reports_name_an_isolated_server(self, lab: Lab, go: Bench, snapshot) -> None:
+        self.create_stream(go)
         lab.isolate("n1")
         error = refusal("js stream add X --subjects x --replicas 3 --defaults --on n1 --timeout 700ms")
         assert mentions(error.what, "JetStream", 2, 3, *NAMES)
@@ -439,10 +439,10 @@ class TestMissing:
         assert mentions(note, "n1", "n2") and note == snapshot
         assert go("server info n1").name == "n1"
 
-    def test_an_answer_of_one_that_is_cut_off_may_be_old(
+    def test_reply_of_an_isolated_leader_is_marked_stale(
         self, lab: Lab, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
-        self.stream_on_n1(go)
+        self.create_stream(go)
         if lab.leader("ORDERS") != "n1":
             go("js stream cluster step-down ORDERS --preferred n1")
         lab.isolate("n1")
@@ -459,10 +459,8 @@ class TestMissing:
 
         wait_for(sure, 20)
 
-    def test_a_frozen_server_and_a_client_that_is_connected_to_it(
-        self, lab: Lab, go: Bench, snapshot
-    ) -> None:
-        self.stream_on_n1(go)
+    def test_error_names_the_clients_frozen_server(self, lab: Lab, go: Bench, snapshot) -> None:
+        self.create_stream(go)
         client = run(lab.client("you"))
         lab.server(client.server).freeze()
         error = refusal("js stream info ORDERS --timeout 500ms")
@@ -471,7 +469,7 @@ class TestMissing:
         assert "--on n" in error.hint
 
     def test_two_of_three_are_enough(self, lab: Lab, go: Bench) -> None:
-        self.stream_on_n1(go)
+        self.create_stream(go)
         wanted = go("js stream info ORDERS").cluster.leader
         victim = next(n for n in NAMES if n not in (wanted, run(lab.client("you")).server))
         lab.server(victim).kill()
@@ -480,14 +478,14 @@ class TestMissing:
         check = go("server check meta --expect 3 --lag-critical 100 --seen-critical 1ns")
         assert check.status == "CRITICAL" and (not check.perf or mentions(check.criticals, 2))
 
-    def test_a_responder_that_is_missing_is_no_matter_of_servers(self, lab: Lab, go: Bench) -> None:
+    def test_no_responders_does_not_blame_a_down_server(self, lab: Lab, go: Bench) -> None:
         lab.server("n2").kill()
         assert not mentions(
             refused("request nobody.there x --timeout 500ms", NoResponders, "nobody.there"), "n2"
         )
 
 
-def test_a_list_does_not_say_0_of_what_nobody_tells(
+def test_lists_show_offline_counts_as_unknown(
     tmp_path: Path, go: Bench, wait_for: Callable[..., float], snapshot
 ) -> None:
     go("js kv add CFG")
@@ -513,20 +511,20 @@ def test_a_list_does_not_say_0_of_what_nobody_tells(
     assert not len(go(f"js stream find --empty --on {here}"))
 
 
-class TestWhere:
-    def test_on(self, lab: Lab, go: Bench) -> None:
+class TestConnectionFlags:
+    def test_on_selects_the_server(self, lab: Lab, go: Bench) -> None:
         for name in NAMES:
             assert go(f"rtt 1 --on {name}").server == name
             assert go(f"server request variables --on {name} --name {name}")[name].data.server_name == name
         refused("js stream ls --on n9", NatslabError, "n9", *NAMES)
 
-    def test_as(self, lab: Lab, go: Bench) -> None:
+    def test_as_names_the_client(self, lab: Lab, go: Bench) -> None:
         go("pub a b --as bob")
         assert "bob" in lab.hub.clients
         assert any(c["name"] == "bob" for c in go("server report connections"))
 
 
-def test_completion(lab: Lab, go: Bench) -> None:
+def test_cluster_commands_complete_their_arguments(lab: Lab, go: Bench) -> None:
     table = [
         ("js stream cluster step-down ORDERS --preferred ", ["n1", "n2", "n3"]),
         ("js stream cluster peer-remove ORDERS ", ["n1", "n2", "n3"]),
@@ -554,15 +552,13 @@ def test_completion(lab: Lab, go: Bench) -> None:
         assert (len(words) if isinstance(expected, int) else words) == expected, text
 
 
-def test_the_refusals_are_of_the_line(lab: Lab, go: Bench) -> None:
+def test_wrong_argument_counts_raise_command_error(lab: Lab, go: Bench) -> None:
     for line in ("js stream cluster step-down A B", "js stream cluster peer-remove A B C", "server raft rm"):
         with pytest.raises(CommandError):
             go(line)
 
 
-def test_a_trace_waits_for_the_first_server_s_report_though_a_later_one_comes_first(
-    lab: Lab, go: Bench
-) -> None:
+def test_trace_waits_for_the_ingress_servers_report(lab: Lab, go: Bench) -> None:
     # the server that collects the trace reports
     watched = run(lab.fleet.watcher_client())._server_info["server_name"]
     first, second = (name for name in NAMES if name != watched)
@@ -598,7 +594,7 @@ def test_latency_between_two_servers(lab: Lab, go: Bench, tmp_path: Path, snapsh
     assert all_refused(NatslabError, table, "latency {}") == snapshot
 
 
-def test_every_server_tells_of_the_account(lab: Lab, go: Bench) -> None:
+def test_account_statistics_cover_every_server(lab: Lab, go: Bench) -> None:
     made = go("account report statistics")
     assert [row[0] for row in made.rows] == ["n1", "n2", "n3"]
     assert made.notes == []

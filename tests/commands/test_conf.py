@@ -40,11 +40,11 @@ VALUES = st.recursive(
 
 
 @given(VALUES)
-def test_what_is_written_is_read_back(value):
+def test_dumps_and_parse_round_trip(value):
     assert syntax.parse(syntax.dumps({"a": value})) == {"a": value}
 
 
-def test_it_reads_values_as_the_server_does(n1, monkeypatch, tmp_path):
+def test_values_are_parsed_as_the_server_parses_them(n1, monkeypatch, tmp_path):
     text = """
         BIG = 2Mi; max_pending $BIG  // a variable
         Max_Connections: 1k, write_deadline: 3s # one line
@@ -65,7 +65,7 @@ def test_it_reads_values_as_the_server_does(n1, monkeypatch, tmp_path):
     assert n1.report("varz")["max_payload"] == 2048
 
 
-def test_cells_add_up_outlive_a_restart_and_are_reset(n1, snapshot):
+def test_settings_accumulate_survive_restart_and_reset(n1, snapshot):
     result = conf("max_payload: 2KB")
     assert result.json()["reloaded"] == ["n1"] and repr(result) == snapshot
     for password in "first", "second":
@@ -79,7 +79,7 @@ def test_cells_add_up_outlive_a_restart_and_are_reset(n1, snapshot):
     assert n1.report("varz")["max_payload"] == 1048576
 
 
-def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
+def test_production_config_stays_on_loopback(n1, tmp_path):
     said = conf(f"""
         listen: 0.0.0.0:4222, server_name: prod-1, HTTP_PORT: -1, logfile: "{tmp_path}/log"
         jetstream {{ store: "{tmp_path}/js", max_memory_store: 1MB, key: "at-rest" }}
@@ -127,14 +127,14 @@ def test_a_refusal_is_explained_and_changes_nothing(n1, snapshot):
     assert texts == snapshot
 
 
-def test_no_stream_in_memory_is_lost_unasked(n1):
+def test_restart_needs_force_with_memory_streams(n1):
     parse("js stream add FAST --subjects a --storage memory --defaults").run()
     refused("natslab conf", LabError, "FAST", "memory", body="max_pending: 2MB")
     assert n1.report("jsz")["streams"] == 1
     assert conf("max_pending: 2MB", "-f").json()["restarted"] == ["n1"]
 
 
-def test_all_servers_take_it_or_none():
+def test_config_applies_to_all_servers_or_none():
     with Lab.up(3) as lab:
         conf("max_payload: 2KB")
         conf("max_payload: 1KB", "n2")
@@ -161,7 +161,7 @@ def test_all_servers_take_it_or_none():
     ],
     ids=lambda value: re.match(r"[$\w]+", value)[0],
 )
-def test_a_setting_without_its_plain_effect_is_reported(n1, body, fact, snapshot):
+def test_ignored_or_adjusted_setting_is_reported(n1, body, fact, snapshot):
     (note,) = conf(body).notes
     assert mentions(note, fact) and note == snapshot
     parse("js stream add ORDERS --subjects orders --defaults").run()
@@ -198,7 +198,7 @@ def account_of(server, user, password):
     return run(ask())
 
 
-def test_users_may_have_the_names_of_the_labs_own():
+def test_users_may_reuse_the_labs_user_names():
     parse("natslab up --servers 2").run()
     with current_lab() as lab:
         listener = parse("nats sub orders").run()
@@ -224,7 +224,7 @@ def test_users_may_have_the_names_of_the_labs_own():
         assert lab.server("n1").conf() == before
 
 
-def test_a_cluster_keeps_what_holds_it_together():
+def test_cluster_name_and_authorization_are_kept():
     with Lab.up(3) as lab:
         done = lab.configure("cluster { name: shop, authorization {user: r, pass: p}, compression: s2_fast }")
         assert done.kept == ["cluster.name", "cluster.authorization"]

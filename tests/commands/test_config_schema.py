@@ -64,7 +64,7 @@ from tests.kit.refusals import assert_message, cases, raises
         ("{}", {}),
     ],
 )  # fmt: skip
-def test_what_is_read(text: str, want: dict[str, Any]) -> None:
+def test_valid_config_is_parsed(text: str, want: dict[str, Any]) -> None:
     assert parse_config(text, STREAM, "stream") == want
 
 
@@ -105,7 +105,7 @@ def test_what_is_read(text: str, want: dict[str, Any]) -> None:
         "[" * 5000,
     ],
 )
-def test_what_is_refused(text: str, facts, snapshot) -> None:
+def test_invalid_config_is_refused(text: str, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         parse_config(text, STREAM, "stream")
     assert_message(caught.value, snapshot, *facts)
@@ -113,7 +113,7 @@ def test_what_is_refused(text: str, facts, snapshot) -> None:
     assert len(caught.value.what) < 300
 
 
-def test_aliases_that_explode_are_no_danger(snapshot) -> None:
+def test_yaml_alias_bomb_is_refused(snapshot) -> None:
     bomb = "a: &a [x,x,x,x,x,x,x,x,x]\n" + "".join(
         f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]\n" for a, b in zip("abcdefgh", "bcdefghi", strict=True)
     )
@@ -121,7 +121,7 @@ def test_aliases_that_explode_are_no_danger(snapshot) -> None:
         parse_config(bomb, STREAM, "stream")
 
 
-def test_a_file(tmp_path: Path, snapshot) -> None:
+def test_read_file_parses_or_reports_a_bad_file(tmp_path: Path, snapshot) -> None:
     path = tmp_path / "c.json"
     path.write_text('{"subjects": ["a.b"]}')
     assert read_config_file(path, STREAM, "stream") == {"subjects": ["a.b"]}
@@ -140,7 +140,7 @@ def test_any_text_is_read_or_refused(text: str) -> None:
 
 
 @given(st.integers(min_value=0, max_value=10**17))
-def test_durations_go_there_and_back(ns: int) -> None:
+def test_duration_format_round_trip(ns: int) -> None:
     back = parse_seconds(format_ns(ns))
     assert back is not None
     assert round(back * 1e9) == pytest.approx(ns, rel=1e-12)
@@ -152,16 +152,16 @@ def test_durations_go_there_and_back(ns: int) -> None:
      ("1KB", 1024), ("1kib", 1024), ("2 MB", 2 << 20), ("1G", 1 << 30), ("-1", -1),
      ("1.5MB", None), ("", None), ("MB", None), ("-2", None), ("1PB", None)],
 )  # fmt: skip
-def test_sizes(text: str, want: int | None) -> None:
+def test_size_parsing(text: str, want: int | None) -> None:
     assert parse_size(text) == want
 
 
-def value(kind: Any) -> Any:
+def example_value(kind: Any) -> Any:
     """Return a well-formed value for a schema type. The server may still reject it for that field."""
     if isinstance(kind, Mapping):
-        return {k: value(v) for k, v in kind.items()}
+        return {k: example_value(v) for k, v in kind.items()}
     if isinstance(kind, ListOf):
-        return [value(kind.item_type)]
+        return [example_value(kind.item_type)]
     if isinstance(kind, Choice):
         return kind.choices[0]
     assert isinstance(kind, FieldType)
@@ -177,7 +177,7 @@ def value(kind: Any) -> Any:
     return examples[kind.name]
 
 
-def not_misread(lab: Lab, work: Coroutine[Any, Any, None]) -> None:
+def assert_fields_known(lab: Lab, work: Coroutine[Any, Any, None]) -> None:
     """Run the request and assert that it does not fail with 10025 (unknown field). Other errors pass."""
     code = 0
     try:
@@ -191,11 +191,11 @@ def not_misread(lab: Lab, work: Coroutine[Any, Any, None]) -> None:
 def test_the_server_knows_every_field_of_a_stream(lab: Lab, field: str) -> None:
     async def ask() -> None:
         api = Api(await lab.client("you"))
-        body = {"subjects": ["t.x"], field: value(STREAM[field])} | {"name": "T"}
+        body = {"subjects": ["t.x"], field: example_value(STREAM[field])} | {"name": "T"}
         await api.call("STREAM.CREATE.T", body)
         await api.call("STREAM.DELETE.T")
 
-    not_misread(lab, ask())
+    assert_fields_known(lab, ask())
 
 
 @pytest.mark.parametrize("field", sorted(CONSUMER))
@@ -203,17 +203,17 @@ def test_the_server_knows_every_field_of_a_consumer(lab: Lab, field: str) -> Non
     async def ask() -> None:
         api = Api(await lab.client("you"))
         await api.call("STREAM.CREATE.C", {"name": "C", "subjects": ["c.x"]})
-        config = {"ack_policy": "explicit", field: value(CONSUMER[field])} | {
+        config = {"ack_policy": "explicit", field: example_value(CONSUMER[field])} | {
             "name": "W",
             "durable_name": "W",
         }
         await api.call("CONSUMER.CREATE.C.W", {"stream_name": "C", "config": config})
         await api.call("CONSUMER.DELETE.C.W")
 
-    not_misread(lab, ask())
+    assert_fields_known(lab, ask())
 
 
-def test_the_server_s_own_json_is_read(lab: Lab) -> None:
+def test_config_returned_by_the_server_is_parsed(lab: Lab) -> None:
     async def ask() -> dict[str, Any]:
         api = Api(await lab.client("you"))
         body = {

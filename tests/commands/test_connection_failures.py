@@ -75,7 +75,7 @@ class TestFrozenServer:
 
 
 class TestClosedConnection:
-    def test_message_cannot_be_answered(self, go, lab, snapshot):
+    def test_ack_raises_client_error(self, go, lab, snapshot):
         go.make()
         go.fill_with(1)
         go("con add {S} c")
@@ -107,7 +107,7 @@ def test_external_client_counts_dropped_messages(go, lab):
     assert client.dropped == 3
 
 
-def test_watch_shows_the_last_result_and_why_it_is_old(lab, wait_for, snapshot):
+def test_watch_shows_the_last_result_and_the_error(lab, wait_for, snapshot):
     results = [Text("first")]
 
     async def look():
@@ -120,7 +120,7 @@ def test_watch_shows_the_last_result_and_why_it_is_old(lab, wait_for, snapshot):
     assert_message(watching.stop(), snapshot, "first", "broken")
 
 
-def test_stopped_watch_looks_no_more(lab):
+def test_stopped_watch_stops_polling(lab):
     async def look():
         return Text("x")
 
@@ -150,7 +150,7 @@ def test_secure_websocket_is_not_sent_through_a_proxy(go, snapshot):
         go(f"rtt -s wss://127.0.0.1:{port} --socks-proxy 127.0.0.1:{port}")
 
 
-def test_proxy_that_wants_a_login(go, lab, snapshot):
+def test_socks_proxy_requiring_a_login_is_reported(go, lab, snapshot):
     with socket.create_server(("127.0.0.1", 0)) as proxy:
         proxy.settimeout(10)
         waiting = go.later(f"rtt -s {lab.url} --socks-proxy 127.0.0.1:{proxy.getsockname()[1]}")
@@ -161,7 +161,7 @@ def test_proxy_that_wants_a_login(go, lab, snapshot):
                 waiting.result()
 
 
-def test_nkey_login_at_a_server_without_nkey_users(lab, snapshot):
+def test_nkey_login_without_nkey_users_is_refused(lab, snapshot):
     seed = nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER).decode()
     with raises(ClientError, snapshot, "nkey", volatile=[r"\bU[A-Z2-7]{4,}\S*"]):
         lab.do(lab.connect("a", nkeys_seed_str=seed))
@@ -184,7 +184,7 @@ def test_put_in_a_domain_uses_its_prefix(go, tmp_path):
         assert ">>> $JS.hub.API.$KV.B.k" in go(f"kv put B k v --trace {flags}").wire
 
 
-def test_commands_on_an_attached_system_that_is_gone(go, tmp_path, wait_for, snapshot):
+def test_commands_fail_when_the_attached_system_is_gone(go, tmp_path, wait_for, snapshot):
     with Foreign(tmp_path) as system:
         attached = system.attach()
         with raises(CommandError, snapshot, "--on"):

@@ -61,7 +61,7 @@ class TestAdd:
         assert config["metadata"]["k"] == "v"
         assert go.info("c")["paused"] is True
 
-    def test_push(self, go: Bench) -> None:
+    def test_push_flags_reach_the_server(self, go: Bench) -> None:
         go("con add {S} p --target out.{s} --deliver-group g --heartbeat 5s --flow-control --bps 900")
         config = go.info("p")["config"]
         assert config["deliver_subject"] == f"out.{go.subject}"
@@ -78,10 +78,10 @@ class TestAdd:
         [("all", "all"), ("new", "new"), ("last", "last"), ("subject", "last_per_subject"),
          ("1h", "by_start_time"), ("7", "by_start_sequence"), ("2020-01-01T00:00:00Z", "by_start_time")],
     )  # fmt: skip
-    def test_where_it_begins(self, go: Bench, said: str, want: str) -> None:
+    def test_deliver_flag_sets_the_deliver_policy(self, go: Bench, said: str, want: str) -> None:
         assert go(f"con add {{S}} c --deliver {said}").config.deliver_policy == want
 
-    def test_a_body_in_yaml_and_flags_beside_it(self, go: Bench, snapshot) -> None:
+    def test_yaml_body_and_flags_combine_unless_in_conflict(self, go: Bench, snapshot) -> None:
         body = "ack_wait: 2s\nfilter_subjects: ['{s}.a', '{s}.b']\nmax_ack_pending: 3\n"
         with raises(CommandError, snapshot, "max_ack_pending", 3, 4):
             go("%%js consumer add {S} two --max-pending 4", body)
@@ -89,7 +89,7 @@ class TestAdd:
         assert made.config.filter_subjects == [f"{go.subject}.a", f"{go.subject}.b"]
         assert (made.config.ack_wait, made.config.max_ack_pending, made.config.max_deliver) == (2 * S, 3, 5)
 
-    def test_a_file_and_back(self, go: Bench, tmp_path: Path) -> None:
+    def test_output_file_can_be_used_as_config(self, go: Bench, tmp_path: Path) -> None:
         path = tmp_path / "c.json"
         go(f"con add {{S}} c --max-deliver 3 --output {path}")
         assert json.loads(path.read_text())["max_deliver"] == 3
@@ -97,11 +97,11 @@ class TestAdd:
             go("con info {S} c")
         assert go(f"con add {{S}} --config {path}").config.max_deliver == 3
 
-    def test_validate_makes_nothing(self, go: Bench, snapshot) -> None:
+    def test_validate_creates_no_consumer(self, go: Bench, snapshot) -> None:
         assert_message(repr(go("con add {S} c --validate")), snapshot)
         assert go("con ls {S}").names == []
 
-    def test_linear_backoff_and_the_ack_wait_it_replaces(self, go: Bench, snapshot) -> None:
+    def test_linear_backoff_replaces_ack_wait(self, go: Bench, snapshot) -> None:
         made = go(
             "con add {S} c --wait 30s --backoff linear --backoff-steps 3 --backoff-min 1s --backoff-max 4s "
             "--max-deliver 4"
@@ -111,19 +111,19 @@ class TestAdd:
         assert len(made.notes) == 1
         assert_message(made.notes[0], snapshot, "ack_wait", "30s", "1s", "backoff")
 
-    def test_the_same_in_a_body(self, go: Bench) -> None:
+    def test_backoff_in_the_body_replaces_ack_wait(self, go: Bench) -> None:
         made = go("%%js consumer add {S} c", "ack_wait: 30s\nbackoff: [1s, 5s]\n")
         assert made.config.ack_wait == S
         assert "stored 1s" in made.notes[0]
 
-    def test_ephemeral(self, go: Bench, snapshot) -> None:
+    def test_ephemeral_consumer_has_no_durable_name(self, go: Bench, snapshot) -> None:
         made = go("con add {S} --ephemeral")
         assert made.name
         assert made.config.durable_name == ""
         assert_message(made.notes, snapshot, "5s", "ephemeral")
         assert go("con add {S} named --ephemeral").name == "named"
 
-    def test_a_filter_that_matches_nothing(self, go: Bench, snapshot) -> None:
+    def test_filter_that_matches_nothing_warns(self, go: Bench, snapshot) -> None:
         made = go("con add {S} deaf --filter nothing.here")
         assert_message(made.notes, snapshot, go.stream, "nothing.here", go.subject)
 
@@ -153,7 +153,7 @@ class TestAdd:
             ("con add {S} c --ack some", "--ack"),
         ],
     )
-    def test_lines_that_make_no_sense(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go(line)
         assert_message(caught.value, snapshot, *facts)
@@ -170,7 +170,7 @@ class TestAdd:
             ("name: other\n", "other"),
         ],
     )
-    def test_bodies_that_make_no_sense(self, go: Bench, body: str, facts, snapshot) -> None:
+    def test_invalid_body_is_refused(self, go: Bench, body: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go("%%js consumer add {S} c", body)
         assert_message(caught.value, snapshot, *facts)
@@ -187,14 +187,14 @@ class TestAdd:
             ("con add NOPE c", 10059),
         ],
     )
-    def test_what_the_server_refuses(self, go: Bench, line: str, code: int) -> None:
+    def test_server_errors_have_a_code_and_a_hint(self, go: Bench, line: str, code: int) -> None:
         with pytest.raises(JetStreamError) as caught:
             go(line)
         assert caught.value.code == code
         assert caught.value.what.count("\n") == 0
         assert caught.value.hint
 
-    def test_a_work_queue_gives_each_message_once(self, lab: Lab) -> None:
+    def test_work_queue_refuses_overlapping_consumers(self, lab: Lab) -> None:
         go = Bench(lab)
         go.api(
             "STREAM.CREATE.{S}",
@@ -213,7 +213,7 @@ class TestAdd:
         assert go.stream in caught.value.what
 
 
-class TestChange:
+class TestEdit:
     def test_adding_again_updates_and_shows_the_difference(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4 --backoff linear --backoff-steps 2")
         again = go("con add {S} c --max-deliver 5")
@@ -226,7 +226,7 @@ class TestChange:
         assert same.diff == {}
         assert_message(repr(same), snapshot, go.stream)
 
-    def test_a_field_that_cannot_change_refuses_all(self, go: Bench, snapshot) -> None:
+    def test_immutable_field_rejects_the_whole_update(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4")
         before = go.info("c")["config"]
         with pytest.raises(JetStreamError) as caught:
@@ -236,12 +236,12 @@ class TestChange:
         assert mentions(caught.value.what, "max_deliver", 4, 5)
         assert go.info("c")["config"] == before
 
-    def test_pull_does_not_become_push(self, go: Bench, snapshot) -> None:
+    def test_pull_cannot_be_changed_to_push(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         with raises(JetStreamError, snapshot, "deliver_subject", "out"):
             go("con add {S} c --ack explicit --target out")
 
-    def test_edit_keeps_the_rest(self, go: Bench) -> None:
+    def test_edit_keeps_the_other_fields(self, go: Bench) -> None:
         go("con add {S} c --max-deliver 4 --filter {s}.a --description one --metadata a:1")
         assert go("con edit {S} c --description zero").config.metadata["a"] == "1"
         after = go("con edit {S} c --description two --metadata b:2")
@@ -251,14 +251,14 @@ class TestChange:
         assert "a" not in config["metadata"]  # --metadata replaces all of the metadata
         assert go("con edit {S} c --max-deliver -1").diff == {"max_deliver": (4, -1)}
 
-    def test_edit_with_a_body_and_a_filter_that_turns_deaf(self, go: Bench, snapshot) -> None:
+    def test_edit_warns_if_the_new_filter_matches_nothing(self, go: Bench, snapshot) -> None:
         go("con add {S} c --filter {s}.a --max-deliver 4")
         after = go("%%js consumer edit {S} c", "filter_subjects: [x.y]\n")
         assert after.config.filter_subject == "x.y" or after.config.filter_subjects == ["x.y"]
         assert after.config.max_deliver == 4
         assert_message(after.notes[0], snapshot, "x.y")
 
-    def test_dry_run(self, go: Bench) -> None:
+    def test_dry_run_shows_the_diff_and_changes_nothing(self, go: Bench) -> None:
         go("con add {S} c --max-pending 3")
         shown = go("con edit {S} c --max-pending 1 --dry-run")
         assert shown.diff == {"max_ack_pending": (3, 1)}
@@ -270,7 +270,7 @@ class TestChange:
         go("con add {S} c --max-deliver 3")
         assert go.info("c")["paused"] is True
 
-    def test_copy(self, go: Bench, snapshot) -> None:
+    def test_copy_keeps_config_and_refuses_a_taken_name(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4 --filter {s}.a")
         made = go("con cp {S} c d --description copy")
         assert (made.config.max_deliver, made.config.description, made.config.durable_name) == (
@@ -281,7 +281,7 @@ class TestChange:
         with raises(CommandError, snapshot):
             go("con cp {S} c d")
 
-    def test_copy_as_the_other_kind(self, go: Bench) -> None:
+    def test_copy_converts_between_push_and_pull(self, go: Bench) -> None:
         flags = "--deliver-group g --heartbeat 1s --flow-control --bps 9 --metadata a:1"
         go(f"con add {{S}} out --target out {flags}")
         pull = go("con cp {S} out in --pull --metadata b:2").facts["config"]
@@ -291,18 +291,18 @@ class TestChange:
         push = go("con cp {S} jobs out2 --target out2").facts["config"]
         assert not push.keys() & {"max_waiting", "max_batch", "priority_groups"}
 
-    def test_a_backoff_limits_the_attempts(self, go: Bench) -> None:
+    def test_backoff_sets_a_default_max_deliver(self, go: Bench) -> None:
         backoff = "--backoff linear --backoff-steps 3"
         assert go(f"con add {{S}} c {backoff}").config.max_deliver == 4
         assert go(f"con add {{S}} d {backoff} --max-deliver 9").config.max_deliver == 9
         assert go(f"con add {{S}} e {backoff} --max-deliver -1").config.max_deliver == -1
 
-    def test_resumed_it_has_no_pause(self, go: Bench) -> None:
+    def test_resume_clears_pause_until(self, go: Bench) -> None:
         go("con add {S} c --pause 1h")
         go("con resume {S} c -f")
         assert "pause_until" not in go.info("c")["config"] and not go.info("c").get("paused")
 
-    def test_rm(self, go: Bench, snapshot) -> None:
+    def test_rm_needs_force(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         with raises(CommandError, snapshot, "c") as caught:
             go("con rm {S} c")
@@ -311,7 +311,7 @@ class TestChange:
         assert_message(repr(go("con rm {S} c -f")), snapshot, go.stream, "c")
         assert go("con ls {S}").names == []
 
-    def test_unknown_names_and_the_nearest(self, go: Bench, snapshot) -> None:
+    def test_unknown_name_suggests_the_closest_match(self, go: Bench, snapshot) -> None:
         with pytest.raises(JetStreamError) as caught:
             go("con info {S} billing")
         assert_message(caught.value, snapshot, go.stream)
@@ -327,7 +327,7 @@ class TestChange:
         assert caught.value.code == 10059
         assert_message(caught.value, snapshot)
 
-    def test_the_only_consumer_is_meant(self, go: Bench, snapshot) -> None:
+    def test_the_only_consumer_is_the_default(self, go: Bench, snapshot) -> None:
         go("con add {S} one")
         assert go("con info {S}").name == "one"
         go("con add {S} two")
@@ -335,7 +335,7 @@ class TestChange:
             go("con info {S}")
 
 
-class TestLook:
+class TestInspect:
     def test_ls_info_state(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} b --description two")
@@ -353,10 +353,10 @@ class TestLook:
         assert stable(go("con state {S} a")) == snapshot
         assert json.loads(repr(go("con info {S} a --json")))["name"] == "a"
 
-    def test_nothing_there(self, go: Bench, snapshot) -> None:
+    def test_ls_without_consumers(self, go: Bench, snapshot) -> None:
         assert_message(repr(go("con ls {S}")), snapshot, go.stream)
 
-    def test_report(self, go: Bench) -> None:
+    def test_report_columns_and_rows(self, go: Bench) -> None:
         go.fill_with(2)
         go("con add {S} pull --wait 5s")
         go("con add {S} push --target x.{s}")
@@ -372,7 +372,7 @@ class TestLook:
             ["push", "Push", "None", "", "0", "0", "2", "0", "0", ""],
         ]
 
-    def test_find(self, go: Bench, snapshot) -> None:
+    def test_find_filters(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} some")
         go("con next {S} some --count 2 --no-ack")
@@ -403,7 +403,7 @@ class TestLook:
         with raises(CommandError, snapshot, "x"):
             go("con find {S} --expression x")
 
-    def test_a_cluster_is_needed(self, go: Bench, snapshot) -> None:
+    def test_cluster_commands_need_a_cluster(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         for line in ("con cluster step-down {S} c", "con c elect {S} c"):
             with raises(JetStreamError, snapshot, 10010) as caught:
@@ -426,14 +426,14 @@ class TestPauseResetUnpin:
         assert_message(repr(go("con resume {S} c")), snapshot, go.stream, "c", "paused")
         assert go("con next {S} c").seqs == [1]
 
-    def test_a_pause_that_is_over(self, go: Bench, snapshot) -> None:
+    def test_pause_with_a_past_or_invalid_time(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         assert_message(repr(go("con pause {S} c '2020-01-01 00:00:00' --force")), snapshot)
         for line in ("con pause {S} c", "con pause {S} c soon"):
             with pytest.raises(CommandError):
                 go(line)
 
-    def test_reset(self, go: Bench, snapshot) -> None:
+    def test_reset_redelivers_from_ack_floor_or_sequence(self, go: Bench, snapshot) -> None:
         go.fill_with(4)
         go("con add {S} c")
         go("con next {S} c --count 2")
@@ -449,7 +449,7 @@ class TestPauseResetUnpin:
         far = go("con reset {S} c --sequence 100 -f")
         assert_message(far.notes, snapshot, 100)
 
-    def test_unpin(self, go: Bench, snapshot) -> None:
+    def test_unpin_lets_another_client_fetch(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --pinned-groups jobs --pinned-ttl 1m")
         assert_message(repr(go("con unpin {S} c jobs -f")), snapshot)
@@ -476,7 +476,7 @@ class TestPauseResetUnpin:
             go("con next {S} c --group x")
 
 
-def test_explanations(go: Bench) -> None:
+def test_explain_shows_the_api_request(go: Bench) -> None:
     for line in ("add {S} c", "edit {S} c", "ls {S}", "info {S} c", "state {S} c", "rm {S} c", "reset {S} c",
                  "copy {S} c d", "next {S} c", "sub {S} c", "pause {S} c 1s", "resume {S} c", "unpin {S} c g",
                  "report {S}", "find {S}"):  # fmt: skip
@@ -493,6 +493,6 @@ def test_explanations(go: Bench) -> None:
         ("a.>", "a.b.c", True), (">", "x", True), ("*.b", "a.*", True), ("a", "a.b", False),
     ],
 )  # fmt: skip
-def test_patterns_that_collide(one: str, other: str, want: bool) -> None:
+def test_subject_pattern_overlap(one: str, other: str, want: bool) -> None:
     assert patterns_overlap(one, other) is want
     assert patterns_overlap(other, one) is want

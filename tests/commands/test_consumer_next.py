@@ -21,7 +21,7 @@ def orders(go: Bench) -> None:
 
 
 class TestFetch:
-    def test_one_is_acknowledged(self, go: Bench, snapshot) -> None:
+    def test_one_message_is_fetched_and_acked(self, go: Bench, snapshot) -> None:
         go("pub {s}.a hello -J -H Region:eu")
         go.fill_with(1)
         go("con add {S} c")
@@ -42,14 +42,14 @@ class TestFetch:
         assert row.split() == ["1", "1", f"{go.subject}.a", "hello", "(Region:", "eu)", "1"]
         assert repr(go("con next {S} c --raw")) == "m1"
 
-    def test_with_a_timeout_it_waits_for_the_first(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_timeout_waits_for_the_first_message(self, go: Bench, wait_for: Callable[..., float]) -> None:
         go("con add {S} c")
         late = go.later("con next {S} c --count 5 --timeout 20s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
         go.fill_with(1)
         assert late.result().seqs == [1]
 
-    def test_no_answer_nak_and_term(self, go: Bench, snapshot) -> None:
+    def test_no_ack_nak_and_term(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c")
         left = go("con next {S} c --no-ack")
@@ -63,7 +63,7 @@ class TestFetch:
         assert go("con next {S} c").seqs == [3]
         assert go.info("c")["num_ack_pending"] == 1
 
-    def test_many_and_why_no_more(self, go: Bench, snapshot) -> None:
+    def test_short_batch_reports_its_status(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c")
         got = go("con next {S} c --count 5")
@@ -79,7 +79,7 @@ class TestFetch:
         assert nothing.json()["messages"] == []
         assert_message(go("con next {S} c --wait 0s").why, snapshot, volatile=["40[48]"])
 
-    def test_waiting_for_all_of_them(self, go: Bench, wait_for) -> None:
+    def test_wait_collects_the_full_count(self, go: Bench, wait_for) -> None:
         go.fill_with(1)
         go("con add {S} c")
         later = go.later("con next {S} c --count 3 --wait 5s")
@@ -87,12 +87,12 @@ class TestFetch:
         go.fill_with(2, "b")
         assert later.result().seqs == [1, 2, 3]
 
-    def test_a_filter_that_matches_nothing(self, go: Bench, snapshot) -> None:
+    def test_filter_that_matches_nothing_is_explained(self, go: Bench, snapshot) -> None:
         go.fill_with(2)
         go("con add {S} c --filter {s}.none")
         assert_message(go("con next {S} c --wait 50ms").why, snapshot, 408)
 
-    def test_two_fetchers_share(self, go: Bench) -> None:
+    def test_two_clients_share_one_consumer(self, go: Bench) -> None:
         go.fill_with(6)
         go("con add {S} c")
         one = go("con next {S} c --count 2 --as alice")
@@ -101,7 +101,7 @@ class TestFetch:
         assert one.seqs + two.seqs + three.seqs == [1, 2, 3, 4, 5, 6]
         assert go.info("c")["ack_floor"]["stream_seq"] == 6
 
-    def test_max_ack_pending(self, go: Bench, snapshot) -> None:
+    def test_max_ack_pending_limits_the_fetch(self, go: Bench, snapshot) -> None:
         go.fill_with(6)
         go("con add {S} c --max-pending 3")
         got = go("con next {S} c --count 5 --no-ack")
@@ -112,14 +112,14 @@ class TestFetch:
         assert_message(full.why, snapshot, 408)
 
     @pytest.mark.parametrize("flags", ["", "--term", "--wait 20s"])
-    def test_answers_make_room_for_more(self, go: Bench, flags: str) -> None:
+    def test_acks_let_a_fetch_exceed_max_ack_pending(self, go: Bench, flags: str) -> None:
         go.fill_with(8)
         go("con add {S} c --max-pending 3")
         assert go(f"con next {{S}} c --count 7 {flags}").seqs == [1, 2, 3, 4, 5, 6, 7]
         assert (go.info("c")["num_ack_pending"], go.info("c")["num_pending"]) == (0, 1)
 
     @pytest.mark.parametrize("count", [10_000, pytest.param(100_000, marks=pytest.mark.soak)])
-    def test_more_than_come_before_a_request_expires(self, go: Bench, count: int, wait_for) -> None:
+    def test_large_fetch_outlasts_max_pull_expire(self, go: Bench, count: int, wait_for) -> None:
         go(f"pub {{s}}.a x --count {count}")
         wait_for(lambda: go("stream state {S}").messages == count, 30)
         go("con add {S} c --ack none --max-pull-expire 10ms")
@@ -173,7 +173,7 @@ class TestFetch:
         assert "\x1b" not in repr(go("con next {S} c"))
         assert go("con next {S} h")[0].headers["Nats-Msg-Size"] == "9"
 
-    def test_trace_shows_the_wire(self, go: Bench) -> None:
+    def test_trace_shows_the_pull_request_and_status(self, go: Bench) -> None:
         go.fill_with(1)
         go("con add {S} c")
         shown = repr(go("con next {S} c --count 2 --trace"))
@@ -181,7 +181,7 @@ class TestFetch:
         assert '{"batch": 2, "expires": 200000000, "no_wait": true}' in shown
         assert "<<< 404 No Messages" in shown
 
-    def test_lines_that_make_no_sense(self, go: Bench, snapshot) -> None:
+    def test_invalid_arguments_are_refused(self, go: Bench, snapshot) -> None:
         go("con add {S} push --target out.{s}")
         with raises(ClientError, snapshot, go.subject):
             go("con next {S} push")
@@ -195,7 +195,7 @@ class TestFetch:
 
 
 class TestPriorityGroups:
-    def test_overflow(self, go: Bench, snapshot) -> None:
+    def test_overflow_group_respects_min_pending(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --overflow-groups g")
         little = go("con next {S} c --group g --min-pending 10 --wait 50ms")
@@ -206,7 +206,9 @@ class TestPriorityGroups:
         assert not go("con next {S} c --group g --min-ack-pending 2 --wait 50ms")
         assert go("con next {S} c --group g --min-ack-pending 1").seqs == [3]
 
-    def test_prioritized(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+    def test_lower_priority_number_is_served_first(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go("con add {S} c --prioritized-groups g")
         last = go.later("con next {S} c --group g --priority 5 --as late --wait 5s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
@@ -219,7 +221,7 @@ class TestPriorityGroups:
         with raises(ClientError, snapshot, 0, 9):
             go("con next {S} c --group g --priority 10")
 
-    def test_the_pin_is_no_part_of_the_text(self, go: Bench) -> None:
+    def test_pin_id_is_not_displayed(self, go: Bench) -> None:
         go.fill_with(1)
         go("con add {S} c --pinned-groups g")
         got = go("con next {S} c --group g")
@@ -227,8 +229,8 @@ class TestPriorityGroups:
         assert got.pin not in repr(got)
 
 
-class TestTrouble:
-    def test_the_consumer_is_deleted_while_it_is_fetched_from(
+class TestFailures:
+    def test_consumer_deleted_during_a_fetch_raises(
         self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
         go("con add {S} c")
@@ -238,7 +240,9 @@ class TestTrouble:
         with raises(ClientError, snapshot):
             waiting.result()
 
-    def test_deleted_after_some_came(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+    def test_consumer_deleted_mid_batch_keeps_the_messages(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go.fill_with(1)
         go("con add {S} c")
         waiting = go.later("con next {S} c --count 2 --wait 30s --no-ack")
@@ -249,7 +253,7 @@ class TestTrouble:
         assert_message(got.why, snapshot, 409)
 
     @pytest.mark.parametrize("how", ["", "--hold"], ids=["ack", "hold"])
-    def test_what_had_come_is_said(
+    def test_server_failure_reports_messages_received(
         self, go: Bench, wait_for: Callable[..., float], how: str, snapshot
     ) -> None:
         go.fill_with(2)
@@ -267,7 +271,7 @@ class TestTrouble:
             go.lab.held.clear()
         assert_message(caught.value, snapshot, "n1", 2)
 
-    def test_without_wait_it_takes_what_is_there(self, go: Bench, snapshot) -> None:
+    def test_no_wait_pull_if_wait_is_unset_or_paused(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         asked = go("con next {S} c --trace")
         assert len(asked) == 0
@@ -278,7 +282,7 @@ class TestTrouble:
         assert_message(paused.why, snapshot, "paused", volatile=["40[48]"])
         assert '"expires": 200000000, "no_wait": true' in repr(paused)
 
-    def test_the_stream_is_deleted_meanwhile(
+    def test_stream_deleted_during_a_fetch_raises(
         self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
         go("con add {S} c")
@@ -288,7 +292,7 @@ class TestTrouble:
         with raises(NatslabError, snapshot):
             waiting.result()
 
-    def test_the_server_is_killed_frozen_and_back(
+    def test_fetch_and_ack_across_kill_restart_and_freeze(
         self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
         go.fill_with(2)

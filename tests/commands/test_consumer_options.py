@@ -139,7 +139,7 @@ class TestFetch:
         fetched = go("con next {S} c --no-ack")
         assert (fetched.status, fetched.why, fetched.notes) == (200, "", [])
 
-    def test_all_messages_get_the_answer(self, go):
+    def test_term_applies_to_every_message(self, go):
         go.fill_with(3)
         go("con add {S} c")
         fetched = go("con next {S} c --count 3 --term")
@@ -206,7 +206,7 @@ class TestReaders:
             assert [message.seq for message in go(f"sub {{s}}.a {{s}}.c {flags} -T")] == [1, 3]
 
     @cases("flags, seqs", ["--since 0s", ("--start-sequence 2", 2, 3), ("--last", 3)])
-    def test_direct_read_starts_where_it_is_told(self, go, flags, seqs):
+    def test_direct_read_honours_the_start_flags(self, go, flags, seqs):
         go.fill_with(3)
         assert tuple(message.seq for message in go(f"sub --stream {{S}} --direct {flags} -T")) == seqs
 

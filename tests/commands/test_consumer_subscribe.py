@@ -49,18 +49,18 @@ class TestOrdered:
             ("--stream {S} --direct --since 1h -T", [1, 2, 3, 4, 5, 6]),
         ],
     )
-    def test_what_is_read(self, go: Bench, flags: str, want: list[int]) -> None:
+    def test_flags_select_the_messages(self, go: Bench, flags: str, want: list[int]) -> None:
         handle = go(f"sub {flags}")
         assert seqs(handle) == want
         assert handle.ended
         assert go("con ls {S}").names == []
 
-    def test_its_text(self, go: Bench, snapshot) -> None:
+    def test_default_and_raw_output(self, go: Bench, snapshot) -> None:
         shown = repr(go("sub --stream {S} --last -T --as me"))
         assert_message(shown, snapshot, go.stream, 1, "[6]", go.subject, "m3")
         assert repr(go("sub --stream {S} --last -T --raw")) == "m3"
 
-    def test_it_goes_on(self, go: Bench) -> None:
+    def test_follows_new_messages_until_stopped(self, go: Bench) -> None:
         handle = go("sub --stream {S} --new")
         assert not handle.ended
         go.fill_with(2, "c")
@@ -71,7 +71,7 @@ class TestOrdered:
         assert go("con ls {S}").names == []
         assert handle.id not in go.lab.jobs
 
-    def test_direct_goes_on(self, go: Bench) -> None:
+    def test_direct_read_follows_new_messages(self, go: Bench) -> None:
         handle = go("sub --stream {S} --direct --new --count 1")
         go.fill_with(1, "c")
         handle.wait()
@@ -82,7 +82,7 @@ class TestOrdered:
         go("pub {s}.c y -J")
         assert seqs(go("sub --stream {S} --direct -T")) == [1, 2, 3, 4, 5, 6, 7, 8]
 
-    def test_direct_with_more_subjects_than_the_server_answers_for(self, go: Bench) -> None:
+    def test_direct_read_beyond_the_server_subject_limit(self, go: Bench) -> None:
         async def fill() -> None:
             client = await go.lab.client("filler")
             for i in range(1100):
@@ -94,7 +94,7 @@ class TestOrdered:
         assert seqs(go("sub '{s}.c.*' --direct --last -T")) == [1106]
         assert seqs(go("sub --stream {S} --direct --last-per-subject -T")) == [3, *range(6, 1108)]
 
-    def test_its_consumer_is_deleted_under_it(self, go: Bench) -> None:
+    def test_recovers_when_its_consumer_is_deleted(self, go: Bench) -> None:
         handle = go("sub --stream {S} --all")
         handle.wait(count=6)
         (name,) = go("con ls {S}").names
@@ -103,7 +103,7 @@ class TestOrdered:
         handle.wait(count=7)
         assert seqs(handle) == [1, 2, 3, 4, 5, 6, 7]
 
-    def test_the_server_restarts(self, go: Bench) -> None:
+    def test_resumes_after_a_server_restart(self, go: Bench) -> None:
         handle = go("sub --stream {S} --all")
         handle.wait(count=6)
         go.lab.server("n1").restart()
@@ -111,14 +111,16 @@ class TestOrdered:
         handle.wait(timeout=20, count=7)
         assert seqs(handle) == [1, 2, 3, 4, 5, 6, 7]
 
-    def test_the_stream_is_deleted(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+    def test_ends_when_the_stream_is_deleted(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         handle = go("sub --stream {S} --all")
         handle.wait(count=6)
         go.api("STREAM.DELETE.{S}")
         wait_for(lambda: handle.ended)
         assert_message(handle.why, snapshot, go.stream)
 
-    def test_a_report(self, go: Bench) -> None:
+    def test_report_subjects_counts_per_subject(self, go: Bench) -> None:
         report = go("sub --stream {S} -T --report-subjects")
         assert report.table()[1] == [[f"{go.subject}.a", "3", "6"], [f"{go.subject}.b", "3", "6"]]
 
@@ -138,13 +140,13 @@ class TestOrdered:
             ("sub --stream 'a b'", "a b"),
         ],
     )
-    def test_lines_that_make_no_sense(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go(line)
         assert_message(caught.value, snapshot, *facts)
         assert go.lab.jobs == {}
 
-    def test_unknown_and_not_allowed(self, go: Bench, snapshot) -> None:
+    def test_unknown_stream_no_direct_and_timeout_raise(self, go: Bench, snapshot) -> None:
         with raises(JetStreamError, snapshot):
             go(f"sub --stream {go.stream}X --all")
         go.api("STREAM.UPDATE.{S}", {"name": go.stream, "subjects": [f"{go.subject}.>"]})
@@ -156,7 +158,7 @@ class TestOrdered:
 
 
 class TestDurable:
-    def test_made_and_gone_on_with(self, go: Bench, wait_for, snapshot) -> None:
+    def test_durable_is_created_and_resumed(self, go: Bench, wait_for, snapshot) -> None:
         first = go("sub --stream {S} --durable d --ack --count 2 --wait 5s")
         assert seqs(first) == [1, 2]
         assert_message(first.notes, snapshot)
@@ -166,13 +168,13 @@ class TestDurable:
         assert go.info("d")["ack_floor"]["stream_seq"] == 6
         go("sub --stream {S} --durable d --ack -T")
 
-    def test_two_share(self, go: Bench) -> None:
+    def test_two_readers_share_a_durable(self, go: Bench) -> None:
         go("con add {S} d")
         one = go("sub --stream {S} --durable d --ack --count 3 --wait 5s")
         two = go("sub --stream {S} --durable d --ack --count 3 --wait 5s")
         assert seqs(one) + seqs(two) == [1, 2, 3, 4, 5, 6]
 
-    def test_without_ack_it_says_so(self, go: Bench, snapshot) -> None:
+    def test_missing_ack_and_ignored_flags_are_reported(self, go: Bench, snapshot) -> None:
         handle = go("sub --stream {S} --durable d --all -T")
         assert_message(handle.notes, snapshot, "--ack")
         assert go.info("d")["num_ack_pending"] == 6
@@ -181,7 +183,7 @@ class TestDurable:
 
 
 class TestConsumerSub:
-    def test_pull(self, go: Bench, wait_for) -> None:
+    def test_pull_consumer_is_read_and_acked(self, go: Bench, wait_for) -> None:
         go("con add {S} c")
         handle = go("con sub {S} c --count 2 --wait 5s")
         assert seqs(handle) == [1, 2]
@@ -194,18 +196,18 @@ class TestConsumerSub:
         assert repr(rest) == "m3\nm1\nm2\nm3"
         assert go.info("c")["num_ack_pending"] == 4
 
-    def test_quiet(self, go: Bench) -> None:
+    def test_ends_when_the_wait_expires(self, go: Bench) -> None:
         go("con add {S} c --filter {s}.a")
         handle = go("con sub {S} c --wait 1200ms")
         assert (seqs(handle), handle.ended) == ([1, 2, 3], True)
 
-    def test_push(self, go: Bench, wait_for) -> None:
+    def test_push_consumer_is_read_and_acked(self, go: Bench, wait_for) -> None:
         go("con add {S} p --target out.{s} --ack explicit --heartbeat 100ms --flow-control")
         handle = go("con sub {S} p --count 6 --wait 5s")
         assert seqs(handle) == [1, 2, 3, 4, 5, 6]
         wait_for(lambda: go.info("p")["num_ack_pending"] == 0)
 
-    def test_a_stalled_push_consumer_goes_on(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_stalled_push_consumer_resumes(self, go: Bench, wait_for: Callable[..., float]) -> None:
         go("con add {S} p --target out.{s} --ack none --filter {s}.big --heartbeat 100ms --flow-control")
         go(f"pub {{s}}.big {'x' * 100_000} --count 60 -q")
         go("con sub {S} p --count 3 --wait 10s")
@@ -214,7 +216,9 @@ class TestConsumerSub:
         wait_for(lambda: rest.count and rest[-1].data == b"last")
         assert go("con info {S} p").num_pending == 0
 
-    def test_a_push_group(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+    def test_deliver_group_shares_the_messages(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go("con add {S} p --target out.{s} --deliver-group g --ack explicit")
         with raises(CommandError, snapshot, "h"):
             go("con sub {S} p --deliver-group h")
@@ -225,7 +229,7 @@ class TestConsumerSub:
 
     @pytest.mark.parametrize("how", ["", "--target out.{s} --ack explicit"], ids=["pull", "push"])
     @pytest.mark.parametrize("deleted", ["consumer c", "stream {S}"], ids=["consumer", "stream"])
-    def test_deleted_under_it(
+    def test_ends_when_consumer_or_stream_is_deleted(
         self, go: Bench, wait_for: Callable[..., float], how: str, deleted: str, snapshot
     ) -> None:
         go(f"con add {{S}} c {how}")
@@ -238,7 +242,7 @@ class TestConsumerSub:
         assert handle.stop().why == handle.why == handle.json()["why"]
 
     @pytest.mark.parametrize("how", ["--all", "--all --direct"])
-    def test_the_stream_is_deleted_under_a_reader(
+    def test_stream_reader_ends_when_the_stream_is_deleted(
         self, go: Bench, wait_for: Callable[..., float], how: str, snapshot
     ) -> None:
         handle = go(f"sub --stream {{S}} {how}")
@@ -247,12 +251,12 @@ class TestConsumerSub:
         wait_for(lambda: handle.ended)
         assert_message(handle.why, snapshot, go.stream)
 
-    def test_an_ordinary_end_is_not_said(self, go: Bench) -> None:
+    def test_normal_end_reason_is_not_displayed(self, go: Bench) -> None:
         go("con add {S} c")
         for handle in (go("con sub {S} c --count 2 --wait 5s"), go("con sub {S} c").stop()):
             assert handle.why and handle.why not in repr(handle)
 
-    def test_no_place_in_a_priority_group(self, go: Bench, snapshot) -> None:
+    def test_priority_group_and_pull_queue_are_refused(self, go: Bench, snapshot) -> None:
         go("con add {S} c --pinned-groups jobs")
         with pytest.raises(CommandError) as caught:
             go("con sub {S} c")

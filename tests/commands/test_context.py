@@ -24,7 +24,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "nats"
 
 
-def test_kept_as_the_cli_keeps_it(folder: Path, lab: Lab, go: Bench) -> None:
+def test_context_is_stored_in_the_cli_format(folder: Path, lab: Lab, go: Bench) -> None:
     go(f"context add shop --server {lab.url} --js-domain hub --description 'the shop' --select")
     path = folder / "context" / "shop.json"
     stored = json.loads(path.read_text())
@@ -34,7 +34,7 @@ def test_kept_as_the_cli_keeps_it(folder: Path, lab: Lab, go: Bench) -> None:
     assert go("ctx ls").rows == [["shop*", "the shop"]]
 
 
-def test_one_of_the_cli_is_used_and_kept_whole(folder: Path, lab: Lab, go: Bench) -> None:
+def test_cli_context_is_usable_and_keeps_unknown_fields(folder: Path, lab: Lab, go: Bench) -> None:
     (folder / "context").mkdir(parents=True)
     path = folder / "context" / "old.json"
     path.write_text(json.dumps({"description": "", "url": lab.url, "nsc": "nsc://O/A/U", "later": 7}))
@@ -65,7 +65,7 @@ def test_a_url_is_shown_without_its_credentials(go: Bench, url: str) -> None:
     assert "s3cret" not in repr(go(f"ctx add one --server '{url}'")) + repr(go("ctx ls --json"))
 
 
-def test_selected_for_terminals_and_not_for_cells(
+def test_selected_context_applies_only_in_a_terminal(
     lab: Lab, go: Bench, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     go(f"ctx add lab --server {lab.url}")
@@ -89,7 +89,7 @@ def test_embedded_credentials(folder: Path, tmp_path: Path, lab: Lab, go: Bench,
     assert refused(f"rtt --context a -s {lab.url.rpartition('@')[2]}", ClientError, "--creds") == snapshot
 
 
-def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
+def test_new_login_replaces_the_stored_one(folder: Path, lab: Lab, go: Bench) -> None:
     login = lab.login
     go("ctx add a --creds nowhere.creds")
     address = lab.url.rpartition("@")[2]
@@ -106,7 +106,7 @@ def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
     ]
 
 
-def test_refused(folder: Path, snapshot) -> None:
+def test_invalid_context_commands_are_refused(folder: Path, snapshot) -> None:
     go("ctx add here")
     (folder / "context" / "torn.json").write_text('{"url": ')
     table = {

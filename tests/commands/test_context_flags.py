@@ -85,7 +85,7 @@ def test_flags_replace_defaults_that_would_contradict_them(defaults, flags, kept
 
 
 @pytest.mark.parametrize(("url", "ca"), [("tls://host:1", "ca.pem"), ("nats://host:1", None)])
-def test_tls_variables_serve_only_a_context_with_tls(monkeypatch, url, ca):
+def test_tls_variables_apply_only_to_tls_contexts(monkeypatch, url, ca):
     go(f"ctx add a -s {url}")
     monkeypatch.setenv("NATS_CA", "ca.pem")
     assert stored_context.load_flags("a", {}).get("tlsca") == ca

@@ -28,7 +28,7 @@ from tests.kit.streams import Bench
 from tests.kit.wording import mentions
 
 
-class TestOthers:
+class TestMiscCommands:
     def test_rtt(self, go: Bench, snapshot) -> None:
         begun = time.monotonic()
         result = go("rtt 3")
@@ -44,7 +44,7 @@ class TestOthers:
         assert "newcomer" in repr(handle)
         assert handle.events[0]["client"]["name"] == "newcomer"
 
-    def test_js_events(self, go: Bench) -> None:
+    def test_events_js_advisory(self, go: Bench) -> None:
         handle = go("events --no-srv-advisory --js-advisory --filter stream_action")
         config = json.dumps({"name": "EV", "subjects": ["ev"], "storage": "memory"})
         go(f"req $JS.API.STREAM.CREATE.EV {shlex.quote(config)}")
@@ -55,7 +55,7 @@ class TestOthers:
         handle.stop()
         assert handle.ended
 
-    def test_events_of_a_stream(self, go: Bench) -> None:
+    def test_events_are_read_from_a_stream(self, go: Bench) -> None:
         go("js stream add {S} --subjects '$JS.EVENT.ADVISORY.STREAM.>' --no-ack --defaults")
         go("js stream add {S}x --subjects {s}x --defaults")
         go("js stream rm {S}x -f")
@@ -85,7 +85,7 @@ class TestOthers:
             ("events --stream S --js-advisory", "--stream"),
         ],
     )
-    def test_events_wrong(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_events_flags_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         with raises(CommandError, snapshot, *facts):
             go(line)
 
@@ -95,7 +95,7 @@ class TestOthers:
         text = repr(result)
         assert "Account: A" in text and "password" not in text.lower()
 
-    def test_servers(self, go: Bench, snapshot) -> None:
+    def test_server_list_ping_and_info(self, go: Bench, snapshot) -> None:
         assert repr(go("server ls")).splitlines()[1].split()[:3] == ["n1", "yes", "up"]
         facts = go("server list 1").json()
         assert facts[0]["connections"] > 0 and facts[0]["version"]
@@ -106,7 +106,7 @@ class TestOthers:
         with raises(CommandError, snapshot, "server", "n7"):
             go("server info n7")
 
-    def test_script(self, go: Bench, snapshot) -> None:
+    def test_script_runs_commands_and_stops_at_an_error(self, go: Bench, snapshot) -> None:
         subscriber = go("sub sc.>")
         results = go("script", "nats pub sc.a 1\n# hm\npub sc.b '2\n3'\nnatslab status")
         subscriber.wait(count=2)
@@ -121,8 +121,8 @@ class TestOthers:
                 go(line, body)
 
 
-class TestElsewhere:
-    def test_own_login_elsewhere(self, go: Bench, lab: Lab, snapshot) -> None:
+class TestConnectionFlags:
+    def test_explicit_server_and_credentials(self, go: Bench, lab: Lab, snapshot) -> None:
         subscriber = go("sub far")
         login = lab.login
         where = f"--server {login['servers'][0]} --user {login['user']} --password {login['password']}"
@@ -134,7 +134,7 @@ class TestElsewhere:
         assert far.messages[0].text == "y"
         assert "Account: A" in repr(go(f"account info {where}"))
 
-    def test_the_lab_s_own_url_is_the_lab(self, go: Bench, lab: Lab) -> None:
+    def test_lab_url_connects_to_the_lab(self, go: Bench, lab: Lab) -> None:
         subscriber = go("sub own")
         go(f"pub own x --server {lab.url}")
         subscriber.wait(count=1)
@@ -168,11 +168,11 @@ class TestElsewhere:
             ("--inbox-prefix 'a.*'", "wildcard"),
         ],
     )
-    def test_wrong_input(self, go: Bench, flags: str, facts, snapshot) -> None:
+    def test_invalid_connection_flags_are_refused(self, go: Bench, flags: str, facts, snapshot) -> None:
         with closed_port() as port, raises(NatslabError, snapshot, *facts, volatile=[r"\[Errno .*\)"]):
             go(f"pub a b {flags} --timeout 2s".replace("CLOSED", str(port)))
 
-    def test_nothing_listens(self, go: Bench, snapshot) -> None:
+    def test_closed_port_is_reported(self, go: Bench, snapshot) -> None:
         with closed_port() as port, raises(ClientError, snapshot, port):
             go(f"pub a b -s nats://127.0.0.1:{port}")
 
@@ -188,14 +188,14 @@ class TestElsewhere:
         with raises(ClientError, snapshot, "shop.invalid"):
             go("pub a b -s nats://shop.invalid:4222 --timeout 3s")
 
-    def test_not_nats(self, go: Bench) -> None:
+    def test_non_nats_server_is_reported(self, go: Bench) -> None:
         with socket.create_server(("127.0.0.1", 0)) as server:
             port = server.getsockname()[1]
             threading.Thread(target=lambda: server.accept()[0].close(), daemon=True).start()
             with pytest.raises(ClientError):
                 go(f"pub a b -s nats://127.0.0.1:{port} --timeout 1s")
 
-    def test_a_creds_file_that_is_none(self, go: Bench, tmp_path: Path, snapshot) -> None:
+    def test_invalid_creds_file_is_refused(self, go: Bench, tmp_path: Path, snapshot) -> None:
         path = tmp_path / "x.creds"
         path.write_text("hello")
         with raises(ClientError, snapshot):
@@ -207,12 +207,12 @@ class TestElsewhere:
         subscriber.wait(count=1)
         assert subscriber.messages[0].reply.startswith("_INBOX_joe.")
 
-    def test_on_a_server(self, go: Bench, snapshot) -> None:
+    def test_on_selects_the_server(self, go: Bench, snapshot) -> None:
         assert_message(repr(go("rtt 1 --on n1")), snapshot, 1, "n1")
 
 
 class TestFaults:
-    def test_killed_in_mid_command(self, go: Bench, lab: Lab, snapshot) -> None:
+    def test_commands_report_a_killed_server(self, go: Bench, lab: Lab, snapshot) -> None:
         mute = go("sub mute")
         request = go.later("req mute x --timeout 10m")
         mute.wait(10, count=1)
@@ -226,7 +226,7 @@ class TestFaults:
         go("natslab restart")
         go("rtt")
 
-    def test_frozen(self, go: Bench, snapshot) -> None:
+    def test_commands_report_a_frozen_server(self, go: Bench, snapshot) -> None:
         go("natslab freeze n1")
         try:
             for line in ("pub a b", "req a b", "rtt", "sub a", "trace a", "account info"):
@@ -238,7 +238,9 @@ class TestFaults:
         go("pub a b")
         go("trace a")
 
-    def test_no_lab(self, lab: Lab, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+    def test_commands_without_a_lab_suggest_up(
+        self, lab: Lab, monkeypatch: pytest.MonkeyPatch, snapshot
+    ) -> None:
         monkeypatch.setattr(current_session(), "lab", None)
         for line in (
             "pub a b",

@@ -105,12 +105,12 @@ class TestPublish:
         go.make(retention="interest")
         assert go(f"pub {{s}}.a x -J {external}").notes == []
 
-    def test_json_without_a_stream_is_no_acknowledgement(self, go, snapshot):
+    def test_json_reply_without_a_stream_is_not_an_ack(self, go, snapshot):
         go("reply fake {}")
         with raises(ClientError, snapshot, "fake", "-J"):
             go("pub fake x -J")
 
-    def test_responder_that_stores_a_batch_singly_is_reported(self, go, snapshot):
+    def test_responder_without_atomic_support_is_reported(self, go, snapshot):
         go("""reply old '{"stream": "OLD", "seq": 1}'""")
         with raises(ClientError, snapshot, "OLD", "--atomic"):
             go("pub old x --atomic --count 2")
@@ -149,7 +149,7 @@ class TestRequestFromOutside:
 
 
 class TestReply:
-    def test_notes_about_templates_and_eaten_quotes(self, go, snapshot):
+    def test_stripped_quotes_and_unknown_templates_warn(self, go, snapshot):
         assert_message(go("reply a {id:1}").notes, snapshot, "JSON")
         assert_message(go("reply b {{Nope}}").notes, snapshot, "{{Nope}}")
 
@@ -178,7 +178,7 @@ class TestReply:
 
 
 class TestSubscribe:
-    def test_wait_on_an_ended_handle_says_why(self, go, snapshot):
+    def test_wait_on_an_ended_handle_raises_with_the_reason(self, go, snapshot):
         handle = go("sub a").stop()
         with raises(Timeout, snapshot, 0, 1):
             handle.wait(count=1)
@@ -293,7 +293,7 @@ class TestEvents:
         go("con next {S} c")
         assert handle.wait(count=1).events[0]["consumer"] == "c"
 
-    def test_payloads_that_are_no_events(self, go, snapshot):
+    def test_non_event_payloads_are_kept_as_data(self, go, snapshot):
         handle = go("events --no-srv-advisory --subjects e")
         for payload in ("text", "[1]"):
             go(f"pub e {payload}")
@@ -368,7 +368,7 @@ class TestService:
         go("service serve demo")
         assert mentions(go("service ping demo --trace").wire, "io.nats.micro.v1.ping_response")
 
-    def test_other_responders_are_no_services(self, go):
+    def test_non_service_responders_are_ignored(self, go):
         go("reply $SRV.PING text --queue a")
         go("""reply $SRV.PING '{"name": "x"}' --queue b""")
         with pytest.raises(CommandError):

@@ -18,7 +18,7 @@ from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 
 
-def make(lab: Lab, name: str, **config: Any) -> None:
+def create_stream(lab: Lab, name: str, **config: Any) -> None:
     async def call() -> None:
         subjects = {} if "sources" in config else {"subjects": [f"{name.lower()}.>"]}
         api = Api(await lab.client("maker"))
@@ -30,10 +30,10 @@ def make(lab: Lab, name: str, **config: Any) -> None:
 @pytest.fixture(autouse=True)
 def counter(lab: Lab) -> None:
     """The counter stream C of the subjects c.>."""
-    make(lab, "C", allow_msg_counter=True)
+    create_stream(lab, "C", allow_msg_counter=True)
 
 
-def test_up_and_down(go: Bench) -> None:
+def test_increment_and_decrement(go: Bench) -> None:
     up = go("counter incr c.hits 10")
     assert repr(up) == "10" and (up.value, up.stream, up.seq) == (10, "C", 1)
     assert go("counter increment c.hits -- -3").value == 7
@@ -42,14 +42,14 @@ def test_up_and_down(go: Bench) -> None:
     assert go("counter d c.hits +1").value == -14
 
 
-def test_numbers_of_any_size(go: Bench) -> None:
+def test_values_have_arbitrary_precision(go: Bench) -> None:
     big = 10**60
     assert go(f"counter incr c.big {big}").value == big
     assert go(f"counter decr c.big {big - 1}").value == 1
     assert go("counter i c.big 9_000").value == 9001
 
 
-def test_a_hundred_at_once_all_count(go: Bench, lab: Lab) -> None:
+def test_concurrent_increments_are_all_counted(go: Bench, lab: Lab) -> None:
     async def all_of_them() -> list[PubAck]:
         clients = [await lab.client(f"w{i}") for i in range(5)]
         adds = (clients[i % 5].store("c.many", headers={"Nats-Incr": "+1"}) for i in range(100))
@@ -78,7 +78,7 @@ def test_view_and_list(go: Bench, lab: Lab, wait_for: Callable[..., float], snap
         "  Increment: +5",
         "     Stream: C",
     ]
-    make(lab, "SUM", allow_msg_counter=True, sources=[{"name": "C"}])
+    create_stream(lab, "SUM", allow_msg_counter=True, sources=[{"name": "C"}])
     wait_for(lambda: len(go("counter ls --stream SUM")) == 2)
     viewed = go("counter view c.a --stream SUM")
     assert viewed.value == 6
@@ -100,24 +100,26 @@ def test_view_and_list(go: Bench, lab: Lab, wait_for: Callable[..., float], snap
         ("counter get c.a --stream 'a b'", CommandError, "a b"),
     ],
 )
-def test_wrong_lines(go: Bench, line: str, error: type[Exception], facts, snapshot) -> None:
+def test_invalid_counter_commands_are_refused(
+    go: Bench, line: str, error: type[Exception], facts, snapshot
+) -> None:
     with raises(error, snapshot, *facts) as caught:
         go(line)
     assert caught.value.hint  # type: ignore[attr-defined]
 
 
-def test_a_stream_that_does_not_count(go: Bench, lab: Lab, snapshot) -> None:
-    make(lab, "PLAIN")
+def test_non_counter_stream_is_refused(go: Bench, lab: Lab, snapshot) -> None:
+    create_stream(lab, "PLAIN")
     go("pub plain.a x -J")
     for line in ("counter incr plain.a 1", "counter get plain.a", "counter ls plain.a"):
         with raises(ClientError, snapshot, "PLAIN"):
             go(line)
-    make(lab, "MORE", allow_msg_counter=True)
+    create_stream(lab, "MORE", allow_msg_counter=True)
     with raises(CommandError, snapshot):
         go("counter ls")
 
 
-def test_what_is_no_increment(go: Bench, snapshot) -> None:
+def test_publish_needs_the_nats_incr_header(go: Bench, snapshot) -> None:
     with pytest.raises(ClientError, match="10169"):
         go("pub c.a x -J")
     published = go("pub c.a '' -J -H Nats-Incr:+4")

@@ -180,7 +180,7 @@ def test_a_user_replaces_the_one_in_the_url_of_the_lab(lab):
     assert user_seen(f"-s {lab.url} --user sys --password {login['password']}") == "sys"
 
 
-def test_variables_go_only_to_the_server_and_user_they_are_for(tmp_path, monkeypatch):
+def test_variables_apply_only_to_their_server_and_user(tmp_path, monkeypatch):
     with Standalone(tmp_path, 'trace: true\nauthorization {token: "t"}') as other:
         write_context("open", url=other.address)
         write_context("named", url=other.address, user="ann")
@@ -280,7 +280,7 @@ def test_unusable_contexts_are_refused_by_name(server, fields, named):
     assert named in go("context validate shop").rows[0][1]
 
 
-def test_a_damaged_context_costs_only_itself(server):
+def test_damaged_context_does_not_affect_others(server):
     write_context(url=f"bob:pw@{server.address}")
     write_context("deep")
     go("context select deep")
@@ -322,7 +322,7 @@ def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["pub a b -s", "bench pub a --msgs 5 -s", "natslab attach"])
-def test_no_plain_text_where_tls_is_asked_for(tmp_path, tls, refusing_address, command):
+def test_requested_tls_never_falls_back_to_plain_text(tmp_path, tls, refusing_address, command):
     with Standalone(tmp_path, "trace: true") as plain:
         for target in (
             f"tls://{plain.address}",

@@ -67,7 +67,7 @@ def test_account_restore_skips_damaged_streams(go: Bench, tmp_path: Path) -> Non
     [("{", "damaged"), ("[]", "damaged"), (DEEP, "nested"), ("{}" + " " * 2**24, "expands")],
     ids=["cut", "list", "deep", "compressed"],
 )
-def test_archive_answer_is_skipped(go: Bench, tmp_path: Path, content: str, reason: str) -> None:
+def test_damaged_archive_member_is_skipped(go: Bench, tmp_path: Path, content: str, reason: str) -> None:
     good, bad = tmp_path / "good.zip", tmp_path / "bad.zip"
     go(f"audit gather -o {good}")
     with zipfile.ZipFile(good) as source, zipfile.ZipFile(bad, "w", zipfile.ZIP_DEFLATED) as target:
@@ -95,7 +95,7 @@ def test_archive_of_many_compressed_members_is_refused(lab: Lab, tmp_path: Path)
     ],
     ids=["json", "yaml", "aliases"],
 )
-def test_explosive_configuration_is_refused(lab: Lab, text: str, snapshot) -> None:
+def test_deeply_nested_or_aliased_config_is_refused(lab: Lab, text: str, snapshot) -> None:
     assert_message(refusal("stream add X", text), snapshot)
 
 
@@ -118,7 +118,7 @@ def test_deep_payload_is_not_json(go: Bench, snapshot) -> None:
         '{"name": "b", "nuid": ">"}',
     ],
 )
-def test_damaged_object_description_costs_only_itself(go: Bench, tmp_path: Path, description: str) -> None:
+def test_damaged_object_info_does_not_affect_others(go: Bench, tmp_path: Path, description: str) -> None:
     go("object add {S}")
     go("object put {S} --name a", "whole")
     parse(f"pub '$O.{go.stream}.M.Yg==' -J", description).run()

@@ -17,7 +17,7 @@ from tests.kit.refusals import assert_message, raises
 PEERS = ("n1", "n2", "n3")
 
 
-def looks(*leaders):
+def scripted_leaders(*leaders):
     """Return a poll function that reports these leaders in turn, then repeats the last one."""
     script = itertools.chain(leaders, itertools.repeat(leaders[-1]))
 
@@ -37,18 +37,18 @@ def step_down(lab):
     return run
 
 
-def test_no_leader_can_step_down(step_down, snapshot):
+def test_step_down_without_a_leader_times_out(step_down, snapshot):
     with raises(Timeout, snapshot, "stream S"):
-        step_down(looks(""), timeout=0.01)
+        step_down(scripted_leaders(""), timeout=0.01)
 
 
-def test_no_successor_is_elected(step_down, snapshot):
+def test_step_down_without_a_successor_times_out(step_down, snapshot):
     with raises(Timeout, snapshot, "n1", "stream S"):
-        step_down(looks("n1", ""))
+        step_down(scripted_leaders("n1", ""))
 
 
-def test_another_than_the_preferred_server_is_elected(step_down, snapshot):
-    result = step_down(looks("n1", "n3"), preferred="n2")
+def test_step_down_reports_a_non_preferred_winner(step_down, snapshot):
+    result = step_down(scripted_leaders("n1", "n3"), preferred="n2")
     assert (result.json()["before"], result.json()["leader"]) == ("n1", "n3")
     assert_message(result.notes, snapshot, "n2", "n3")
 
@@ -65,12 +65,21 @@ async def ignore_step_down(_name, _target):
 
 def test_balance_stops_when_a_stream_has_no_leader(lab, snapshot):
     with raises(Timeout, snapshot, "A", "n1"):
-        lab.do(balance_leaders("stream", {"A": looks("n1", ""), "B": looks("n1")}, ignore_step_down, 0.01))
+        lab.do(
+            balance_leaders(
+                "stream",
+                {"A": scripted_leaders("n1", ""), "B": scripted_leaders("n1")},
+                ignore_step_down,
+                0.01,
+            )
+        )
 
 
 def test_balance_reports_another_winner(lab, snapshot):
     result = lab.do(
-        balance_leaders("stream", {"A": looks("n1", "n3"), "B": looks("n1")}, ignore_step_down, 0.01)
+        balance_leaders(
+            "stream", {"A": scripted_leaders("n1", "n3"), "B": scripted_leaders("n1")}, ignore_step_down, 0.01
+        )
     )
     assert result.leaders == {"n1": 1, "n2": 0, "n3": 1}
     assert_message(result.notes, snapshot, "A", "n3", "n2")

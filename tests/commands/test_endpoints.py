@@ -21,7 +21,7 @@ def down() -> Iterator[None]:
 @pytest.mark.parametrize(
     "flags", ["", "--mutual --tls-first", "--servers 2"], ids=["plain", "tls", "cluster"]
 )
-def test_a_device_and_a_page_talk_on_loopback_with_a_login(flags: str, snapshot) -> None:
+def test_mqtt_and_websocket_clients_exchange_messages(flags: str, snapshot) -> None:
     go(f"%natslab up --websocket --mqtt {flags}")
     lab, long = current(), "é" * 20_000
     varz = lab.server("n1").report("varz")
@@ -44,7 +44,7 @@ def test_a_device_and_a_page_talk_on_loopback_with_a_login(flags: str, snapshot)
 
 
 @pytest.mark.parametrize("auth", ["jwt", "nkeys"])
-def test_origins_and_signed_logins_hold_over_a_reload_and_a_restart(auth: str, snapshot) -> None:
+def test_origins_and_logins_survive_reload_and_restart(auth: str, snapshot) -> None:
     lab = Lab.up(auth=auth, origins=["https://shop.example"])
     url = lab.websocket.url
     lab.add_user("web")
@@ -55,7 +55,7 @@ def test_origins_and_signed_logins_hold_over_a_reload_and_a_restart(auth: str, s
         lab.do(lab.websocket.connect("page", origin="http://shop.example"))
 
 
-def test_routing_does_not_say_that_a_device_missed_what_it_got(snapshot) -> None:
+def test_routing_view_does_not_show_mqtt_as_missed(snapshot) -> None:
     lab = Lab.up(mqtt=True)
     sign = lab.do(lab.mqtt.connect("sign"))
     lab.do(sign.subscribe("menu"))
@@ -76,7 +76,7 @@ def test_the_browser_gets_a_login_only_for_a_server_of_the_lab(snapshot) -> None
         go("%natslab browser")._login('{"server_id": "another"}')
 
 
-def test_what_cannot_work_is_refused(snapshot) -> None:
+def test_invalid_endpoint_options_are_refused(snapshot) -> None:
     assert_message(refusal("%natslab up --origin '*'"), snapshot)
     assert "MQTT" in refusal("%natslab up --mqtt --auth nkeys").what
     Lab.up()

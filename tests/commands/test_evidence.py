@@ -35,7 +35,7 @@ def mark(line: str) -> str | None:
     return None if found is None else found.best_mark()
 
 
-def test_an_answer_leads_to_a_mark(names: dict[str, Any], go: Bench) -> None:
+def test_answer_expression_resolves_to_a_mark(names: dict[str, Any], go: Bench) -> None:
     message = names["routing"].state.last.id
     name = str(go.stream)
     assert mark("answer x {=len(routing.state.last.receivers)}") == f"msg/{message}"
@@ -45,7 +45,7 @@ def test_an_answer_leads_to_a_mark(names: dict[str, Any], go: Bench) -> None:
     assert mark("answer x {=n}") is None
 
 
-def test_an_open_view_goes_there_and_without_one_the_card_shows_it(names: dict[str, Any], lab: Lab) -> None:
+def test_evidence_shows_in_an_open_view_or_on_the_card(names: dict[str, Any], lab: Lab) -> None:
     parse("natslab predict x", "How many?\n- 0\n- 1").run()
     card = parse("natslab answer x {=len(routing.state.last.receivers)}").run()
     assert isinstance(card, AnswerCard)

@@ -49,7 +49,7 @@ def test_counter_explanation_has_one_sign_for_a_negative_amount(verb, header):
 
 
 @pytest.mark.parametrize("flag", ["--hold", "--no-ack"])
-def test_fetch_without_an_answer_sends_only_the_pull_request(flag):
+def test_fetch_without_acks_sends_only_the_pull_request(flag):
     assert go(f"consumer next S c {flag} --explain").bytes == go("consumer next S c --explain").bytes[:2]
 
 

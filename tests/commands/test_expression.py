@@ -47,7 +47,7 @@ SCOPE = {
         ("len(1..3) == 3 and 2 ** 3 == 8 and 'a' + 'b' == 'ab'", True),
     ],
 )
-def test_what_holds(text: str, want: bool) -> None:
+def test_expression_is_evaluated(text: str, want: bool) -> None:
     assert compile_condition(text, ("config", "state"))(SCOPE) is want
 
 
@@ -81,13 +81,13 @@ def test_what_holds(text: str, want: bool) -> None:
         ("'a' * 9999999999 == 'b'", "'a' * 9999999999 == 'b'"),
     ],
 )
-def test_what_is_no_condition(text: str, facts, snapshot) -> None:
+def test_invalid_expression_is_refused(text: str, facts, snapshot) -> None:
     with raises(CommandError, snapshot, *facts, volatile=[r"\(34, .*\)"]) as caught:
         compile_condition(text, ("config", "state"))(SCOPE)
     assert caught.value.hint
 
 
-def test_any_condition_is_answered_or_refused() -> None:
+def test_random_expressions_evaluate_or_are_refused() -> None:
     chance = random.Random(5)
     values = [
         "state",
@@ -134,7 +134,7 @@ def test_any_condition_is_answered_or_refused() -> None:
     assert 200 < answered < 1800
 
 
-def test_streams_consumers_and_connections(go: Bench) -> None:
+def test_filters_streams_consumers_and_connections(go: Bench) -> None:
     go("js stream add {S} --subjects {S}.> --defaults")
     go("pub {S}.a x --count 3 -J")
     found = go("js stream find --expression 'state.messages == 3' --names")

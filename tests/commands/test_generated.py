@@ -132,7 +132,7 @@ def word(chance: random.Random) -> str:
     return chance.choice(NASTY) if chance.random() < 0.85 else junk(chance, 12)
 
 
-def shaped(chance: random.Random, calm: bool = False) -> str:
+def random_command(chance: random.Random, calm: bool = False) -> str:
     """Return a real command name followed by random flags and arguments."""
     root, path, options = chance.choice(VERBS)
     said = [root, *path]
@@ -156,7 +156,7 @@ def shaped(chance: random.Random, calm: bool = False) -> str:
     return " ".join(said) if chance.random() < 0.2 and not calm else shlex.join(said)
 
 
-def read(line: str, body: str | None) -> bool:
+def parses(line: str, body: str | None) -> bool:
     """Return whether the command parses. Exceptions other than NatslabError propagate."""
     try:
         parse(line, body)
@@ -170,39 +170,39 @@ def read(line: str, body: str | None) -> bool:
 
 
 @pytest.mark.parametrize("count", [1600, pytest.param(8000, marks=pytest.mark.soak)])
-def test_shaped_lines(count: int) -> None:
+def test_random_commands_parse_or_are_refused(count: int) -> None:
     chance = random.Random(20)
-    understood = sum(read(shaped(chance), chance.choice(BODIES)) for _ in range(count))
+    understood = sum(parses(random_command(chance), chance.choice(BODIES)) for _ in range(count))
     assert count / 8 < understood < count * 7 / 8  # both outcomes occur
 
 
 @pytest.mark.parametrize("count", [500, pytest.param(2000, marks=pytest.mark.soak)])
-def test_lines_of_junk(count: int) -> None:
+def test_random_junk_parses_or_is_refused(count: int) -> None:
     chance = random.Random(21)
     for _ in range(count):
-        read(junk(chance, 80), chance.choice(BODIES))
+        parses(junk(chance, 80), chance.choice(BODIES))
 
 
 @settings(max_examples=300, deadline=None)
 @given(st.text(max_size=60), st.none() | st.text(max_size=20))
-def test_any_text(line: str, body: str | None) -> None:
-    read(line, body)
+def test_any_text_parses_or_is_refused(line: str, body: str | None) -> None:
+    parses(line, body)
 
 
 @pytest.mark.parametrize("length", [10_001, pytest.param(100_001, marks=pytest.mark.soak)])
 @pytest.mark.parametrize(
     ("start", "unit"), [("pub ", "a."), ("", "'"), ("", "\\"), ("", "{="), ("", "pub x ")]
 )
-def test_very_long_lines(start: str, unit: str, length: int) -> None:
+def test_very_long_commands_are_refused(start: str, unit: str, length: int) -> None:
     with pytest.raises(NatslabError):
         parse(start + unit * (length // len(unit))).run()
 
 
-def test_300_of_them_run(lab: Lab) -> None:
+def test_random_commands_run_without_internal_errors(lab: Lab) -> None:
     chance = random.Random(22)
     ran = failed = 0
     while ran < 300:
-        line, body = shaped(chance, calm=True), chance.choice(BODIES)
+        line, body = random_command(chance, calm=True), chance.choice(BODIES)
         try:
             command = parse(line, body)
         except NatslabError:
@@ -222,7 +222,7 @@ def test_300_of_them_run(lab: Lab) -> None:
     assert 30 < failed < 270  # both outcomes occur
 
 
-def test_the_lab_is_as_good_as_before(lab: Lab) -> None:
+def test_lab_still_works_after_random_commands(lab: Lab) -> None:
     heard = parse("sub sound").run()
     parse("pub sound x").run()
     heard.wait(2, count=1)

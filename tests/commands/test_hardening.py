@@ -54,7 +54,7 @@ def failing(line: str = "", body: str | None = None) -> dict[str, list[str]]:
         ("trace: false", "trace: true", "trace", "the server"),
     ],
 )
-def test_a_fault_is_found(good: str, bad: str, check: str, who: str) -> None:
+def test_each_fault_fails_exactly_one_check(good: str, bad: str, check: str, who: str) -> None:
     assert failing(body=HARD.replace(good, bad)) == {check: [who]}
 
 
@@ -65,13 +65,13 @@ def test_a_running_lab_passes_when_the_advice_is_followed() -> None:
         assert failing("n1") == {}
 
 
-def test_users_with_the_names_of_the_labs_own_are_checked() -> None:
+def test_users_named_like_lab_users_are_checked() -> None:
     with Lab.up(auth="nkeys") as lab:
         lab.configure("accounts { B { users: [{user: sys, password: p}, {user: leaf, password: p}] } }")
         assert failing()["passwords"] == ["sys", "leaf"]
 
 
-def test_a_file_needs_no_lab(tmp_path: Path, snapshot) -> None:
+def test_auditing_a_file_needs_no_lab(tmp_path: Path, snapshot) -> None:
     file = tmp_path / "nats.conf"
     refused(f"%natslab audit -c {file}", LabError, "nats.conf")
     file.write_text("port: 4222")
@@ -112,21 +112,21 @@ SYSTEM = "accounts { SYS { users: [{user: sys, password: p}] } }"
         f"leaf {{ listen: '127.0.0.1:-1' }}, {SYSTEM}",
     ],
 )
-def test_login_fails_for_exactly_the_listeners_that_admit_a_stranger(body: str, tmp_path: Path) -> None:
+def test_login_check_matches_anonymous_access(body: str, tmp_path: Path) -> None:
     file, log = tmp_path / "nats.conf", tmp_path / "log"
     file.write_text("listen: '127.0.0.1:-1'\n" + body.replace("@", "listen: '127.0.0.1:-1', no_tls: true"))
     with subprocess.Popen([binary.find(), "-c", file, "-l", log]) as server:
         try:
             until(lambda: log.exists() and "Server is ready" in log.read_text())
             ports = re.findall(r"Listening for (\w+) \w+ on \S+:(\d+)", log.read_text())
-            admitting = {kind for kind, port in ports if admits_stranger(kind, int(port))}
+            admitting = {kind for kind, port in ports if admits_anonymous(kind, int(port))}
         finally:
             server.kill()
     names = {"client": "clients", "leafnode": "leafnodes", "websocket": "websocket"}
     assert set(failing(f"-c {file}").get("login", [])) == {names[kind] for kind in admitting}
 
 
-def admits_stranger(kind: str, port: int) -> bool:
+def admits_anonymous(kind: str, port: int) -> bool:
     """Whether the listener answers a PING that follows a CONNECT without credentials."""
     request = b'CONNECT {"verbose": false, "name": "stranger"}\r\nPING\r\n'
     with socket.create_connection(("127.0.0.1", port), timeout=20) as connection:
@@ -168,7 +168,7 @@ def test_checks_follow_the_servers_spellings_and_rules(body: str, check: str, wh
     assert failing(body=body).get(check) == who
 
 
-def test_the_servers_objections_are_passed_on_and_nothing_is_created(tmp_path: Path) -> None:
+def test_server_warnings_are_shown_and_nothing_is_created(tmp_path: Path) -> None:
     body = f'ping_interval: 2m, max_paylod: 1, port: "1", resolver {{ type: full, dir: "{tmp_path}/jwt" }}'
     notes = " ".join(go("%natslab audit", body).notes)
     assert re.search("nats-server.*port.*max_paylod.*ping_interval", notes)

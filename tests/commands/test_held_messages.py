@@ -24,7 +24,7 @@ def pending(go: Bench, consumer: str = "c") -> int:
     return int(go.info(consumer)["num_ack_pending"])
 
 
-def test_held_and_answered_one_by_one(go: Bench, snapshot) -> None:
+def test_held_messages_are_acked_individually(go: Bench, snapshot) -> None:
     go.fill_with(4)
     go("con add {S} c")
     got = go("con next {S} c --count 4 --hold")
@@ -55,7 +55,7 @@ def test_held_and_answered_one_by_one(go: Bench, snapshot) -> None:
     assert go.lab.held[(go.stream, "c", 4)].attempt == 2
 
 
-def test_nak_with_a_delay(go: Bench, snapshot) -> None:
+def test_delayed_nak_postpones_redelivery(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -67,7 +67,7 @@ def test_nak_with_a_delay(go: Bench, snapshot) -> None:
     assert_message(nothing.why, snapshot, 408)
 
 
-def test_nak_with_a_delay_that_passes(go: Bench) -> None:
+def test_delayed_nak_redelivers_after_the_delay(go: Bench) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -75,7 +75,7 @@ def test_nak_with_a_delay_that_passes(go: Bench) -> None:
     assert go("con next {S} c --wait 5s")[0].attempt == 2
 
 
-def test_the_reason_reaches_the_advisory(go: Bench) -> None:
+def test_term_reason_reaches_the_advisory(go: Bench) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -85,7 +85,7 @@ def test_the_reason_reaches_the_advisory(go: Bench) -> None:
     assert "no such customer" in str(heard.json())
 
 
-def test_ack_all_lets_go_of_what_is_before(go: Bench, snapshot) -> None:
+def test_ack_all_releases_earlier_messages(go: Bench, snapshot) -> None:
     go.fill_with(3)
     go("con add {S} c --ack all")
     go("con next {S} c --count 3 --hold")
@@ -95,7 +95,7 @@ def test_ack_all_lets_go_of_what_is_before(go: Bench, snapshot) -> None:
     assert go.info("c")["ack_floor"]["stream_seq"] == 2
 
 
-def test_no_acks_no_holding(go: Bench, snapshot) -> None:
+def test_ack_none_consumer_holds_nothing(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --ack none")
     got = go("con next {S} c --hold")
@@ -103,7 +103,7 @@ def test_no_acks_no_holding(go: Bench, snapshot) -> None:
     assert_message(repr(got).splitlines()[0], snapshot)
 
 
-def test_what_is_not_held(go: Bench, snapshot) -> None:
+def test_acking_a_message_that_is_not_held_is_refused(go: Bench, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         go("natslab ack {S} c 7")
     assert_message(caught.value, snapshot, go.stream, 7)
@@ -120,7 +120,7 @@ def test_what_is_not_held(go: Bench, snapshot) -> None:
             go(line)
 
 
-def test_acknowledged_by_another_meanwhile(go: Bench, snapshot) -> None:
+def test_ack_after_another_client_acked_is_reported(go: Bench, snapshot) -> None:
     go.fill_with(2)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
@@ -134,7 +134,7 @@ def test_acknowledged_by_another_meanwhile(go: Bench, snapshot) -> None:
     assert go.lab.held == {}
 
 
-def test_given_up_at_its_last_attempt(go: Bench, snapshot) -> None:
+def test_ack_after_max_deliver_is_reported(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms --max-deliver 1")
     go("con next {S} c --hold")
@@ -146,7 +146,7 @@ def test_given_up_at_its_last_attempt(go: Bench, snapshot) -> None:
     assert go.info("c")["ack_floor"]["stream_seq"] == 0
 
 
-def test_what_the_run_is_on_the_tape(go: Bench) -> None:
+def test_term_is_recorded_as_a_run_mark(go: Bench) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -164,7 +164,7 @@ def test_completing_a_held_sequence(go: Bench) -> None:
     assert [word for word, _ in complete("natslab", f"ack {go.stream} ")[0]] == ["c"]
 
 
-def test_late_but_the_first(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+def test_late_ack_is_accepted_with_a_note(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
@@ -175,7 +175,7 @@ def test_late_but_the_first(go: Bench, wait_for: Callable[..., float], snapshot)
     assert pending(go) == 0
 
 
-def test_the_consumer_is_gone(go: Bench, snapshot) -> None:
+def test_ack_after_consumer_deletion_raises(go: Bench, snapshot) -> None:
     go.fill_with(2)
     go("con add {S} c")
     go("con next {S} c --count 2 --hold")
@@ -186,7 +186,7 @@ def test_the_consumer_is_gone(go: Bench, snapshot) -> None:
     assert go.lab.held == {}
 
 
-def test_the_consumer_was_reset(go: Bench, snapshot) -> None:
+def test_ack_after_consumer_reset_raises(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -196,7 +196,7 @@ def test_the_consumer_was_reset(go: Bench, snapshot) -> None:
     assert go.lab.held == {}
 
 
-def test_the_holder_is_gone(go: Bench, snapshot) -> None:
+def test_ack_after_the_holder_was_killed_raises(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
@@ -217,13 +217,13 @@ def test_another_client_may_hold(go: Bench) -> None:
     assert pending(go) == 0
 
 
-def test_term_still_ends_a_server(go: Bench, snapshot) -> None:
+def test_term_with_a_server_name_stops_the_server(go: Bench, snapshot) -> None:
     assert_message(repr(go("natslab term n1")), snapshot, "n1")
     go("natslab restart n1")
     assert go("con ls {S}").names == []
 
 
-def test_what_the_tape_tells(go: Bench) -> None:
+def test_tape_records_deliveries_and_acks(go: Bench) -> None:
     go.fill_with(2)
     go("con add {S} c")
     go("con next {S} c --hold")
@@ -242,7 +242,7 @@ def test_what_the_tape_tells(go: Bench) -> None:
 
 
 @pytest.mark.parametrize("verb", ["ack", "nak", "term"])
-def test_ack_all_discards_the_answer_to_an_older_delivery(go, verb, snapshot):
+def test_ack_all_ignores_acks_of_an_older_delivery(go, verb, snapshot):
     go.fill_with(3)
     go("con add {S} c --ack all --wait 1h")
     go("con next {S} c --count 3 --hold")

@@ -28,7 +28,7 @@ VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
 
 
 class TestBuckets:
-    def test_a_new_one(self, go: Bench, snapshot) -> None:
+    def test_add_creates_the_backing_stream(self, go: Bench, snapshot) -> None:
         made = go("kv add CFG --history 5 --ttl 1h --marker-ttl 1m --max-value-size 1KB --storage memory")
         assert_message(repr(made).splitlines()[0], snapshot, "CFG")
         assert (made.bucket, made.history, made.ttl, made.max_value_size) == ("CFG", 5, 3600 * 10**9, 1024)
@@ -44,12 +44,12 @@ class TestBuckets:
             go("kv add CFG --history 6")
         assert caught.value.code == 10058 and "kv edit CFG" in caught.value.hint
 
-    def test_what_is_published_again(self, go: Bench) -> None:
+    def test_republish_source_defaults_to_all_subjects(self, go: Bench) -> None:
         go("kv add {S} --republish-destination '{s}.>'")
         config = go("js stream info KV_{S}").config
         assert config.republish.src == ">"  # the same default as the nats CLI
 
-    def test_in_the_cell_body(self, go: Bench, snapshot) -> None:
+    def test_add_reads_config_from_the_cell_body(self, go: Bench, snapshot) -> None:
         body = "history: 3\nmax_bytes: 1MB\nstorage: memory\n"
         made = go("%%nats kv add CFG --ttl 2h", body)
         with raises(CommandError, snapshot, 3, 4):
@@ -61,7 +61,7 @@ class TestBuckets:
         with raises(CommandError, snapshot, "OTHER", "CFG"):
             go("%%nats kv add OTHER", '{"bucket": "CFG"}')
 
-    def test_edit(self, go: Bench, snapshot) -> None:
+    def test_edit_changes_only_the_given_fields(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5 --description old")
         change = go("kv edit CFG --history 7 --ttl 1h --compress")
         assert_message(repr(change), snapshot)
@@ -69,7 +69,7 @@ class TestBuckets:
         assert_message(repr(go("kv edit CFG --history 7")), snapshot, "CFG")
         assert go("%%nats kv edit CFG", "history: 2").diff == {"history": (7, 2)}
 
-    def test_values_do_not_go_unasked(self, go: Bench, snapshot) -> None:
+    def test_edit_that_drops_values_needs_force(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         for value in "abcd":
             go(f"kv put CFG k {value}")
@@ -95,7 +95,7 @@ class TestBuckets:
         with raises(CommandError, snapshot):
             go("kv status")
 
-    def test_removing_one(self, go: Bench, snapshot) -> None:
+    def test_rm_needs_force(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         go("kv put CFG a 1")
         go("kv put CFG b 1")
@@ -107,7 +107,9 @@ class TestBuckets:
         with raises(ClientError, snapshot, "CFG"):
             go("kv get CFG a")
 
-    def test_a_source_and_a_mirror(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_source_and_mirror_buckets_get_the_values(
+        self, go: Bench, wait_for: Callable[..., float]
+    ) -> None:
         go("kv add FROM")
         go("kv put FROM k v")
         go("kv add INTO --source FROM")
@@ -135,19 +137,19 @@ class TestBuckets:
             ("kv add X --metadata nonsense", "nonsense"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_add_arguments_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         with raises(CommandError, snapshot, *facts) as caught:
             go(line)
         assert caught.value.hint
 
-    def test_what_the_server_refuses(self, go: Bench, snapshot) -> None:
+    def test_replicas_without_a_cluster_are_refused(self, go: Bench, snapshot) -> None:
         with raises(JetStreamError, snapshot, "--replicas 1") as caught:
             go("kv add X --replicas 3")
         assert caught.value.code == 10074 and caught.value.hint
 
 
 class TestKeys:
-    def test_values(self, go: Bench, lab: Lab) -> None:
+    def test_put_and_get_values_and_revisions(self, go: Bench, lab: Lab) -> None:
         go("kv add VALS --history 5")
         put = go("kv put VALS user.sue green")
         assert repr(put) == "VALS > user.sue revision: 1" and put.revision == 1
@@ -257,7 +259,7 @@ class TestKeys:
         with raises(ClientError, snapshot):
             go("kv revert ONE a 1 --force")
 
-    def test_lists_of_keys(self, go: Bench, snapshot) -> None:
+    def test_ls_lists_and_filters_keys(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         assert_message(repr(go("kv ls CFG")), snapshot, "CFG")
         for key in ("b.2", "a.1", "b.1"):
@@ -274,7 +276,7 @@ class TestKeys:
         assert go("kv ls CFG -v").columns == ["Key", "Revision"]
 
     @pytest.mark.parametrize(("history", "answers"), [(1, 1), (3, 2)])
-    def test_many_keys(
+    def test_listing_many_keys_needs_few_requests(
         self, go: Bench, lab: Lab, monkeypatch: pytest.MonkeyPatch, history: int, answers: int
     ) -> None:
         asked = []
@@ -297,7 +299,7 @@ class TestKeys:
         assert [(e.key, e.value) for e in entries] == [(f"k{i:04}", b"%d" % i) for i in range(1500)]
         assert len(asked) == answers  # each request costs the server as much as thousands of keys
 
-    def test_values_that_do_not_fit_one_answer(self, go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    def test_values_larger_than_one_batch_are_paged(self, go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(direct_get, "_MAX_BATCH_BYTES", 1000)
         go("kv add BIG --history 3")
         for i in range(12):
@@ -307,7 +309,7 @@ class TestKeys:
             go(f"kv put BIG k00 {i}{'x' * 999}")
         assert [e.value[:1] for e in go("kv history BIG k00")] == [b"x", b"0", b"1"]
 
-    def test_a_mirror(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_keys_are_read_from_a_mirror_stream(self, go: Bench, wait_for: Callable[..., float]) -> None:
         go("kv add CFG")
         go("kv put CFG colour blue")
         go("%%js stream add KV_COPY", "mirror: {name: KV_CFG}\nmirror_direct: true")
@@ -315,7 +317,7 @@ class TestKeys:
         assert go("kv ls COPY").keys == ["colour"]
         assert go("kv get COPY colour").value == b"blue"
 
-    def test_a_bucket_of_another_client(self, go: Bench, lab: Lab, snapshot) -> None:
+    def test_bucket_created_by_nats_py_is_readable(self, go: Bench, lab: Lab, snapshot) -> None:
         """nats-py creates buckets without direct get."""
 
         async def made() -> None:
@@ -332,7 +334,7 @@ class TestKeys:
         with raises(ClientError, snapshot, "c"):
             go("kv get PY c")
 
-    def test_many_keys_go_at_once(self, go: Bench, snapshot) -> None:
+    def test_wildcards_delete_and_purge_several_keys(self, go: Bench, snapshot) -> None:
         go("kv add {S} --history 3")
         for key in ("s.1", "s.2", "s.2", "t"):
             go(f"kv put {{S}} {key} x")
@@ -344,7 +346,7 @@ class TestKeys:
         assert_message(repr(go("kv del {S} > -f")), snapshot, 1, go.stream)
         assert go("kv ls {S} --names").rows == []
 
-    def test_compact(self, go: Bench, snapshot) -> None:
+    def test_compact_needs_force_and_keeps_live_keys(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         for value in "123":
             go(f"kv put CFG a {value}")
@@ -376,13 +378,15 @@ class TestKeys:
             ("kv put 'no bucket' a x", None, "no bucket"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
+    def test_invalid_key_arguments_are_refused(
+        self, go: Bench, line: str, body: str | None, facts, snapshot
+    ) -> None:
         go("kv add CFG")
         with raises(CommandError, snapshot, *facts) as caught:
             go(line, body)
         assert caught.value.hint
 
-    def test_a_lifetime_that_is_not_allowed(self, go: Bench, snapshot) -> None:
+    def test_key_ttl_needs_and_respects_marker_ttl(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         with raises(JetStreamError, snapshot) as caught:
             go("kv create CFG a x --ttl 5s")
@@ -393,19 +397,19 @@ class TestKeys:
         assert_message(made.notes, snapshot, "1m", "--marker-ttl")
         assert not go("kv create CFG b x --ttl 2m").notes
 
-    def test_too_large_a_value(self, go: Bench, snapshot) -> None:
+    def test_oversized_value_is_refused(self, go: Bench, snapshot) -> None:
         go("kv add CFG --max-value-size 10")
         with raises(JetStreamError, snapshot, 11, "CFG", 10) as caught:
             go("kv put CFG a 12345678901")
         assert caught.value.code == 10054
 
-    def test_a_full_bucket(self, go: Bench, snapshot) -> None:
+    def test_put_into_a_full_bucket_is_refused(self, go: Bench, snapshot) -> None:
         go("kv add CFG --max-bucket-size 200")
         with raises(JetStreamError, snapshot, "CFG", 200) as caught:
             go(f"kv put CFG a {'x' * 300}")
         assert caught.value.code == 10077 and "kv edit CFG --max-bucket-size" in caught.value.hint
 
-    def test_trace(self, go: Bench) -> None:
+    def test_trace_shows_requests_and_replies(self, go: Bench) -> None:
         go("kv add CFG")
         shown = repr(go("kv put CFG a x --trace"))
         assert ">>> $JS.API.STREAM.INFO.KV_CFG" in shown and ">>> $KV.CFG.a" in shown
@@ -413,7 +417,7 @@ class TestKeys:
 
 
 class TestWatch:
-    def test_newest_first_then_every_change(self, go: Bench, snapshot) -> None:
+    def test_latest_values_then_every_change(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         go("kv put CFG a 1")
         go("kv put CFG a 2")
@@ -431,7 +435,7 @@ class TestWatch:
         assert h.ended and len(h.messages) == 4
         assert h.entries[0].created.tzinfo is not None
 
-    def test_the_bucket_is_removed_under_a_watch(
+    def test_bucket_removal_is_shown_in_the_output(
         self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
         go("kv add GONE")
@@ -443,11 +447,11 @@ class TestWatch:
         assert_message(repr(handle).splitlines()[0], snapshot, 1, "GONE")
         assert_message(handle.stop().why, snapshot, "GONE")
 
-    def test_its_name_is_the_one_in_the_line(self, go: Bench) -> None:
+    def test_as_sets_the_watch_name(self, go: Bench) -> None:
         go("kv add CFG")
         assert go("kv watch CFG --as web").name == "web"
 
-    def test_where_it_begins(self, go: Bench, wait_for) -> None:
+    def test_flags_select_the_start_and_the_entries(self, go: Bench, wait_for) -> None:
         go("kv add CFG --history 5")
         for value in "123":
             go(f"kv put CFG a {value}")
@@ -466,7 +470,7 @@ class TestWatch:
         assert heard("--updates") == [(8, "PUT")]
         assert heard("'b.*'") == [(8, "PUT"), (9, "PUT")]
 
-    def test_waiting(self, go: Bench) -> None:
+    def test_wait_blocks_until_the_count_is_reached(self, go: Bench) -> None:
         go("kv add CFG")
         go("kv put CFG a 1")
 
@@ -481,21 +485,21 @@ class TestWatch:
         writer.join()
         assert [e.value for e in h.entries] == [b"1", b"2"] and h.ended
 
-    def test_the_bucket_goes(self, go: Bench, snapshot) -> None:
+    def test_watch_ends_when_the_bucket_is_removed(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         h = go("kv watch CFG")
         go("kv del CFG -f")
         h.wait(10)
         assert_message(h.why, snapshot, "CFG")
 
-    def test_it_leaves_no_consumer(self, go: Bench) -> None:
+    def test_stopped_watch_leaves_no_consumer(self, go: Bench) -> None:
         go("kv add CFG")
         go("kv watch CFG").stop()
         assert go("kv info CFG").stream.state.consumer_count == 0
 
 
 @pytest.mark.parametrize("path", sorted(p for p in VERBS if p.split()[0] in ("kv", "object", "counter")))
-def test_explanations(path: str) -> None:
+def test_every_bucket_command_supports_explain(path: str) -> None:
     """`--explain` needs no lab and sends nothing."""
     words = {
         "BUCKET": "CFG", "KEY": "a", "VALUE": "1", "REVISION": "7", "SUBJECT": "hits", "FILE": "f",
@@ -507,7 +511,7 @@ def test_explanations(path: str) -> None:
                for line in said.bytes)  # fmt: skip
 
 
-def test_the_bytes_of_a_compare_and_set() -> None:
+def test_explain_shows_cas_schedule_and_batch_headers() -> None:
     said = parse("kv update CFG a new 7 --explain").run()
     assert said.bytes[2:] == [
         "HPUB $KV.CFG.a _INBOX.… 52 55",

@@ -36,7 +36,7 @@ def test_up_and_down(snapshot) -> None:
     assert [*texts, stopped, repr(go("natslab down"))] == snapshot
 
 
-def test_up_with_everything(tmp_path: Path) -> None:
+def test_up_applies_name_store_and_max_payload(tmp_path: Path) -> None:
     try:
         result = go(f"natslab up demo --store {tmp_path / 'store'} --max-payload 64k --no-watch --js")
         assert result.json()["name"] == "demo"
@@ -49,7 +49,7 @@ def test_up_with_everything(tmp_path: Path) -> None:
     assert (tmp_path / "store").is_dir()
 
 
-def test_wrong_input(snapshot) -> None:
+def test_invalid_up_and_open_arguments_are_refused(snapshot) -> None:
     table = {
         "up --servers 10": "10",
         "up --port 99999": "99999",
@@ -66,14 +66,14 @@ def test_wrong_input(snapshot) -> None:
         go("natslab down")
 
 
-def test_a_port_in_use(lab: Lab) -> None:
+def test_up_reports_a_port_in_use(lab: Lab) -> None:
     port = lab.fleet.servers["n1"].port
     lab.down()
     with socket.create_server(("127.0.0.1", port)):
         refused(f"natslab up --port {port}", ServerError, port)
 
 
-def test_status(lab: Lab) -> None:
+def test_status_lists_servers_clients_and_jobs(lab: Lab) -> None:
     go("sub orders.> --as audit")
     rows = go("natslab status").rows
     assert ["n1", "up"] in rows and ["audit", "client"] in rows
@@ -81,7 +81,7 @@ def test_status(lab: Lab) -> None:
     assert str(lab.fleet.servers["n1"].port) not in repr(go("natslab status"))
 
 
-def test_faults(lab: Lab, snapshot) -> None:
+def test_fault_commands_change_the_server_state(lab: Lab, snapshot) -> None:
     def fault(command, state):
         result = go(f"natslab {command}")
         assert result.json() == {"server": "n1", "state": state} and lab.server("n1").state == state
@@ -100,13 +100,13 @@ def test_faults(lab: Lab, snapshot) -> None:
     assert "natslab kill" in marks and "natslab pause n1" in marks
 
 
-def test_freeze_for_a_while(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_freeze_for_thaws_automatically(lab: Lab, wait_for: Callable[..., float]) -> None:
     result = go("natslab freeze n1 --for 200ms")
     assert result.json()["state"] == "frozen" and mentions(repr(result), "n1", "0.2")
     wait_for(lambda: lab.server("n1").state == "up")
 
 
-def test_lame_duck(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_lame_duck_mode_stops_the_server(lab: Lab, wait_for: Callable[..., float]) -> None:
     go("natslab ldm n1")
     wait_for(lambda: lab.server("n1").state == "down", 20)
 
@@ -117,7 +117,7 @@ def test_kill_a_client(lab: Lab) -> None:
     assert "audit" not in lab.hub.clients
 
 
-def test_kill_a_client_of_a_cell(lab: Lab) -> None:
+def test_kill_closes_a_client_on_the_cells_own_loop(lab: Lab) -> None:
     """The command blocks the client's loop, as in a notebook.
 
     The server sees the disconnect at once, and the client does not reconnect.
@@ -145,7 +145,7 @@ def test_conf_and_reload(lab: Lab, snapshot) -> None:
     refused("natslab reload n1", ServerError, "max_paylord", body=text.replace("max_payload", "max_paylord"))
 
 
-def test_log(lab: Lab, snapshot) -> None:
+def test_log_filters(lab: Lab, snapshot) -> None:
     assert any(row[-1] == "Server is ready" for row in go("natslab log n1").rows)
     assert all(row[0] in ("warn", "error", "fatal") for row in go("natslab log n1 --level warn").rows)
     assert [row[-1] for row in go("natslab log --grep 'is ready'").rows] == ["Server is ready"]
@@ -158,7 +158,7 @@ def test_log(lab: Lab, snapshot) -> None:
         go("natslab log --level loud")
 
 
-def test_views(lab: Lab) -> None:
+def test_view_and_picture_commands(lab: Lab) -> None:
     go("sub orders.> --as audit")
     go("pub orders.new hello")
     view = go("natslab view routing")
@@ -200,7 +200,7 @@ def test_jobs_and_stop(lab: Lab, snapshot) -> None:
     assert not lab.jobs
 
 
-def test_down_ends_live_verbs(lab: Lab) -> None:
+def test_down_ends_background_jobs(lab: Lab) -> None:
     handle, events = go("sub a"), go("events")
     go("natslab down")
     handle.wait(2)
@@ -208,7 +208,7 @@ def test_down_ends_live_verbs(lab: Lab) -> None:
     assert handle.ended and events.ended
 
 
-def test_lines_are_on_the_tape(lab: Lab) -> None:
+def test_commands_are_recorded_on_the_tape(lab: Lab) -> None:
     go("%nats pub orders.new hello --user u --password s3cret -s nats://127.0.0.1:1 --explain")
     go("%%nats pub orders.new", "body")
     with pytest.raises(NatslabError):
@@ -224,20 +224,20 @@ def test_lines_are_on_the_tape(lab: Lab) -> None:
     assert not any("s3cret" in text for _, text, _ in marks)
 
 
-def test_doctor(snapshot) -> None:
+def test_doctor_essential_checks_pass(snapshot) -> None:
     checks = [check for check in go("natslab doctor").json() if check["essential"]]
     assert all(check["ok"] for check in checks)
     assert [check["name"] for check in checks] == snapshot
 
 
-def test_doctor_without_a_server(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_doctor_reports_a_missing_server_binary(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NATSLAB_NATS_SERVER", "/nowhere/nats-server")
     found = {c["name"]: c for c in go("natslab doctor").json()}
     assert not found["nats-server"]["ok"]
     assert "NATSLAB_NATS_SERVER" in found["nats-server"]["detail"]
 
 
-def test_a_silent_server_is_named_by_its_state(lab: Lab) -> None:
+def test_errors_name_the_state_of_an_unresponsive_server(lab: Lab) -> None:
     for fault, state, remedy in (("freeze", "frozen", "thaw"), ("kill", "down", "restart")):
         go(f"natslab {fault} n1")
         for command in ("server info", "server graph n1"):
@@ -250,7 +250,7 @@ def test_killing_a_client_ends_its_jobs(lab: Lab) -> None:
     assert own.ended and not other.ended
 
 
-def test_recording_a_block(lab: Lab) -> None:
+def test_record_on_and_off_capture_a_recording(lab: Lab) -> None:
     refused("natslab record off", CommandError, "record on")
     go("natslab record on")
     refused("natslab record on", CommandError, "record off")
@@ -266,7 +266,7 @@ def test_tap_names_clients_that_are_connected_already(lab: Lab) -> None:
     assert mentions(note, "%natslab kill early")
 
 
-def test_the_doctor_samples_the_lab(lab: Lab) -> None:
+def test_sample_finds_subjects_without_subscribers(lab: Lab) -> None:
     go("sub orders.new")
     sampling = Later(lambda: go("natslab sample 'orders.>' --count 2"))
     until(lambda: go("pub orders.nwe x") and lab.survey.overview.findings)
@@ -274,7 +274,7 @@ def test_the_doctor_samples_the_lab(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("flags", ["--auth jwt", "--auth callout", "--tls --servers 2"])
-def test_up_explains_what_is_special(flags: str, snapshot) -> None:
+def test_up_prints_notes_for_special_modes(flags: str, snapshot) -> None:
     try:
         assert go(f"natslab up {flags} --no-watch").notes == snapshot
     finally:

@@ -28,7 +28,7 @@ def connected(lab: Lab) -> set[str]:
 
 
 @pytest.mark.parametrize("up", ["up", "up --auth users", "up --auth nkeys", "up --auth jwt"])
-def test_only_what_is_imported_crosses(up: str) -> None:
+def test_only_imported_subjects_cross_accounts(up: str) -> None:
     lab = tenants(up)
     heard = go("sub '>' --user bob --as books")
     go("pub orders.early x --user ann")
@@ -72,7 +72,7 @@ def test_permissions_are_replaced_and_users_removed(up: str) -> None:
 
 
 @BOTH
-def test_streams_and_quotas_are_a_tenants_own(up: str) -> None:
+def test_streams_and_quotas_are_per_account(up: str) -> None:
     lab = tenants(up)
     go("%natslab account add SHOP --js-streams 1")
     for user in ("ann", "bob", "app"):
@@ -91,7 +91,7 @@ def test_streams_and_quotas_are_a_tenants_own(up: str) -> None:
 
 
 @pytest.mark.soak
-def test_a_reload_right_after_the_start() -> None:
+def test_account_add_works_right_after_startup() -> None:
     for _ in range(50):
         go("%natslab up --tls")
         go("%natslab account add SHOP")
@@ -107,7 +107,7 @@ def test_a_reload_right_after_the_start() -> None:
         pytest.param("super EAST=2 WEST=1 --auth users", marks=pytest.mark.soak),
     ],
 )
-def test_every_server_has_them_a_new_one_too(up: str) -> None:
+def test_accounts_reach_existing_and_new_servers(up: str) -> None:
     lab = tenants(up)
     share()
     heard = go("sub 'shop.>' --user bob")
@@ -127,7 +127,7 @@ def test_every_server_has_them_a_new_one_too(up: str) -> None:
 
 
 @BOTH
-def test_what_makes_no_sense_changes_nothing(up: str, snapshot) -> None:
+def test_invalid_commands_change_nothing(up: str, snapshot) -> None:
     tenants(up)
     share()
     for line in ("export SHOP ring", "export BILLING ring", "import SHOP ring --from BILLING"):
@@ -158,7 +158,7 @@ def test_what_makes_no_sense_changes_nothing(up: str, snapshot) -> None:
     assert repr(go("%natslab account ls")) == before
 
 
-def test_the_limit_of_subscriptions_is_named(snapshot) -> None:
+def test_subscription_limit_is_reported(snapshot) -> None:
     tenants("up")
     go("%natslab account add SHOP --subscriptions 1")
     for line in ("sub a b", "service serve price"):
@@ -166,7 +166,7 @@ def test_the_limit_of_subscriptions_is_named(snapshot) -> None:
 
 
 @BOTH
-def test_exports_and_imports_are_taken_back(up: str, snapshot) -> None:
+def test_exports_and_imports_can_be_removed(up: str, snapshot) -> None:
     lab = tenants(up)
     share()
     go("%natslab user add ann --allow-responses --sub-deny secret")

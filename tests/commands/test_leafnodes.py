@@ -16,7 +16,7 @@ from tests.kit.wording import mentions
 pytestmark = pytest.mark.lab(start=Lab.leafnodes, edges=("edge1", "edge2"))
 
 
-def test_each_is_asked_by_itself(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
+def test_reports_cover_only_the_connected_system(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
     wait_for(lambda: len(go("server report leafnodes").rows) == 2)
     made = go("server report leafnodes")
     assert made.columns == ["Server", "Name", "Account", "Compressed", "Spoke"]
@@ -36,14 +36,14 @@ def test_the_audit_leaves_out_the_labs_own_leafnode_user(lab: Lab) -> None:
     assert not [check for check in go("natslab audit") if mentions(check["failing"], "leaf")]
 
 
-def test_domains(lab: Lab, snapshot) -> None:
+def test_js_domain_selects_the_domain(lab: Lab, snapshot) -> None:
     go("js stream add E --subjects e --defaults --js-domain edge1")
     assert go("js stream ls --names --js-domain edge1").names == ["E"]
     assert go("js stream ls --names --js-domain hub").names == []
     assert refused("js stream ls --js-domain nope", NoResponders, "nope", "hub", "edge1", "edge2") == snapshot
 
 
-def test_a_domain_behind_a_wire_that_is_cut(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
+def test_unreachable_domain_is_explained(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
     go("js stream add E --subjects e --defaults --js-domain edge1")
     lab.cut("edge1", "hub")
     error = refusal("js stream ls --js-domain edge1 --on hub --timeout 500ms")

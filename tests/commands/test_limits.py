@@ -13,7 +13,7 @@ PAYLOAD = 8192
 pytestmark = pytest.mark.lab(max_payload=PAYLOAD)
 
 
-def test_an_object_in_pieces_that_the_server_takes(go: Bench, tmp_path: Path) -> None:
+def test_object_chunks_fit_max_payload(go: Bench, tmp_path: Path) -> None:
     data = random.Random(1).randbytes(5 * PAYLOAD + 1)
     (tmp_path / "a").write_bytes(data)
     go("js object add FILES")
@@ -22,7 +22,7 @@ def test_an_object_in_pieces_that_the_server_takes(go: Bench, tmp_path: Path) ->
     assert (tmp_path / "b").read_bytes() == data
 
 
-def test_a_consumer_that_allows_little_at_once(go: Bench) -> None:
+def test_fetch_respects_the_consumers_pull_limits(go: Bench) -> None:
     go.make()
     go.fill_with(30)
     go("con add {S} c --pull --max-pull-batch 10 --max-pull-expire 300ms")
@@ -34,13 +34,13 @@ def test_a_consumer_that_allows_little_at_once(go: Bench) -> None:
     assert go("con next {S} c --wait 700ms").status == 408
 
 
-def test_a_stream_that_keeps_no_unused_consumers(go: Bench) -> None:
+def test_reader_respects_the_inactive_threshold_limit(go: Bench) -> None:
     go.make(consumer_limits={"inactive_threshold": 10**9})
     go.fill_with(3)
     assert go("sub --stream {S} --all --count 3 --wait 5s").count == 3
 
 
-def test_a_backup_in_pieces_that_the_server_takes(go: Bench, tmp_path: Path) -> None:
+def test_backup_chunks_fit_max_payload(go: Bench, tmp_path: Path) -> None:
     go("js stream add ORDERS --subjects orders")
     for i in range(8):
         go(f"pub orders {random.Random(i).randbytes(PAYLOAD // 2).hex()[:-1]} -J")

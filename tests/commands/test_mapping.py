@@ -103,12 +103,12 @@ def test_refuses_what_the_server_refuses(source: str, dest: str) -> None:
         run(Fleet.start(single(mappings={source: dest})))
 
 
-def test_words_are_cut_by_bytes() -> None:
+def test_tokens_are_sliced_by_bytes() -> None:
     assert Mapping("a.*", "b.{{left(1,2)}}").apply("a.éa") == "b.é"
     assert Mapping("a.*", "b.{{splitFromRight(1,1)}}").apply("a.éa") == "b.é.a"
 
 
-def test_what_does_not_match_stays() -> None:
+def test_non_matching_subject_is_not_mapped() -> None:
     assert Mapping("a.*", "b.$1").apply("a.b.c") is None
     assert Mapping("a.*", "b.$1").apply("a") is None
     assert Mapping("a.*.>", "b.$1.>").apply("a.x") is None
@@ -120,7 +120,7 @@ def test_random_stays_in_its_bounds() -> None:
     assert {mapping.apply("a.x") for _ in range(200)} == {"b.0", "b.1", "b.2"}
 
 
-def test_the_verb_needs_no_lab(snapshot) -> None:
+def test_mapping_command_needs_no_lab(snapshot) -> None:
     line = 'server mapping "neworders.*" "neworders.{{wildcard(1)}}.{{partition(3,1)}}" neworders.customerid1'
     result = parse(line).run()
     assert repr(result) == "neworders.customerid1.0"
@@ -204,7 +204,7 @@ def test_random_mappings_agree_with_a_streams_transform(fleet: Fleet, count: int
     assert count / 5 < run(compare()) < count * 0.9
 
 
-def test_the_verb_shows_a_result_with_an_empty_token() -> None:
+def test_mapping_command_warns_of_an_empty_token() -> None:
     result = parse("server mapping 'a.*' 'b.{{split(1,-)}}' a.--x").run()
     assert result.json()["to"] == "b..x"
     assert result.notes

@@ -130,7 +130,7 @@ def test_null_claims_can_be_edited():
     assert all(map(holder("TEAM").nats.get, ("exports", "mappings", "signing_keys", "revocations", "tags")))
 
 
-def test_tiered_limits():
+def test_tiered_limits_are_edited_and_enforced():
     resign("TEAM", limits={**holder("TEAM").nats["limits"], "tiered_limits": TIERS})
     assert "77 MiB" in repr(go("auth account info TEAM"))
     assert "--js-tier" in refusal("auth account edit TEAM --js-streams 1").hint
@@ -187,7 +187,7 @@ def test_default_permissions_apply_only_to_users_without_any():
 
 
 @pytest.mark.parametrize("strict", [False, True])
-def test_offline_identity_keys(strict):
+def test_signing_works_with_offline_identity_keys(strict):
     operator = holder("ACME")
     plain = store.save_seed(keys.generate_seed("account"))
     resign("ACME", strict_signing_key_usage=strict)
@@ -358,7 +358,7 @@ def test_a_failed_write_leaves_the_old_state(monkeypatch, command, failure):
 
 
 @pytest.mark.parametrize("damage", ["empty", "binary", "cut", "deep", "wrong type", "wrong kind"])
-def test_a_damaged_jwt_costs_only_itself(damage):
+def test_damaged_jwt_does_not_affect_others(damage):
     go("auth account add BAD")
     bad = holder("BAD")
     seed = store.load_seed(bad.issuer())

@@ -23,7 +23,7 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class TestStores:
-    def test_one(self, go: Bench, snapshot) -> None:
+    def test_add_edit_list_and_remove(self, go: Bench, snapshot) -> None:
         made = go("obj add FILES --description pictures --ttl 1h --storage memory --max-bucket-size 10MB")
         assert_message(repr(made), snapshot, "FILES")
         assert (made.description, made.ttl, made.max_bytes) == ("pictures", 3600 * 10**9, 10 * 2**20)
@@ -44,7 +44,7 @@ class TestStores:
         with raises(ClientError, snapshot, "FILES"):
             go("obj ls FILES")
 
-    def test_sealed(self, go: Bench, tmp_path: Path, snapshot) -> None:
+    def test_sealed_store_is_read_only(self, go: Bench, tmp_path: Path, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a", "x")
         with raises(CommandError, snapshot):
@@ -59,7 +59,7 @@ class TestStores:
 
 
 class TestObjects:
-    def test_a_large_file_there_and_back(self, go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
+    def test_large_file_round_trip(self, go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
         data = os.urandom(5 * 2**20 + 7)
         (tmp_path / "in.bin").write_bytes(data)
         go("obj add LARGE")
@@ -74,7 +74,7 @@ class TestObjects:
         told = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, event.Store) and e.client]
         assert sum(e.count for e in told if e.stream == "OBJ_LARGE") == 42
 
-    def test_another_client_reads_it_and_writes_one(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
+    def test_objects_interoperate_with_nats_py(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name 'a b/ü.txt' --chunk-size 3", "twelve chars")
 
@@ -111,7 +111,7 @@ class TestObjects:
         go("%%nats obj put FILES --name a", "third")
         assert go("obj get FILES a -f").size == 5
 
-    def test_lists(self, go: Bench) -> None:
+    def test_ls_shows_names_and_sizes(self, go: Bench) -> None:
         go("obj add FILES")
         for name, text in (("b", "two"), ("a", "")):
             (Path() / name).write_text(text)
@@ -122,7 +122,7 @@ class TestObjects:
         assert [(o.name, o.size, o.chunks) for o in table] == [("a", 0, 0), ("b", 3, 1)]
         assert go("obj get FILES a -O empty").path.read_bytes() == b""
 
-    def test_a_damaged_one_is_not_written(self, go: Bench, tmp_path: Path, snapshot) -> None:
+    def test_corrupt_object_is_not_written(self, go: Bench, tmp_path: Path, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a --chunk-size 4", "twelve chars")
         chunks = go('req $JS.API.STREAM.INFO.OBJ_FILES \'{"subjects_filter": "$O.FILES.C.>"}\'').value
@@ -136,7 +136,7 @@ class TestObjects:
             go("obj get FILES a")
         assert list(tmp_path.iterdir()) == []
 
-    def test_nothing_is_written_elsewhere(self, go: Bench, tmp_path: Path, snapshot) -> None:
+    def test_get_never_writes_outside_the_target_folder(self, go: Bench, tmp_path: Path, snapshot) -> None:
         inside = tmp_path / "inside"
         inside.mkdir()
         os.chdir(inside)
@@ -180,13 +180,15 @@ class TestObjects:
             ("obj add X --history 3", None, "--history"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(
+        self, go: Bench, line: str, body: str | None, facts, snapshot
+    ) -> None:
         go("obj add FILES")
         with raises(CommandError, snapshot, *facts) as caught:
             go(line, body)
         assert caught.value.hint
 
-    def test_what_the_server_refuses(self, go: Bench) -> None:
+    def test_rejected_put_leaves_no_chunks(self, go: Bench) -> None:
         go("obj add SMALL --max-bucket-size 1KB")
         with pytest.raises(JetStreamError):
             go("%%nats obj put SMALL --name a --chunk-size 100", "x" * 2000)
@@ -194,7 +196,7 @@ class TestObjects:
         with pytest.raises(ClientError, match="max_payload"):
             go("%%nats obj put SMALL --name a --chunk-size 2MB", "x" * 2**21)
 
-    def test_watch(self, go: Bench, snapshot) -> None:
+    def test_watch_reports_puts_and_deletes(self, go: Bench, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a", "text")
         h = go("obj watch FILES --count 3 --as watcher")

@@ -29,7 +29,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 
 @pytest.mark.parametrize("servers", [1, 3])
-def test_a_user_logs_in_from_the_push_until_the_revocation(servers: int) -> None:
+def test_user_can_log_in_from_push_until_revocation(servers: int) -> None:
     go(f"%natslab up --auth jwt --servers {servers}")
     go("auth account add TEAM")
     go("auth user add joe TEAM")
@@ -49,7 +49,7 @@ def test_an_account_that_was_not_pushed_is_unknown() -> None:
     assert "push TEAM" in refusal("auth account query TEAM --timeout 1s").hint
 
 
-def test_what_is_signed_goes_with_the_lab(home: Path, snapshot) -> None:
+def test_signed_jwts_are_removed_with_the_lab(home: Path, snapshot) -> None:
     with Lab.up(auth="jwt") as lab:
         go("auth operator add OTHER")
         go("auth account keys add A sensor")
@@ -61,7 +61,7 @@ def test_what_is_signed_goes_with_the_lab(home: Path, snapshot) -> None:
     refused("auth account ls", CommandError, "auth operator add")
 
 
-def test_pictures_and_reports_are_those_of_any_lab() -> None:
+def test_views_and_reports_match_a_plain_lab() -> None:
     lines = (
         "sub new --as ann", "pub old hi", "trace old", "stream add S --subjects s --defaults", "pub s x -J",
         "consumer add S C --pull --defaults", "consumer next S C", "%natslab picture routing",
@@ -76,7 +76,7 @@ def test_pictures_and_reports_are_those_of_any_lab() -> None:
     assert said[0] == said[1]
 
 
-def test_other_clients_log_in() -> None:
+def test_nats_py_and_bench_clients_can_log_in() -> None:
     lab = Lab.up(auth="jwt")
 
     async def users() -> list[str]:
@@ -90,7 +90,7 @@ def test_other_clients_log_in() -> None:
     assert go("bench pub x --msgs 10").facts["counted"] == 10
 
 
-def test_what_was_pushed_outlasts_a_reload_and_a_restart() -> None:
+def test_pushed_account_survives_reload_and_restart() -> None:
     lab = Lab.up(auth="jwt")
     server = lab.server("n1")
     go("auth account mappings add A old new")
@@ -111,7 +111,7 @@ def test_a_store_keeps_streams_and_logins() -> None:
         assert go("stream info S --creds joe.creds").state.messages == 1
 
 
-def test_what_cannot_be_is_refused() -> None:
+def test_incompatible_auth_options_are_refused() -> None:
     with Lab.up(store="kept"):
         go("stream add S --subjects s --defaults")
         with pytest.raises(LabError):
@@ -124,6 +124,6 @@ def test_what_cannot_be_is_refused() -> None:
     assert current_session().lab is None
 
 
-def test_raft_is_read_on_the_wires(wait_for) -> None:
+def test_raft_traffic_is_decoded_in_operator_mode(wait_for) -> None:
     lab = Lab.up(3, auth="jwt")
     wait_for(lambda: any(isinstance(event, Raft) for event in lab.tape.between(0, lab.tape.head)))

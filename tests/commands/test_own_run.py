@@ -28,7 +28,7 @@ time.sleep(60)
 
 
 @pytest.mark.parametrize("how", ["the kernel is killed", "nobody wants it"])
-def test_nothing_of_a_run_stays(
+def test_run_leaves_no_process_or_folder(
     how: str, tmp_path: Path, wait_for: Callable[..., float], alive: Callable[[int], bool]
 ) -> None:
     told = tmp_path / "told"

@@ -16,7 +16,7 @@ from tests.kit.wording import mentions
 pytestmark = pytest.mark.lab(servers=3, fresh=True)
 
 
-def test_a_server_that_is_up(lab: Lab, snapshot) -> None:
+def test_running_server_is_removed_from_the_meta_group(lab: Lab, snapshot) -> None:
     go("js stream add ORDERS --subjects 'orders.>' --replicas 2 --defaults -q")
     leader = next(r[0] for r in go("server report jetstream").rows if r[0].endswith("*")).rstrip("*")
     gone = next(n for n in lab.servers if n != leader)

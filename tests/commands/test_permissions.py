@@ -25,7 +25,7 @@ def refusal(go: Bench, line: str) -> str:
     return str(caught.value)
 
 
-def test_each_verb_works_after_the_changes_that_it_names(lab: Lab, go: Bench) -> None:
+def test_commands_work_after_the_suggested_changes(lab: Lab, go: Bench) -> None:
     go("stream add JOBS --subjects Jobs --defaults")
     go("consumer add JOBS crew --pull --defaults")
     go("pub Jobs x --count 9 -J")
@@ -57,7 +57,9 @@ def test_each_verb_works_after_the_changes_that_it_names(lab: Lab, go: Bench) ->
 
 
 @pytest.mark.parametrize("lab", [{"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
-def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+def test_requester_and_responder_violations_are_explained(
+    lab: Lab, go: Bench, wait_for: Callable[..., float], snapshot
+) -> None:
     lab.add_user("shop", sub_allow="orders.*")
     lab.add_user("pricer", pub_deny=">")
     pricer = go("reply prices 4 --user pricer")
@@ -75,7 +77,7 @@ def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., flo
 
 
 @pytest.mark.parametrize("lab", [{"auth": "jwt"}], indirect=True)
-def test_a_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path, snapshot) -> None:
+def test_violation_names_the_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path, snapshot) -> None:
     go("auth account keys add A sensor --pub-allow 'heat.{{tag(room)}}.{{name()}}'")
     go("auth account push A")
     go(f"auth user add s1 A --key sensor --tags room:hall --credential {tmp_path}/s1")
@@ -86,7 +88,7 @@ def test_a_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path, snapshot) -> 
 
 
 @pytest.mark.parametrize("lab", [{"auth": "callout"}], indirect=True)
-def test_the_grant_of_an_auth_callout(lab: Lab, go: Bench) -> None:
+def test_violation_names_the_auth_callout_grant(lab: Lab, go: Bench) -> None:
     lab.callout.use(lambda request: Grant("cook", pub_allow=["tea"]))
     for verb in ("pub Pay x", "bench pub Pay --msgs 10"):
         said = refusal(go, f"{verb} --token open-sesame")
@@ -94,7 +96,7 @@ def test_the_grant_of_an_auth_callout(lab: Lab, go: Bench) -> None:
     assert list(lab.permissions.matrix().users) == ["cook"]
 
 
-def test_default_permissions_of_a_configuration(lab: Lab, go: Bench, snapshot) -> None:
+def test_violation_names_default_permissions(lab: Lab, go: Bench, snapshot) -> None:
     lab.configure(
         "accounts { B { default_permissions: {pub: 'a.*'}, users: [{user: bo, password: open-sesame}] } }"
     )
@@ -109,7 +111,7 @@ def test_an_empty_allow_list_allows_everything(lab: Lab, go: Bench) -> None:
     assert lab.permissions.matrix("a").outcome("bo", "publish", "a") == "allowed"
 
 
-def test_a_server_elsewhere_is_asked_for_the_rules(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_external_server_is_queried_for_permissions(go: Bench, tmp_path: Path, snapshot) -> None:
     user = "{{user: {}, password: {}, permissions: {{publish: {{deny: '{}'}}}}}}"
     users = f"{user.format('bo', PASSWORD, 'Pay')}, {user.format('mute', PASSWORD, '>')}"
     with Foreign(tmp_path, users=users) as shop:
@@ -117,7 +119,7 @@ def test_a_server_elsewhere_is_asked_for_the_rules(go: Bench, tmp_path: Path, sn
         assert refusal(go, f"pub Pay x --server {shop.url('mute')}") == snapshot
 
 
-def test_bad_input(go: Bench, snapshot) -> None:
+def test_invalid_permissions_commands_are_refused(go: Bench, snapshot) -> None:
     table = {
         "try a..b": "a..b",
         "try --user nobody": "nobody",
@@ -130,7 +132,7 @@ def test_bad_input(go: Bench, snapshot) -> None:
 
 
 @pytest.mark.parametrize("lab", [{}, {"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
-def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench, snapshot) -> None:
+def test_why_reads_plain_client_violations_from_the_log(lab: Lab, go: Bench, snapshot) -> None:
     lab.add_user("ann", pub_allow="menu", sub_allow="menu")
 
     async def ignore(error: Exception) -> None: ...
@@ -155,7 +157,7 @@ def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench, snapshot)
     go("pub News x --user ann")
 
 
-def test_events_are_those_that_the_named_user_may_hear(lab: Lab, go: Bench) -> None:
+def test_events_respect_the_users_account_and_rules(lab: Lab, go: Bench) -> None:
     lab.add_account("SHOP")
     lab.add_user("ann", "SHOP")
     lab.add_user("deaf", sub_deny=">")

@@ -23,7 +23,7 @@ from tests.kit.streams import Bench
 
 
 class TestPublish:
-    def test_what_is_published_arrives(self, go: Bench, snapshot) -> None:
+    def test_published_message_arrives_with_headers(self, go: Bench, snapshot) -> None:
         subscriber = go("sub orders.> --as audit")
         result = go("pub orders.new hello -H Region:eu")
         subscriber.wait(count=1)
@@ -33,7 +33,7 @@ class TestPublish:
         assert (message.subject, message.data, message.headers) == ("orders.new", b"hello", {"Region": "eu"})
         assert_message(repr(subscriber), snapshot, "orders.>", 1, "orders.new")
 
-    def test_the_body_byte_for_byte(self, go: Bench) -> None:
+    def test_cell_body_is_sent_byte_for_byte(self, go: Bench) -> None:
         subscriber = go("sub body")
         body = "  {\"a\": 'b'}\n\n\t>>> x\n"
         go("%%nats pub body", body)
@@ -41,7 +41,7 @@ class TestPublish:
         subscriber.wait(count=2)
         assert [m.data for m in subscriber.messages] == [body.encode(), b""]
 
-    def test_templates(self, go: Bench) -> None:
+    def test_templates_expand_unless_disabled(self, go: Bench) -> None:
         subscriber = go("sub t.>")
         go("pub 't.{{Count}}' 'n {{.Count}}' --count 3 -H 'No:{{Count}}'")
         go("pub t.x 'n {{Count}}' --no-templates")
@@ -53,14 +53,14 @@ class TestPublish:
             ("t.x", "n {{Count}}", {}),
         ]
 
-    def test_an_unknown_template_is_sent_and_said(self, go: Bench, snapshot) -> None:
+    def test_unknown_template_is_sent_with_a_warning(self, go: Bench, snapshot) -> None:
         subscriber = go("sub u")
         result = go("pub u 'n {{Nope}}'")
         subscriber.wait(count=1)
         assert subscriber.messages[0].text == "n {{Nope}}"
         assert_message(repr(result), snapshot)
 
-    def test_one_message_a_line(self, go: Bench, snapshot) -> None:
+    def test_send_on_newline_sends_one_message_per_line(self, go: Bench, snapshot) -> None:
         subscriber = go("sub lines")
         result = go("%%nats pub lines --send-on newline", "one\ntwo\n\nthree")
         subscriber.wait(count=3)
@@ -69,7 +69,7 @@ class TestPublish:
         with raises(CommandError, snapshot):
             go("pub lines --send-on newline")
 
-    def test_many_are_exact(self, go: Bench, snapshot) -> None:
+    def test_bulk_publish_counts_are_exact(self, go: Bench, snapshot) -> None:
         subscriber = go("sub bulk.>")
         assert_message(repr(go("pub bulk.a x --count 5000")), snapshot, 5000, "bulk.a")
         assert go("pub bulk.b 'n {{Count}}' --count 3000").bytes == sum(len(f"n {i}") for i in range(1, 3001))
@@ -80,7 +80,7 @@ class TestPublish:
         assert subscriber.messages[-1].subject == "bulk.d.2500"
         assert subscriber.subjects["bulk.b"] == 3000
 
-    def test_sleep(self, go: Bench) -> None:
+    def test_sleep_pauses_between_messages(self, go: Bench) -> None:
         begun = time.monotonic()
         go("pub s x --count 3 --sleep 50ms")
         assert time.monotonic() - begun >= 0.1
@@ -91,19 +91,19 @@ class TestPublish:
         subscriber.wait(count=1)
         assert subscriber.messages[0].reply == "answers.here"
 
-    def test_names_of_clients(self, go: Bench, lab: Lab) -> None:
+    def test_as_and_connection_name_set_the_client_name(self, go: Bench, lab: Lab) -> None:
         go("pub who x --as shop")
         go("pub who x --connection-name till")
         assert {"shop", "till"} <= set(lab.hub.clients)
 
-    def test_dry_run_right_after_a_rush(self, go: Bench) -> None:
+    def test_dry_run_works_right_after_a_burst(self, go: Bench) -> None:
         subscriber = go("sub dry.* --as rushed")
         for _ in range(3):
             go("pub dry.rush x --count 1500 -q")
             assert go("pub dry.run x --dry-run").preview.egress
         assert "dry.run" not in subscriber.subjects
 
-    def test_dry_run(self, go: Bench, snapshot) -> None:
+    def test_dry_run_previews_without_delivering(self, go: Bench, snapshot) -> None:
         subscriber = go("sub dry --as listener")
         result = go("pub dry x --dry-run")
         go("pub dry real")
@@ -116,7 +116,7 @@ class TestPublish:
         with raises(NoResponders, snapshot, "orders.x"):
             go("pub orders.x hi -J")
 
-    def test_jetstream(self, go: Bench, lab: Lab, snapshot) -> None:
+    def test_jetstream_publish_reports_acks_and_errors(self, go: Bench, lab: Lab, snapshot) -> None:
         config = json.dumps(
             {"name": "S1", "subjects": ["s1.>"], "storage": "memory", "max_msgs": 2, "discard": "new"}
         )
@@ -135,7 +135,7 @@ class TestPublish:
         assert b"Trace" not in base64.b64decode(stored["hdrs"])
         go("req $JS.API.STREAM.DELETE.S1 ''")
 
-    def test_an_answer_that_is_no_stream(self, go: Bench, snapshot) -> None:
+    def test_non_ack_reply_is_refused(self, go: Bench, snapshot) -> None:
         go("reply fake 'not an ack'")
         with raises(ClientError, snapshot):
             go("pub fake x -J")
@@ -157,7 +157,9 @@ class TestPublish:
             ("pub a '{{Random 2000000 2000000}}'", None, 1048576),
         ],
     )
-    def test_wrong_input(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(
+        self, go: Bench, line: str, body: str | None, facts, snapshot
+    ) -> None:
         with raises(NatslabError, snapshot, *facts):
             go(line, body)
         assert go("pub still.alive x").count == 1
@@ -166,14 +168,14 @@ class TestPublish:
         with raises(CommandError, snapshot):
             go("pub a x -H 'a:b\nPUB evil 1'")
 
-    def test_eaten_json(self, go: Bench, snapshot) -> None:
+    def test_json_with_stripped_quotes_is_reported(self, go: Bench, snapshot) -> None:
         assert_message(repr(go("pub a {order_id:7}")), snapshot, "JSON")
         with pytest.raises(CommandError) as caught:
             go("pub a {order_id: 7}")
         assert_message(caught.value, snapshot, "JSON")
         assert go("pub a '{\"order_id\": 7}'").notes == []
 
-    def test_explain_does_nothing(self, go: Bench) -> None:
+    def test_explain_publishes_nothing(self, go: Bench) -> None:
         subscriber = go("sub ex")
         text = repr(go("pub ex hello --explain"))
         assert "PUB ex 5\n  hello" in text
@@ -191,7 +193,7 @@ class TestPublish:
 
 
 class TestTrace:
-    def test_who_would_get_it(self, go: Bench, snapshot) -> None:
+    def test_trace_lists_the_receivers(self, go: Bench, snapshot) -> None:
         go("sub 'orders.>' --as audit")
         go("sub orders.new --as packer --queue w")
         result = go("trace orders.new")
@@ -201,7 +203,7 @@ class TestTrace:
         assert_message(text, snapshot, 2)
         assert "µs" not in text and "µs" in repr(go("trace orders.new -T"))
 
-    def test_steps_stand_in_one_order(self) -> None:
+    def test_hops_have_a_deterministic_order(self) -> None:
         """Servers report the receivers of a message in any order."""
 
         def report(server: str, path: str, *steps: dict[str, Any]) -> dict[str, Any]:
@@ -229,7 +231,7 @@ class TestTrace:
         assert one == two
         assert [h.name for h in one if h.step == "egress"] == [*"abc", "n2", "n10", *"abc"]
 
-    def test_it_delivers_only_when_told(self, go: Bench) -> None:
+    def test_trace_delivers_only_with_the_deliver_flag(self, go: Bench) -> None:
         subscriber = go("sub tr.a")
         go("trace tr.a one")
         go("trace tr.a two --deliver")
@@ -237,12 +239,12 @@ class TestTrace:
         assert [m.text for m in subscriber.messages] == ["two"]
         assert not subscriber.messages[0].headers
 
-    def test_nobody(self, go: Bench, snapshot) -> None:
+    def test_trace_without_subscribers(self, go: Bench, snapshot) -> None:
         result = go("trace tr.nobody")
         assert result.egress == []
         assert_message(repr(result), snapshot, "--X")
 
-    def test_without_the_lab_s_traces(self, go: Bench, lab: Lab) -> None:
+    def test_trace_works_with_lab_tracing_off(self, go: Bench, lab: Lab) -> None:
         go("sub tr.b --as ear")
         lab.hub.trace = False
         try:
@@ -250,7 +252,7 @@ class TestTrace:
         finally:
             lab.hub.trace = True
 
-    def test_elsewhere(self, go: Bench, lab: Lab) -> None:
+    def test_trace_with_explicit_server_and_credentials(self, go: Bench, lab: Lab) -> None:
         go("sub tr.c --as ear")
         user = lab.login["user"]
         port = lab.fleet.servers["n1"].port

@@ -39,7 +39,7 @@ def stream(lab: Lab) -> Iterator[Callable[..., str]]:
         run(call(f"STREAM.DELETE.{name}"))
 
 
-def stores(lab: Lab, stream: str) -> list[event.Store]:
+def store_events(lab: Lab, stream: str) -> list[event.Store]:
     """Return the stream's Store events for publishes by the lab's clients, in order."""
     lab.settle()
     events = lab.tape.between(0, lab.tape.head)
@@ -47,11 +47,13 @@ def stores(lab: Lab, stream: str) -> list[event.Store]:
 
 
 class TestStored:
-    def test_where_it_is(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
+    def test_ack_names_the_stream_and_sequence(
+        self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot
+    ) -> None:
         stream("ONE")
         result = go("pub one.a hello -J -H Nats-Msg-Id:7 -H Other:x")
         assert_message(repr(result), snapshot, 5, "one.a", "ONE", 1)
-        (told,) = stores(lab, "ONE")
+        (told,) = store_events(lab, "ONE")
         assert (told.client, told.subject, told.seq, told.size, told.payload) == (
             "you",
             "one.a",
@@ -65,13 +67,13 @@ class TestStored:
         )
         assert pub.subject == "one.a" and not pub.traced
 
-    def test_a_duplicate(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
+    def test_duplicate_is_reported(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
         stream("TWO")
         go("pub two.a hello -J -H Nats-Msg-Id:1")
         again = go("pub two.a hello -J -H Nats-Msg-Id:1")
         assert again.duplicate and again.seq == 1
         assert_message(repr(again), snapshot, 1, "TWO")
-        assert [e.duplicate for e in stores(lab, "TWO")] == [False, True]
+        assert [e.duplicate for e in store_events(lab, "TWO")] == [False, True]
         many = go("pub two.a x -J --count 20 -H 'Nats-Msg-Id:{{Count}}'")
         assert_message(repr(many), snapshot, "TWO", 2, 20, 1)
 
@@ -85,7 +87,7 @@ class TestStored:
             ("Nats-Expected-Stream:ORDERS", 10060, "ORDERS"),
         ],
     )
-    def test_expectations(
+    def test_failed_expectation_headers_are_explained(
         self, go: Bench, lab: Lab, stream: Callable[..., str], header: str, code: int, facts, snapshot
     ) -> None:
         stream("THREE")
@@ -94,10 +96,12 @@ class TestStored:
             go(f"pub three.a hello -J -H {header}")
         assert caught.value.code == code and caught.value.hint
         assert_message(caught.value, snapshot, *facts)
-        refused = stores(lab, "THREE")[-1]
+        refused = store_events(lab, "THREE")[-1]
         assert (refused.code, refused.seq, refused.client) == (code, 0, "you") and refused.error
 
-    def test_expectations_where_nothing_is(self, go: Bench, stream: Callable[..., str], snapshot) -> None:
+    def test_expectations_without_a_previous_value(
+        self, go: Bench, stream: Callable[..., str], snapshot
+    ) -> None:
         stream("VOID")
         with raises(JetStreamError, snapshot, "void.a"):
             go("pub void.a x -J -H Nats-Expected-Last-Subject-Sequence:4")
@@ -106,7 +110,7 @@ class TestStored:
         with raises(JetStreamError, snapshot, "abc"):
             go("pub void.a x -J -H Nats-Expected-Last-Msg-Id:abc")
 
-    def test_what_was_stored_before_a_refusal_is_said(
+    def test_error_reports_how_many_were_stored(
         self, go: Bench, stream: Callable[..., str], snapshot
     ) -> None:
         stream("FULL", max_msgs=2, discard="new")
@@ -118,7 +122,7 @@ class TestStored:
             go("pub wide.a x -J --count 500")
         assert_message(caught.value, snapshot, 250)
 
-    def test_many_at_once_keep_their_order(self, go: Bench, stream: Callable[..., str]) -> None:
+    def test_pipelined_publishes_keep_their_order(self, go: Bench, stream: Callable[..., str]) -> None:
         stream("ROW", allow_atomic=True)
         stored = go("pub 'row.{{Count}}' 'n {{Count}}' -J --count 301")
         assert [ack.seq for ack in stored.acks] == [*range(1, 302)]
@@ -128,7 +132,7 @@ class TestStored:
             kept = go(f"js stream get ROW {seq}")
             assert (kept.subject, kept.data) == (f"row.{number}", f"n {number}".encode())
 
-    def test_wrong_lines(self, go: Bench, snapshot) -> None:
+    def test_missing_stream_and_reply_flag_are_refused(self, go: Bench, snapshot) -> None:
         with raises(NoResponders, snapshot, "nowhere"):
             go("pub nowhere x -J")
         with raises(CommandError, snapshot, "-J"):
@@ -147,7 +151,7 @@ class TestStored:
             await two.publish_async_completed()
 
         lab.do(both())
-        told = stores(lab, "MANY")
+        told = store_events(lab, "MANY")
         for client, size in (("fast", 12500), ("faster", 2500)):
             own = [e for e in told if e.client == client]
             assert sum(e.count for e in own) == 2500
@@ -155,7 +159,9 @@ class TestStored:
             assert len(own) < 2500
         assert max(e.seq for e in told) == 5000
 
-    def test_acks_and_the_api_are_no_publishes(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_acks_and_api_calls_are_not_pub_events(
+        self, go: Bench, lab: Lab, stream: Callable[..., str]
+    ) -> None:
         stream("QUIET")
         go("pub quiet.a x -J")
         lab.settle()
@@ -179,12 +185,14 @@ class TestStored:
 
 
 class TestAtomic:
-    def test_all(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
+    def test_batch_stores_all_messages(
+        self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot
+    ) -> None:
         stream("ALL", allow_atomic=True)
         result = go("%%nats pub 'all.{{Count}}' --atomic --send-on newline", "one\ntwo\nthree")
         assert_message(repr(result), snapshot, 3, "ALL", 1)
         assert result.batch and result.seq == 3
-        told = stores(lab, "ALL")
+        told = store_events(lab, "ALL")
         assert [(e.seq, e.payload, e.count) for e in told] == [
             (1, b"one", 1),
             (2, b"two", 1),
@@ -193,7 +201,9 @@ class TestAtomic:
         assert {dict(e.headers)["Nats-Batch-Id"] for e in told} == {result.batch}
         assert_message(repr(go("pub all.x only --atomic")), snapshot, 4)
 
-    def test_or_none(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
+    def test_rejected_batch_stores_nothing(
+        self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot
+    ) -> None:
         stream("NONE", allow_atomic=True)
         with pytest.raises(JetStreamError, match="10071"):
             go("pub none.a 'n {{Count}}' --atomic --count 3 -H Nats-Expected-Last-Sequence:5")
@@ -209,13 +219,13 @@ class TestAtomic:
             go("pub nowhere.a x --atomic")
         with raises(CommandError, snapshot):
             go("pub none.a x --atomic --sleep 1s")
-        assert not [e for e in stores(lab, "NONE") if e.seq]
+        assert not [e for e in store_events(lab, "NONE") if e.seq]
         info = go("req $JS.API.STREAM.INFO.NONE ''").value
         assert info["state"]["messages"] == 0
 
 
 class TestSchedule:
-    def test_later(
+    def test_scheduled_message_is_published_later(
         self, go: Bench, stream: Callable[..., str], wait_for: Callable[..., float], snapshot
     ) -> None:
         stream("PLAN", allow_msg_schedules=True, allow_msg_ttl=True)
@@ -241,10 +251,12 @@ class TestSchedule:
             ("--schedule-at 2030-01-01T12:00:00+01:00", "@at 2030-01-01T11:00:00Z"),
         ],
     )
-    def test_rules(self, go: Bench, lab: Lab, stream: Callable[..., str], flags: str, header: str) -> None:
+    def test_schedule_flags_set_the_headers(
+        self, go: Bench, lab: Lab, stream: Callable[..., str], flags: str, header: str
+    ) -> None:
         stream("RULE", allow_msg_schedules=True)
         go(f"pub rule.job '' {flags} --schedule-dest rule.out --schedule-source rule.in")
-        assert dict(stores(lab, "RULE")[-1].headers) == {
+        assert dict(store_events(lab, "RULE")[-1].headers) == {
             "Nats-Schedule": header,
             "Nats-Schedule-Target": "rule.out",
             "Nats-Schedule-Source": "rule.in",
@@ -270,7 +282,7 @@ class TestSchedule:
             "--schedule-every 2s --schedule-dest a.b --atomic",
         ],
     )
-    def test_wrong_lines(self, go: Bench, flags: str, facts, snapshot) -> None:
+    def test_invalid_schedule_flags_are_refused(self, go: Bench, flags: str, facts, snapshot) -> None:
         with raises(CommandError, snapshot, *facts) as caught:
             go(f"pub no.a x {flags}")
         assert caught.value.hint
@@ -288,7 +300,7 @@ class TestSchedule:
             ),
         ],
     )
-    def test_refusals(
+    def test_server_rejects_invalid_schedules(
         self, go: Bench, stream: Callable[..., str], config: dict[str, Any], flags: str, code: int
     ) -> None:
         stream("SNO", **config)
@@ -298,7 +310,7 @@ class TestSchedule:
         assert json.dumps(caught.value.what) and "Traceback" not in str(caught.value)
 
 
-def test_a_full_disk_is_no_missing_subscriber(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+def test_timeout_on_a_full_disk_blames_the_disk(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     """A server that cannot store a message sends no reply, which looks like a silent subscriber."""
     go("sub {s}.full")
     assert_message(refusal(go.fill("pub {s}.full x -J --timeout 50ms")), snapshot)
@@ -307,7 +319,7 @@ def test_a_full_disk_is_no_missing_subscriber(go: Bench, monkeypatch: pytest.Mon
     assert_message(error, snapshot, "n1", volatile=[r"\S+/n1/store"])
 
 
-def test_an_interest_stream_that_nobody_reads(go: Bench, stream: Callable[..., str], snapshot) -> None:
+def test_interest_stream_without_a_consumer_warns(go: Bench, stream: Callable[..., str], snapshot) -> None:
     stream("NEWS", retention="interest")
     (note,) = go("pub news.a x -J").notes
     assert_message(note, snapshot, "NEWS", "news.a")

@@ -29,7 +29,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Path, snapshot) -> None:
+def test_recall_varies_the_question_and_records_progress(folder: Path, snapshot) -> None:
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
     assert [question.bet.id for question in card.questions] == ["copies", "late"]  # no lesson asks for `gone`
@@ -44,10 +44,8 @@ def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Pa
     assert standing == {"copies": "sure", "late": "shaky", "gone": "shaky"}
 
 
-def test_the_numbers_differ_from_those_of_the_last_time(
-    folder: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(own_run, "start_run", lambda cell: done(["5"]))
+def test_each_recall_uses_different_numbers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(own_run, "start_run", lambda cell: finished_future(["5"]))
     asked = []
     for _ in range(4):
         card = parse("natslab recall").run()
@@ -57,10 +55,10 @@ def test_the_numbers_differ_from_those_of_the_last_time(
     assert [bet.text.partition(" ")[0] for bet in asked] == ["3", "4", "7", "3"]
 
 
-def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
+def test_failed_run_falls_back_to_the_lessons_answer(
     folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
-    monkeypatch.setattr(own_run, "start_run", lambda cell: done(TimeoutError()))
+    monkeypatch.setattr(own_run, "start_run", lambda cell: finished_future(TimeoutError()))
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
     card.say("3")
@@ -68,23 +66,23 @@ def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
     assert len(progress.read_records(folder)) == 3  # no answer to that question was recorded
 
 
-def done(what: list[str] | Exception) -> Future[list[str]]:
+def finished_future(what: list[str] | Exception) -> Future[list[str]]:
     run: Future[list[str]] = Future()
     run.set_exception(what) if isinstance(what, Exception) else run.set_result(what)
     return run
 
 
-def test_nothing_is_asked_where_nobody_learns(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recall_asks_nothing_outside_a_notebook(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("JPY_SESSION_NAME")
     assert parse("natslab recall").run() is None
 
 
-def test_a_file_that_cannot_be_read_ends_no_lesson(folder: Path, snapshot) -> None:
+def test_unreadable_progress_file_does_not_raise(folder: Path, snapshot) -> None:
     (folder / progress.FILE).write_text('{"kind": "progress", "format": 99}\n')
     assert stable(parse("natslab recall").run()) == snapshot
 
 
-def test_a_bet_says_which_of_its_lesson_it_is(
+def test_bet_shows_its_position_in_the_lesson(
     folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
     def shown(name: str) -> str:
@@ -96,7 +94,7 @@ def test_a_bet_says_which_of_its_lesson_it_is(
     assert not mentions(shown("patterns"), 4)
 
 
-def test_an_answer_waits_for_its_run(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+def test_answer_needs_a_run_after_the_prediction(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     cells = ["", "%%natslab predict n\nHow many?\n- 1\n- 2", "%%natslab answer n 2"]
     monkeypatch.setattr(shell_words, "_cells", lambda: cells)
     parse("natslab predict n", "How many?\n- 1\n- 2").run()

@@ -20,7 +20,7 @@ def three() -> Iterator[Lab]:
         yield lab
 
 
-def test_a_drill_counts_what_is_lost_although_its_numbers_are_used_again(three: Lab, snapshot) -> None:
+def test_drill_counts_losses_despite_reused_sequences(three: Lab, snapshot) -> None:
     go("js stream add ORDERS --subjects orders --defaults")
     home = three.leader("ORDERS")
     other = next(name for name in three.servers if name != home)
@@ -42,7 +42,7 @@ def test_a_drill_counts_what_is_lost_although_its_numbers_are_used_again(three: 
         Drill("none", "nowhere", on=other, within=0).publish(1)
 
 
-def test_a_rescue_is_the_last_resort(three: Lab, snapshot) -> None:
+def test_rescue_is_refused_unless_it_is_the_last_resort(three: Lab, snapshot) -> None:
     three.server("n1").kill()
     assert refused("natslab rescue -f", LabError) == snapshot(name="majority")
     three.cut("n2", "n3")

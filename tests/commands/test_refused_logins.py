@@ -40,7 +40,7 @@ def team(flags: str = "", *, push: bool = True) -> tuple[Lab, store.User]:
     return lab, lab.fleet.operator.account("TEAM").user("joe")
 
 
-def test_configured_users(snapshot) -> None:
+def test_refusal_reasons_for_configured_users(snapshot) -> None:
     lab = Lab.up()
     hashed = repr(go("server passwd --pass s3cret-s3cret-s3cret-s3cret --cost 4"))
     lab.configure(f"""accounts: {{B: {{limits: {{max_connections: 1}}, users: [
@@ -74,7 +74,7 @@ def test_configured_users(snapshot) -> None:
         assert caught.value.reason == reason
 
 
-def test_an_account_that_was_not_pushed_also_when_the_client_gives_up_first() -> None:
+def test_unpushed_account_is_diagnosed_even_on_timeout() -> None:
     team(push=False)
     early, late = refused("--creds joe.creds --timeout 500ms"), refused()
     assert (early.answer, early.reason, late.reason) == ("timeout", "not pushed", "not pushed")
@@ -82,7 +82,7 @@ def test_an_account_that_was_not_pushed_also_when_the_client_gives_up_first() ->
     go("pub a hi --creds joe.creds")
 
 
-def test_what_a_users_jwt_says() -> None:
+def test_refusal_reasons_from_the_user_jwt() -> None:
     _, joe = team()
     now, signer = int(time.time()), store.load_seed(joe.issuer(), joe.home)
     start, end = (time.strftime("%H:%M:%S", time.gmtime(now + hours * 3600)) for hours in (1, 2))
@@ -110,7 +110,7 @@ def test_what_a_users_jwt_says() -> None:
     go(f"pub a hi {login(src=['10.0.0.0/8', '127.0.0.1/32'])}")
 
 
-def test_what_an_accounts_jwt_says() -> None:
+def test_refusal_reasons_from_the_account_jwt() -> None:
     lab, _ = team()
     assert lab.fleet.operator
     go("auth account keys add TEAM sensor")
@@ -137,7 +137,7 @@ def test_what_an_accounts_jwt_says() -> None:
     assert refused("--creds far.creds").reason == "wrong issuer"
 
 
-def test_a_client_that_is_thrown_out_knows_why() -> None:
+def test_revoked_client_reports_why_it_was_closed() -> None:
     lab, _ = team()
 
     listener = go("sub a --creds joe.creds")

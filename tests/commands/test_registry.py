@@ -49,7 +49,7 @@ def options(verb: click.Command) -> dict[str, click.Option]:
     }
 
 
-def same(option: click.Option, flag: dict[str, Any], path: str) -> None:
+def assert_flag_matches(option: click.Option, flag: dict[str, Any], path: str) -> None:
     name = flag["name"]
     assert option.is_flag == bool(flag.get("boolean")), f"{path} --{name}"
     assert option.multiple == bool(flag.get("cumulative")), f"{path} --{name}"
@@ -73,7 +73,7 @@ def same(option: click.Option, flag: dict[str, Any], path: str) -> None:
             assert convert(option.default, option, ctx) == convert(want, option, ctx), f"{path} --{name}"
 
 
-def test_every_command_is_there_or_left_out_for_a_reason() -> None:
+def test_every_cli_command_exists_or_has_a_reason() -> None:
     known = {name for names in registry.LEFT_OUT.values() for some in names for name in some}
     for path, said in SURFACE["commands"].items():
         if path in VERBS or said.get("group"):
@@ -88,7 +88,7 @@ def test_every_command_is_there_or_left_out_for_a_reason() -> None:
 
 
 @pytest.mark.parametrize("path", MINE)
-def test_a_verb_is_the_cli_s(path: str) -> None:
+def test_command_signature_matches_the_cli(path: str) -> None:
     said, verb = SURFACE["commands"][path], VERBS[path]
     assert list(verb.aliases) == said["aliases"]
     arguments = [p for p in verb.params if isinstance(p, click.Argument)]
@@ -101,7 +101,7 @@ def test_a_verb_is_the_cli_s(path: str) -> None:
     have = options(verb)
     for flag in said["flags"]:
         assert flag["name"] in have, f"{path} has no --{flag['name']}"
-        same(have[flag["name"]], flag, path)
+        assert_flag_matches(have[flag["name"]], flag, path)
     letters = [
         o for p in verb.params if isinstance(p, click.Option) for o in p.opts if not o.startswith("--")
     ]
@@ -109,7 +109,7 @@ def test_a_verb_is_the_cli_s(path: str) -> None:
 
 
 @pytest.mark.parametrize("group", GROUPS)
-def test_groups_have_the_cli_s_names(group: str) -> None:
+def test_group_aliases_match_the_cli(group: str) -> None:
     found: registry.Verb | registry.Group | None = registry.NATS
     for name in group.split():
         assert isinstance(found, registry.Group)
@@ -119,11 +119,11 @@ def test_groups_have_the_cli_s_names(group: str) -> None:
 
 
 @pytest.mark.parametrize("flag", SURFACE["global_flags"], ids=lambda f: f["name"])
-def test_global_flags(flag: dict[str, Any]) -> None:
+def test_global_flags_match_the_cli(flag: dict[str, Any]) -> None:
     for command in (registry.NATS, *VERBS.values()):
         have = options(command)
         assert flag["name"] in have, f"{command.name} has no --{flag['name']}"
-        same(have[flag["name"]], flag, command.name or "")
+        assert_flag_matches(have[flag["name"]], flag, command.name or "")
 
 
 def refusal(line: str) -> str:
@@ -135,7 +135,7 @@ def refusal(line: str) -> str:
     return ""
 
 
-def test_every_documented_line_can_be_read() -> None:
+def test_every_documented_command_parses() -> None:
     assert len(DOCUMENTED) > 400
     said = {line: refusal(line) for line in DOCUMENTED if line.strip() != "nats publish"}
     assert {line: what for line, what in said.items() if what} == {}
@@ -151,7 +151,7 @@ def test_every_documented_line_can_be_read() -> None:
         "%nats pub a b --count 3 -s nats://x:1 --timeout 2s   # a comment",
     ],
 )
-def test_global_flags_stand_anywhere(line: str) -> None:
+def test_global_flags_are_accepted_anywhere(line: str) -> None:
     command = parse(line)
     assert isinstance(command, Command)
     assert command.verb == "publish"
@@ -177,7 +177,7 @@ def test_global_flags_stand_anywhere(line: str) -> None:
         ("natslab lame-duck", "ldm"),
     ],
 )
-def test_aliases(line: str, verb: str) -> None:
+def test_aliases_resolve_to_their_command(line: str, verb: str) -> None:
     command = parse(line)
     assert isinstance(command, Command)
     assert command.verb == verb
@@ -217,7 +217,7 @@ def test_aliases(line: str, verb: str) -> None:
         "rtt {=x}",
     ],
 )
-def test_sentences(line: str, facts, snapshot) -> None:
+def test_parse_error_messages(line: str, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         parse(line)
     assert_message(caught.value, snapshot, *facts)
@@ -225,7 +225,7 @@ def test_sentences(line: str, facts, snapshot) -> None:
 
 
 @pytest.mark.parametrize("path", [*MINE, *GROUPS, ""])
-def test_help_of_every_verb(path: str) -> None:
+def test_every_nats_command_has_help(path: str) -> None:
     texts = {repr(parse(line).run()) for line in (f"{path} --help", f"help {path}", f"{path} -h")}
     assert len(texts) == 1
     text = texts.pop()
@@ -235,12 +235,12 @@ def test_help_of_every_verb(path: str) -> None:
 
 
 @pytest.mark.parametrize("path", [" ".join(p) for p, _ in registry.NATSLAB.walk()])
-def test_help_of_natslab(path: str) -> None:
+def test_every_natslab_command_has_help(path: str) -> None:
     assert repr(parse(f"natslab {path} --help").run()).startswith(f"Usage: %natslab {path}")
 
 
 @pytest.mark.parametrize("line", ["help", "--help", "", "server", "natslab", "natslab help"])
-def test_a_tree_s_help(line: str) -> None:
+def test_group_help_lists_its_commands(line: str) -> None:
     shown = parse(line).run()
     assert "Verbs:" in repr(shown)
     assert shown.exit_status == int(line == "server")  # a script that omits the subcommand must fail
@@ -266,28 +266,28 @@ def test_a_tree_s_help(line: str) -> None:
         ("9" * 30, None),
     ],
 )
-def test_durations(text: str, want: float | None) -> None:
+def test_duration_parsing(text: str, want: float | None) -> None:
     assert parse_seconds(text) == want
 
 
-def test_a_body_where_none_belongs(snapshot) -> None:
+def test_unexpected_body_is_refused(snapshot) -> None:
     for line in ("sub x", "rtt", "server list", "natslab status", "trace x"):
         with raises(CommandError, snapshot):
             parse(line, "text")
 
 
-def test_an_empty_body(snapshot) -> None:
+def test_empty_body_is_refused(snapshot) -> None:
     with raises(CommandError, snapshot):
         parse("pub x", "")
 
 
-def test_what_a_button_says_holds_no_python() -> None:
+def test_button_commands_do_not_evaluate_python() -> None:
     command = parse("pub '{=1+1}' x", python=False)
     assert isinstance(command, Command)
     assert command.values["subject"] == "{=1+1}"
 
 
-def test_only_natslab_errors() -> None:
+def test_non_string_input_raises_natslab_error() -> None:
     for wrong in (None, 3, b"pub x"):
         with pytest.raises(NatslabError):
             parse(wrong)  # type: ignore[arg-type]
@@ -307,13 +307,13 @@ def test_only_natslab_errors() -> None:
         ("js kv put C k", "%%js kv put C k"),
     ],
 )
-def test_what_is_suggested_is_near(line: str, facts, snapshot) -> None:
+def test_hints_suggest_a_close_alternative(line: str, facts, snapshot) -> None:
     with raises(CommandError, snapshot) as caught:
         parse(line).run()
     assert mentions(caught.value.hint, *facts)
 
 
-def test_a_verb_explains_itself_by_its_declaration(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+def test_explain_uses_the_command_declaration(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     monkeypatch.setattr(registry.NATS, "commands", dict(registry.NATS.commands))
 
     @registry.NATS.verb("greet", why="It says hello.", wire=lambda line: [f"PUB {line.values['who']} 5"])
@@ -329,7 +329,7 @@ def test_a_verb_explains_itself_by_its_declaration(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("line", ["auth operator ls", "service ls", "account report statistics"])
-def test_a_new_process_finds_verbs_of_a_package(line: str) -> None:
+def test_new_process_loads_commands_from_packages(line: str) -> None:
     program = "import sys; from natslab.commands import parse; parse(sys.argv[1])"
     subprocess.run([sys.executable, "-c", program, line], check=True)
 
@@ -350,7 +350,7 @@ def test_the_command_index_is_up_to_date() -> None:
         ("pub a b --atomic --count 999999999999", None, "999,999,999,999"),
     ],
 )
-def test_more_than_the_server_or_a_person_can_take(line: str, body: str | None, facts, snapshot) -> None:
+def test_out_of_range_values_are_refused(line: str, body: str | None, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         parse(line, body).run()
     assert_message(caught.value, snapshot, *facts)

@@ -24,18 +24,18 @@ from tests.kit.wording import mentions
 
 
 class TestRequest:
-    def test_answer(self, go: Bench) -> None:
+    def test_request_returns_the_reply(self, go: Bench) -> None:
         go("reply help.please 'OK, coming' --count 1")
         result = go("req help.please 'I need help!'")
         assert repr(result) == "OK, coming"
         assert (result.data, len(result), len(result.times)) == (b"OK, coming", 1, 1)
 
-    def test_nobody(self, go: Bench, snapshot) -> None:
+    def test_no_responders_fails_immediately(self, go: Bench, snapshot) -> None:
         for flags in ("", "--replies 3"):
             with raises(NoResponders, snapshot, "no.such.service"):
                 go.later(f"request no.such.service test --timeout 60s {flags}").result()
 
-    def test_silence(self, go: Bench, snapshot) -> None:
+    def test_silent_subscriber_times_out(self, go: Bench, snapshot) -> None:
         go("sub silent")
         begun = time.monotonic()
         with raises(Timeout, snapshot, "0.3"):
@@ -44,7 +44,7 @@ class TestRequest:
         with raises(Timeout, snapshot, "0.3"):
             go("req silent x --timeout 300ms --replies 0")
 
-    def test_replies(self, go: Bench, snapshot) -> None:
+    def test_replies_flag_collects_several_replies(self, go: Bench, snapshot) -> None:
         for name in "abc":
             go(f"reply quote 'from {name}' --queue {name}")
         result = go("req quote x --replies 3 --reply-timeout 5s")
@@ -76,7 +76,7 @@ class TestRequest:
         with raises(ClientError, snapshot):
             go("req empty x --wait-for-empty --timeout 30s")
 
-    def test_value(self, go: Bench) -> None:
+    def test_value_parses_a_json_reply(self, go: Bench) -> None:
         go("reply js '{\"a\": [1, 2]}'")
         assert go("req js x").value == {"a": [1, 2]}
 
@@ -93,7 +93,7 @@ class TestRequest:
 
 
 class TestReply:
-    def test_text_of_the_handle(self, go: Bench, snapshot) -> None:
+    def test_handle_shows_requests_and_replies(self, go: Bench, snapshot) -> None:
         handle = go("reply svc 'hi {{Request}}' --as bob")
         go("req svc one")
         go("req svc two")
@@ -109,14 +109,14 @@ class TestReply:
         go("reply echo2")  # like the CLI, echoes if no response is given
         assert go("req echo2 x").data == b"x"
 
-    def test_count(self, go: Bench) -> None:
+    def test_count_ends_the_responder(self, go: Bench) -> None:
         handle = go("reply once yes --count 1")
         go("req once x")
         handle.wait(10)
         with pytest.raises(NoResponders):
             go("req once x")
 
-    def test_command(self, go: Bench) -> None:
+    def test_command_gets_the_request_without_a_shell(self, go: Bench) -> None:
         go("reply 'weather.>' --command 'echo {{1}} {{Request}} $HOME'")
         assert go("req weather.london 'now; ls'").text().strip() == "london now; ls $HOME"
         script = "import os; print(os.environ['NATS_REQUEST_SUBJECT'], os.environ['NATS_REQUEST_BODY'])"
@@ -140,14 +140,14 @@ class TestReply:
         assert len(handle.errors) == 1
 
     @cases("command, facts", [("false", "false", 1), ("no-such-program-here x", "no-such-program-here")])
-    def test_a_command_that_fails(self, go: Bench, command: str, facts, snapshot) -> None:
+    def test_failing_command_sends_a_service_error(self, go: Bench, command: str, facts, snapshot) -> None:
         handle = go(f"reply bad --command '{command}'")
         result = go("req bad x")
         assert mentions(result.headers["Nats-Service-Error"], *facts)
         handle.wait(count=1)
         assert_message(handle.errors[0], snapshot, *facts)
 
-    def test_python(self, go: Bench, snapshot) -> None:
+    def test_python_handler_results_and_errors(self, go: Bench, snapshot) -> None:
         body = (
             "import json\n"
             "def shout(t):\n    print('asked', t)\n    return t.upper()\n"
@@ -176,14 +176,14 @@ class TestReply:
         assert len(handle.errors) == 3
         assert_message(repr(handle), snapshot)
 
-    def test_async_python(self, go: Bench) -> None:
+    def test_async_python_handler(self, go: Bench) -> None:
         go(
             "%%nats reply co",
             "import asyncio\nasync def handle(msg):\n    await asyncio.sleep(0.01)\n    return 'later'",
         )
         assert go("req co x").data == b"later"
 
-    def test_a_slow_handler_blocks_nobody_else(self, go: Bench) -> None:
+    def test_slow_handler_does_not_block_other_responders(self, go: Bench) -> None:
         entered, release = threading.Event(), threading.Event()
         body = "def handle(msg):\n    entered.set()\n    return str(release.wait(30))"
         parse("reply slow", body, names={"entered": entered, "release": release}).run()
@@ -209,11 +209,13 @@ class TestReply:
             ("reply a x -H broken", None, "broken"),
         ],
     )
-    def test_wrong_input(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(
+        self, go: Bench, line: str, body: str | None, facts, snapshot
+    ) -> None:
         with raises(CommandError, snapshot, *facts):
             go(line, body)
 
-    def test_a_plain_publish_gets_no_answer(self, go: Bench) -> None:
+    def test_plain_publish_gets_no_reply(self, go: Bench) -> None:
         handle = go("reply p hi")
         go("pub p x")
         handle.wait(count=1)

@@ -13,7 +13,7 @@ from tests.kit.refusals import assert_message, raises
 EVIL = "<script>alert('x')</script>\x1b[2J\x00\u202e"
 
 
-def test_one_line() -> None:
+def test_one_line_escapes_and_truncates() -> None:
     assert one_line("a\nb\tc\x1b") == "a\\nb\\tc\\x1b"
     assert one_line(b"\xff\x00hi") == "\\xff\\x00hi"
     assert len(one_line("x" * 1000)) == 200
@@ -30,7 +30,7 @@ def test_rows_are_escaped() -> None:
     assert list(result) == [{"a": EVIL}] and len(result) == 1 and result[0] == {"a": EVIL}
 
 
-def test_facts(snapshot) -> None:
+def test_facts_are_escaped_and_readable_as_attributes(snapshot) -> None:
     result = Facts({"Head": [("Name", EVIL), ("Other", "1")]}, {"account": "A"})
     assert result.account == "A"
     assert "\x1b" not in repr(result)
@@ -48,13 +48,13 @@ def test_json_and_quiet() -> None:
     assert result._ipython_display_() is None
 
 
-def test_notes(snapshot) -> None:
+def test_notes_are_shown_after_the_text(snapshot) -> None:
     result = Text("words")
     result.notes.append("mind this.")
     assert_message(result, snapshot, "words", "mind this.")
 
 
-def test_message() -> None:
+def test_message_text_json_and_repr() -> None:
     message = Message("a", b'{"x": 1}', {"H": "v"}, reply="r")
     assert message.json() == {"x": 1} and message.text == '{"x": 1}'
     assert repr(message) == "Message('a', b'{\"x\": 1}', headers={'H': 'v'})"

@@ -40,13 +40,13 @@ def saved(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[[str], Pat
     return write
 
 
-def test_configurations(saved: Callable[[str], Path]) -> None:
+def test_config_is_read_in_any_encoding(saved: Callable[[str], Path]) -> None:
     want = {"subjects": ["a.é"], "max_msgs": 7}
     for text in (json.dumps(want, indent="\t", ensure_ascii=False), "subjects:\n  - a.é\nmax_msgs: 7"):
         assert read_config_file(saved(text), STREAM, "stream") == want
 
 
-def test_logins(saved: Callable[[str], Path], snapshot) -> None:
+def test_credentials_are_read_in_any_encoding(saved: Callable[[str], Path], snapshot) -> None:
     seed = nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER).decode()
     text = (
         "-----BEGIN NATS USER JWT-----\na.b-_.c\n------END NATS USER JWT------\n\n"
@@ -60,7 +60,7 @@ def test_logins(saved: Callable[[str], Path], snapshot) -> None:
         login_files.from_flags({"nkey": saved("x")}, in_url=False)
 
 
-def test_tapes(saved: Callable[[str], Path], tmp_path: Path) -> None:
+def test_tape_is_read_in_any_encoding(saved: Callable[[str], Path], tmp_path: Path) -> None:
     tape = Tape()
     for text in ("a", "b"):
         tape.append(Mark(what="run", text=text))
@@ -89,7 +89,7 @@ def test_tapes(saved: Callable[[str], Path], tmp_path: Path) -> None:
         ('// exported\n{"max_msgs": 3}', {"max_msgs": 3}),
     ],
 )  # fmt: skip
-def test_values_are_what_was_written(text: str, want: object) -> None:
+def test_values_are_parsed_as_written(text: str, want: object) -> None:
     assert parse_config(text, STREAM, "stream") == want
 
 
@@ -104,11 +104,11 @@ def test_values_are_what_was_written(text: str, want: object) -> None:
         ('"subjects": ["a"],\n"max_age": 2', 1),
     ],
 )
-def test_what_cannot_be_read_is_named(text: str, facts, snapshot) -> None:
+def test_unparsable_config_names_the_problem(text: str, facts, snapshot) -> None:
     assert_message(refusal("stream add X", text), snapshot, *facts)
 
 
-def test_info_is_a_configuration(go: Bench) -> None:
+def test_info_json_can_be_used_as_config(go: Bench) -> None:
     go("stream add {S} --subjects '{s}.>' --max-age 1h --defaults")
     stream = go("stream info {S} --json")
     consumer = go("consumer add {S} W --pull --filter {s}.a --defaults --json")
@@ -117,7 +117,7 @@ def test_info_is_a_configuration(go: Bench) -> None:
     assert go("stream add", repr(stream)).config.max_age == 3_600_000_000_000
 
 
-def test_lines_of_a_file_from_windows(lab: Lab, go: Bench) -> None:
+def test_send_on_newline_strips_bom_and_crlf(lab: Lab, go: Bench) -> None:
     heard = go("sub lines --count 2")
     go("pub lines --send-on newline", "\ufeffone\r\ntwo\r\n")
     assert [m.data for m in heard.wait(5).messages] == [b"one", b"two"]

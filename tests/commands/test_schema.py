@@ -28,7 +28,7 @@ from tests.kit.wording import mentions
         ("$JS.API.STREAM.DELETE.{S}", "stream_delete_response"),
     ],
 )
-def test_what_the_server_says(go: Bench, subject: str, type: str) -> None:
+def test_jetstream_replies_match_their_schemas(go: Bench, subject: str, type: str) -> None:
     go.make()
     go("con add {S} c --filter {s}.a")
     go.fill_with(3)
@@ -36,7 +36,7 @@ def test_what_the_server_says(go: Bench, subject: str, type: str) -> None:
     assert said.exit_status == 0 and mentions(repr(said), f"io.nats.jetstream.api.v1.{type}")
 
 
-def test_services(go: Bench) -> None:
+def test_service_replies_match_their_schemas(go: Bench) -> None:
     handle = go("service serve demo")
     for what in ("PING", "INFO", "STATS"):
         result = go(f"schema request '$SRV.{what}.demo'")
@@ -44,7 +44,7 @@ def test_services(go: Bench) -> None:
     handle.stop()
 
 
-def test_a_file(tmp_path: Path, go: Bench) -> None:
+def test_validate_checks_a_file(tmp_path: Path, go: Bench) -> None:
     file = tmp_path / "orders.json"
     line = f"schema validate io.nats.jetstream.api.v1.stream_create_request '{file}'"
     file.write_text(json.dumps({"name": "ORDERS", "subjects": ["orders.>"], "max_age": 3_600_000_000_000}))
@@ -70,7 +70,7 @@ def test_search_and_show(go: Bench) -> None:
     )
 
 
-def test_cheats(tmp_path: Path, go: Bench) -> None:
+def test_cheat_sheets_parse_and_can_be_saved(tmp_path: Path, go: Bench) -> None:
     lines = repr(go("cheat kv")).splitlines()
     assert lines[0].startswith("# ")
     assert all(parse(line, python=False) for line in lines if line.startswith("%"))
@@ -80,7 +80,7 @@ def test_cheats(tmp_path: Path, go: Bench) -> None:
     assert mentions(refusal("cheat pub").what, "pub")
 
 
-def test_options_of_a_request(go: Bench, snapshot) -> None:
+def test_schema_request_flags_and_errors(go: Bench, snapshot) -> None:
     kind = "io.nats.jetstream.api.v1.account_info_response"
     (reply,) = go(f"schema request '$JS.API.INFO' --schema {kind} --show").notes
     assert json.loads(reply)["type"] == kind

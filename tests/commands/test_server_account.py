@@ -17,7 +17,7 @@ pytestmark = [
 ]
 
 
-def test_info(lab: Lab) -> None:
+def test_account_info_matches_accountz(lab: Lab) -> None:
     go("pub a b --as ann")
     go("pub a b --as bob")
     made = go("server account info A")
@@ -37,14 +37,14 @@ def test_info(lab: Lab) -> None:
     assert go("server account info A --host n1").facts["servers"][0]["server"]["name"] == "n1"
 
 
-def test_names_that_are_not_there(lab: Lab) -> None:
+def test_unknown_account_host_or_archive_is_refused(lab: Lab) -> None:
     for verb in ("info", "purge"):
         refused(f"server account {verb} NOPE", CommandError, "NOPE", "$G", "A", "LAB", "SYS")
     refused("server account info A --host n9", CommandError, "n9", "n1")
     refused("server account info A --archive x.zip", NatslabError, "x.zip")
 
 
-def test_purge(lab: Lab, snapshot) -> None:
+def test_purge_needs_force_and_removes_all_streams(lab: Lab, snapshot) -> None:
     nothing = go("server account purge A -f")
     assert nothing.facts == {"account": "A", "streams": []}
     go(f"js stream add ORDERS --subjects 'orders.>' --replicas {len(lab.servers)} --defaults")
@@ -64,7 +64,7 @@ def test_purge(lab: Lab, snapshot) -> None:
     assert [repr(nothing), text, repr(made), repr(go("server account purge A -f"))] == snapshot
 
 
-def test_purge_without_a_majority(lab: Lab) -> None:
+def test_purge_without_a_quorum_times_out(lab: Lab) -> None:
     """Runs after the other tests. The purge may still happen later, and the error reports that."""
     if len(lab.servers) == 1:
         go("js stream add ORDERS --subjects 'orders.>' --defaults")

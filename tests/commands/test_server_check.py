@@ -124,7 +124,7 @@ def test_status_and_facts_of_each_check(snapshot) -> None:
     assert texts == snapshot
 
 
-def test_limits_in_the_metadata() -> None:
+def test_thresholds_are_read_from_stream_metadata() -> None:
     go("js stream add META --subjects meta --metadata io.nats.monitor.msgs-critical:2 --defaults -q")
     go("pub meta x -J --count 2")
     assert check("stream --stream META").status == "CRITICAL"
@@ -192,13 +192,15 @@ class TestCredential:
             (0, "--no-require-expiry", "OK"),
         ],
     )
-    def test_until_when(self, tmp_path: Path, left: int, flags: str, status: str, snapshot) -> None:
+    def test_status_depends_on_remaining_validity(
+        self, tmp_path: Path, left: int, flags: str, status: str, snapshot
+    ) -> None:
         path = self.creds(tmp_path, **({"exp": int(time.time()) + left} if left else {}))
         made = check(f"credential --credential {path} {flags}")
         assert made.status == status
         assert repr(made) == snapshot
 
-    def test_no_credentials(self, tmp_path: Path) -> None:
+    def test_invalid_or_missing_file_is_critical(self, tmp_path: Path) -> None:
         (tmp_path / "x").write_text("nothing")
         (problem,) = check(f"credential --credential {tmp_path}/x").criticals
         assert mentions(problem, tmp_path / "x", "JWT")
@@ -207,7 +209,7 @@ class TestCredential:
         assert check(f"credential --credential {tmp_path}/nowhere").exit_status == 2
 
 
-def test_a_dead_server_is_critical_and_no_error(lab: Lab) -> None:
+def test_dead_server_is_critical_and_does_not_raise(lab: Lab) -> None:
     lab.server("n1").kill()
     try:
         assert check("connection").status == "CRITICAL"
@@ -218,6 +220,6 @@ def test_a_dead_server_is_critical_and_no_error(lab: Lab) -> None:
 
 
 @pytest.mark.parametrize("line", ["message --stream ORDERS --content (", "stream", "kv --bucket a.b"])
-def test_wrong_input(line: str) -> None:
+def test_invalid_arguments_are_refused(line: str) -> None:
     with pytest.raises(CommandError):
         check(line)

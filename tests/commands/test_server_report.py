@@ -164,7 +164,7 @@ class TestReports:
             "Out Bytes", "Subs",
         ]  # fmt: skip
 
-    def test_connections_of_natslab_itself(self, lab: Lab) -> None:
+    def test_natslab_connections_are_hidden_without_all(self, lab: Lab) -> None:
         assert not [c for c in go("server report connections") if c["name"].startswith("natslab ")]
         hidden = go("server report connections").notes
         assert len(hidden) == 1 and mentions(hidden[0], "--all")
@@ -173,7 +173,7 @@ class TestReports:
         assert {row[0] for row in go("server report accounts --all").rows} >= {"A", "SYS", "LAB"}
         assert go("server report accounts").rows[0][0] == "A"
 
-    def test_who_has_not_said_yet_who_it_is(self, lab: Lab) -> None:
+    def test_connection_before_connect_is_hidden(self, lab: Lab) -> None:
         before = repr(go("server report accounts"))
         port = lab.fleet.servers["n2"].port
         with socket.create_connection(("127.0.0.1", port)) as silent:
@@ -182,7 +182,7 @@ class TestReports:
             assert repr(go("server report accounts")) == before
             assert not [c for c in go("server report connections") if not c.get("account")]
 
-    def test_connections_narrowed(self, lab: Lab) -> None:
+    def test_connections_filters(self, lab: Lab) -> None:
         go("sub quiet.here --as quiet")
         found = go("server report connections --account A --subject quiet.here")
         assert [c["name"] for c in found] == ["quiet"]
@@ -214,7 +214,7 @@ class TestReports:
         refused("server report accounts NOPE", CommandError, "NOPE")
 
     @pytest.mark.parametrize("what", ["cpu", "mem"])
-    def test_usage(self, lab: Lab, what: str) -> None:
+    def test_cpu_and_memory_usage(self, lab: Lab, what: str) -> None:
         made = go(f"server report {what}")
         assert list(made.usage) == NAMES
         assert go(f"server report {what} --json").json().keys() == made.usage.keys()
@@ -237,7 +237,7 @@ class TestReports:
         "what",
         "health routes jetstream connections accounts gateways leafnodes 'jetstream --leaders'".split(" ", 7),
     )
-    def test_the_text_is_steady(self, lab: Lab, what: str) -> None:
+    def test_output_is_deterministic(self, lab: Lab, what: str) -> None:
         line = f"server report {what.strip(chr(39))}"
         made = go(line)
         assert not UNSTEADY.search(repr(made))
@@ -253,7 +253,7 @@ class TestReports:
             NAMES
         )
 
-    def test_a_filter_that_matches_nobody(self, lab: Lab, snapshot) -> None:
+    def test_filter_matching_no_server_is_refused(self, lab: Lab, snapshot) -> None:
         assert refused("server report routes --host n9", CommandError, "n9", *NAMES) == snapshot
         assert "cluster WEST" in refusal("server report jetstream --cluster WEST").what
 
@@ -306,7 +306,7 @@ class TestRequests:
         with pytest.raises(KeyError):
             go("server request variables")["n9"]
 
-    def test_empty_ones_left_out(self, lab: Lab) -> None:
+    def test_filter_empty_omits_empty_replies(self, lab: Lab) -> None:
         cid = lab.hub.clients["you"].client_id
         found = go(f"server request connections --filter-cid {cid} --filter-account A --filter-empty")
         assert found.names == [lab.hub.clients["you"].server]
@@ -332,7 +332,7 @@ class TestRequests:
         refused(f"server request profile heap {tmp_path}/nowhere", NatslabError, "nowhere")
 
 
-class TestOthers:
+class TestMiscCommands:
     def test_reload(self, lab: Lab, snapshot) -> None:
         refused("server config reload n1", CommandError, "%nats server config reload n1 -f")
         assert repr(go("server config reload n1 -f")) == snapshot
@@ -370,7 +370,7 @@ class TestOthers:
         assert not [m for m in moved if m["name"].startswith("natslab ")]
         go("natslab stop")
 
-    def test_elsewhere_needs_the_system_account(self, lab: Lab) -> None:
+    def test_request_without_system_credentials_fails(self, lab: Lab) -> None:
         error = refusal(f"server request variables -s {lab.url} --user app --password x --timeout 300ms")
         assert isinstance(error, ClientError)
 
@@ -418,7 +418,7 @@ class TestOptions:
         assert [row[2] for row in ping.rows] == [ask(lab, name, "varz")["server_id"] for name in NAMES]
         assert len(ping.notes) == 1
 
-    def test_the_list_is_sorted_by_number_and_has_the_json_of_the_cli(self, lab: Lab) -> None:
+    def test_list_sorts_numerically_and_has_cli_json(self, lab: Lab) -> None:
         for n in range(10):
             go(f"sub a --as crowd{n} --on n1")
         counts = [record["connections"] for record in go("server ls --sort conns")]
@@ -456,7 +456,7 @@ class TestOptions:
         names = [c["name"] for c in go("server report connections --sort uptime --host n1")]
         assert names[:2] == ["newer", "older"]
 
-    def test_a_profile_that_a_server_refuses(self, lab: Lab, tmp_path: Path) -> None:
+    def test_refused_profile_writes_no_file(self, lab: Lab, tmp_path: Path) -> None:
         refused(f"server request profile cpu {tmp_path}", ClientError, "n1")
         assert not list(tmp_path.iterdir())
 

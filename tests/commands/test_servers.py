@@ -24,11 +24,11 @@ from tests.kit.wording import mentions
 WaitFor = Callable[..., float]
 
 
-def says(line: str) -> str:
+def output_of(line: str) -> str:
     return repr(go(line))
 
 
-def passed_over(text: str) -> str:
+def sanitized(text: str) -> str:
     """Return the text with server names masked as they are when notebook outputs are compared."""
     rules = configparser.RawConfigParser()
     rules.read(Path(__file__).parents[2] / "notebooks" / "sanitize.cfg")
@@ -72,13 +72,13 @@ def led(request: pytest.FixtureRequest, wait_for: WaitFor) -> None:
     wait_for(leaders, 30)
 
 
-def test_up_again_says_so(lab: Lab, snapshot) -> None:
-    assert says("natslab up --servers 3") == snapshot
+def test_repeated_up_keeps_the_running_lab(lab: Lab, snapshot) -> None:
+    assert output_of("natslab up --servers 3") == snapshot
     assert refusal("natslab up --servers 5") == refusal("natslab super EAST=1 WEST=1") == snapshot
     assert natslab.current() is lab
 
 
-def test_who_is_meant(lab: Lab) -> None:
+def test_leader_follower_and_meta_selectors(lab: Lab) -> None:
     leader = lab.leader("ORDERS")
     assert lab.followers("ORDERS") == [name for name in lab.servers if name != leader]
     for word, name in (("leader(ORDERS)", leader), ("'leader( ORDERS )'", leader), ("meta", lab.leader())):
@@ -89,7 +89,7 @@ def test_who_is_meant(lab: Lab) -> None:
     go("nats pub orders.new x --on leader(ORDERS)")
 
 
-def test_wrong_input(lab: Lab, snapshot) -> None:
+def test_invalid_fault_commands_are_refused(lab: Lab, snapshot) -> None:
     table = {
         "kill n9": "n9 n1 n2 n3",
         "kill leader(NONE)": "NONE",
@@ -129,14 +129,14 @@ def test_wrong_input(lab: Lab, snapshot) -> None:
     assert [link.state for link in lab.fleet.links.values()] == ["open"] * 3
 
 
-def test_a_stream_is_not_lost_with_its_server(lab: Lab, snapshot) -> None:
+def test_removing_the_only_host_of_a_stream_is_refused(lab: Lab, snapshot) -> None:
     holder = lab.leader("ALONE")
     assert by_role(refusal(f"natslab remove {holder}", holder, "ALONE")) == snapshot
 
 
-def test_wires(lab: Lab, wait_for: WaitFor, snapshot) -> None:
+def test_cut_hold_delay_and_heal_links(lab: Lab, wait_for: WaitFor, snapshot) -> None:
     head = lab.tape.head
-    texts = [says("natslab cut n2 n1"), refusal("natslab cut n1 n2", "n1", "n2", "cut")]
+    texts = [output_of("natslab cut n2 n1"), refusal("natslab cut n1 n2", "n1", "n2", "cut")]
     assert refusal("natslab hold n1 n2") == texts[1]
     assert ["n1-n2", "wire, cut"] in go("natslab status").rows
     for command, changed in {
@@ -168,7 +168,7 @@ def test_wires(lab: Lab, wait_for: WaitFor, snapshot) -> None:
     assert "natslab cut n2 n1" in " ".join(faults)
 
 
-def test_who_waits_in_vain_is_told_of_the_wire(lab: Lab) -> None:
+def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
     heard = go("nats sub vain --on n3")
     try:
         with pytest.raises(Timeout) as late:
@@ -183,43 +183,43 @@ def test_who_waits_in_vain_is_told_of_the_wire(lab: Lab) -> None:
         go("natslab heal")
 
 
-def test_isolated_and_healed(lab: Lab, snapshot) -> None:
+def test_isolate_and_heal_a_server(lab: Lab, snapshot) -> None:
     old = lab.leader("ORDERS")
-    first = says("natslab cut --isolate 'leader(ORDERS)'")
+    first = output_of("natslab cut --isolate 'leader(ORDERS)'")
     assert {pair for pair, link in lab.fleet.links.items() if link.state == "cut"} == {
         pair for pair in lab.fleet.links if old in pair
     }
-    assert old not in passed_over(first)
+    assert old not in sanitized(first)
     texts = [
         by_role(first, leader=old),
-        passed_over(first),
-        says("natslab heal"),
-        says("natslab cut --isolate n1"),
+        sanitized(first),
+        output_of("natslab heal"),
+        output_of("natslab cut --isolate n1"),
     ]
     assert [*texts, refusal("natslab cut --isolate n1", "%natslab heal n1")] == snapshot
     go("natslab heal n1")
 
 
-def test_a_fault_says_what_follows(lab: Lab, snapshot) -> None:
+def test_fault_output_states_the_consequences(lab: Lab, snapshot) -> None:
     followers = lab.followers("ORDERS")
     texts = [
-        by_role(says(line), frozen=followers[0])
+        by_role(output_of(line), frozen=followers[0])
         for line in (f"natslab freeze {followers[0]}", "natslab thaw")
     ]
-    ended = says("natslab term 'follower(ORDERS)'")
+    ended = output_of("natslab term 'follower(ORDERS)'")
     (one,) = [name for name in lab.servers if lab.fleet.servers[name].state == "down"]
     assert one in followers
     second, last = [name for name in lab.servers if lab.fleet.servers[name].state == "up"]
-    later = [ended, says(f"natslab kill {second}"), refusal(f"natslab kill {last}", last, "--force")]
+    later = [ended, output_of(f"natslab kill {second}"), refusal(f"natslab kill {last}", last, "--force")]
     assert lab.fleet.servers[last].state == "up"
     refusal("natslab restart", one, second)
     go(f"natslab restart {second}")
-    later.append(says("natslab restart"))
+    later.append(output_of("natslab restart"))
     assert {server.state for server in lab.fleet.servers.values()} == {"up"}
     assert texts + [by_role(text, first=one, second=second, last=last) for text in later] == snapshot
 
 
-def test_completion(lab: Lab) -> None:
+def test_fault_commands_complete_servers_and_selectors(lab: Lab) -> None:
     def words(text: str) -> list[str]:
         return [word for word, _ in complete("natslab", text)[0]]
 
@@ -232,11 +232,11 @@ def test_completion(lab: Lab) -> None:
     assert words("add --cluster ") == ["C1"]
 
 
-def test_a_server_more_and_less(lab: Lab, snapshot) -> None:
+def test_add_and_remove_a_server(lab: Lab, snapshot) -> None:
     head = lab.tape.head
-    texts = [says("natslab add")]
+    texts = [output_of("natslab add")]
     assert list(lab.servers) == ["n1", "n2", "n3", "n4"]
-    assert [*texts, says("natslab remove n4")] == snapshot
+    assert [*texts, output_of("natslab remove n4")] == snapshot
     assert list(lab.servers) == ["n1", "n2", "n3"]
     told = [
         (one.name, one.state)
@@ -249,7 +249,7 @@ def test_a_server_more_and_less(lab: Lab, snapshot) -> None:
     assert {(one.a, one.b) for one in gone} == {("n1", "n4"), ("n2", "n4"), ("n3", "n4")}
 
 
-def test_the_other_shapes(snapshot) -> None:
+def test_other_topologies_start(snapshot) -> None:
     """Runs after the tests that use the module's lab, because only one lab is up at a time."""
     if current_session().lab is not None:
         go("natslab down")
@@ -260,20 +260,20 @@ def test_the_other_shapes(snapshot) -> None:
         "natslab leaf hub edge1": ["hub", "edge1"],
     }.items():
         try:
-            texts[line] = [says(line)]
+            texts[line] = [output_of(line)]
             lab = natslab.current()
             assert list(lab.servers) == names
             assert not go(line).notes and natslab.current() is lab
             if "no-wires" in line:
                 texts[line].append(refusal("natslab cut n1 n2", "wires"))
             if "leaf" in line:
-                texts[line] += [says("natslab cut edge1 hub"), says("natslab heal")]
+                texts[line] += [output_of("natslab cut edge1 hub"), output_of("natslab heal")]
         finally:
             go("natslab down")
     assert texts == snapshot
 
 
-def test_shapes_that_make_no_sense(snapshot) -> None:
+def test_invalid_topologies_are_refused(snapshot) -> None:
     if current_session().lab is not None:
         go("natslab down")
     table = {

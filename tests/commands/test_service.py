@@ -35,7 +35,7 @@ def calc(shared: Lab):
         handle.stop()
 
 
-def test_found(calc, go: Bench) -> None:
+def test_ls_and_ping_find_all_instances(calc, go: Bench) -> None:
     listed = go("service ls")
     assert [row[:3] for row in listed.rows] == [["calc", "1.0.0", "2"], ["shop", "2.1.0", "1"]]
     assert listed.rows[1][3] == "", "no description, and not None"
@@ -44,7 +44,7 @@ def test_found(calc, go: Bench) -> None:
     assert go("service ping calc").rows == [["calc", "2"]]
 
 
-def test_versions_stand_in_their_order(shared: Lab, go: Bench) -> None:
+def test_instances_are_sorted_by_version(shared: Lab, go: Bench) -> None:
     async def start() -> None:
         for version in ("2.0.0", "1.0.0") * 3:
             await add_service(await shared.client("mixed"), name="mixed", version=version)
@@ -57,7 +57,7 @@ def test_versions_stand_in_their_order(shared: Lab, go: Bench) -> None:
     )
 
 
-def test_asked(calc, go: Bench) -> None:
+def test_requests_are_answered_and_counted(calc, go: Bench) -> None:
     answers = [go(f"micro request calc add '[1,{n}]' --raw").replies[0].text for n in range(8)]
     assert answers == [str(1 + n) for n in range(8)]
     assert go("service req shop sell 'a hat'").replies[0].text == "sold a hat"
@@ -66,7 +66,7 @@ def test_asked(calc, go: Bench) -> None:
     assert int(row[3]) == sum(h.count for h in calc) >= 8
 
 
-def test_an_error_is_counted_and_told(calc, go: Bench) -> None:
+def test_handler_error_is_returned_and_counted(calc, go: Bench) -> None:
     before = int(go("service stats calc").rows[0][4])
     (reply,) = go("service request calc add oops").replies
     assert reply.headers["Nats-Service-Error-Code"] == "500"
@@ -74,7 +74,7 @@ def test_an_error_is_counted_and_told(calc, go: Bench) -> None:
     assert int(go("service stats calc").rows[0][4]) == before + 1
 
 
-def test_info(calc, go: Bench, snapshot) -> None:
+def test_info_shows_endpoints_and_metadata(calc, go: Bench, snapshot) -> None:
     shown = go("service info shop")
     assert shown.info["endpoints"][0]["subject"] == "shop.v2.sell"
     assert "team: a" in repr(shown)
@@ -100,5 +100,5 @@ def test_an_echo_ends_with_its_handle(go: Bench, snapshot) -> None:
         ("service ls 'a b'", "$SRV.INFO.a b"),
     ],
 )
-def test_refused(calc, line: str, facts, snapshot) -> None:
+def test_invalid_service_commands_are_refused(calc, line: str, facts, snapshot) -> None:
     assert_message(refusal(line), snapshot, *facts)

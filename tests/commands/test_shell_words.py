@@ -76,7 +76,7 @@ def test_documented_lines_split_as_the_shell_does() -> None:
     assert [shell_words.split(text) for text in quiet] == want
 
 
-def test_a_dollar_behind_a_backslash() -> None:
+def test_escaped_dollar_in_double_quotes() -> None:
     line = 'reply calc.add --command "sh -c \\"echo \\$NATS_REQUEST_BODY | awk \'{print \\$1 + \\$2}\'\\""'
     assert shell_words.split(line)[3] == "sh -c \"echo $NATS_REQUEST_BODY | awk '{print $1 + $2}'\""
 
@@ -93,7 +93,7 @@ def test_random_lines_split_as_the_shell_does(line: str) -> None:
 
 @settings(max_examples=500, deadline=None)
 @given(st.text(st.sampled_from("ab .'\t-"), max_size=40))
-def test_without_backslashes_it_is_shlex(line: str) -> None:
+def test_split_matches_shlex_without_backslashes(line: str) -> None:
     try:
         want = shlex.split(line)
     except ValueError:
@@ -105,12 +105,12 @@ def test_without_backslashes_it_is_shlex(line: str) -> None:
 
 @settings(max_examples=300, deadline=None)
 @given(st.lists(st.text(max_size=20), max_size=6))
-def test_what_was_quoted_comes_back(said: list[str]) -> None:
+def test_split_reverses_shlex_join(said: list[str]) -> None:
     assert shell_words.split(shlex.join(said)) == said
 
 
 @pytest.mark.parametrize("line", ["pub x 'it", 'pub x "it', "pub x it's", "'", '"\\"'])
-def test_an_open_quote_names_itself(line: str, snapshot) -> None:
+def test_unclosed_quote_is_reported(line: str, snapshot) -> None:
     with raises(CommandError, snapshot):
         shell_words.split(line)
 
@@ -127,7 +127,7 @@ def test_a_semicolon_hides_the_output(line: str, bare: str, hidden: bool) -> Non
     assert shell_words.strip_semicolon(line) == (bare, hidden)
 
 
-def test_a_last_backslash(snapshot) -> None:
+def test_trailing_backslash_is_refused(snapshot) -> None:
     with raises(CommandError, snapshot):
         shell_words.split("pub x \\")
 
@@ -136,7 +136,7 @@ def test_script_line_of_one_word():
     assert shell_words.split_script("rtt\nrtt\n") == [(1, "rtt"), (2, "rtt")]
 
 
-def test_script() -> None:
+def test_script_is_split_into_numbered_commands() -> None:
     text = "pub a 1\n\n# no\nnats pub b '2\n3' # yes\n  pub c \\\n   4\nnatslab status"
     assert shell_words.split_script(text) == [
         (1, "pub a 1"),
@@ -172,14 +172,14 @@ class TestFill:
             ("{= n }", "7"),
         ],
     )
-    def test_values(self, word: str, want: str) -> None:
+    def test_expressions_are_substituted(self, word: str, want: str) -> None:
         assert shell_words.interpolate(word, {"city": "Oslo", "n": 7, "d": {"k": "v"}}) == want
 
-    def test_bytes_stay_the_bytes_they_are(self) -> None:
+    def test_bytes_round_trip_unchanged(self) -> None:
         raw = bytes(range(256))
         assert shell_words.encode_payload(shell_words.interpolate("{=raw}", {"raw": raw})) == raw
 
-    def test_outside_of_a_notebook(self, snapshot) -> None:
+    def test_fill_needs_a_notebook_namespace(self, snapshot) -> None:
         with raises(CommandError, snapshot):
             shell_words.interpolate("{=x}")
         current_session().namespace = lambda: {"x": 3}
@@ -194,22 +194,22 @@ class TestFill:
             "{=1/0}",
         ],
     )
-    def test_what_fails(self, word: str, facts, snapshot) -> None:
+    def test_invalid_expression_is_refused(self, word: str, facts, snapshot) -> None:
         with raises(CommandError, snapshot, *facts):
             shell_words.interpolate(word, {})
 
-    def test_braces_of_an_expression_are_its_own(self) -> None:
+    def test_braces_inside_an_expression_cause_no_warning(self) -> None:
         names = {"city": "Rome"}
         assert shell_words.bare_variable_notes(["{=f'{city}!'}"], names) == []
         assert len(shell_words.bare_variable_notes(["{=f'{city}!'}{city}"], names)) == 1
 
-    def test_half_a_character(self, snapshot) -> None:
+    def test_lone_surrogate_is_refused(self, snapshot) -> None:
         with raises(CommandError, snapshot):
             shell_words.encode_payload("\ud800")
 
 
 @given(st.lists(st.text(st.sampled_from("-{=}'\" ab1"), max_size=8), max_size=3), st.sampled_from(["", "-f"]))
-def test_a_line_with_names_of_others_in_it_has_these_names(names: list[str], flags: str) -> None:
+def test_generated_command_preserves_untrusted_names(names: list[str], flags: str) -> None:
     words = [
         shell_words.interpolate(word, {})
         for word in shell_words.split(command("js kv purge", *names, flags=flags))

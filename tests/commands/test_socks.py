@@ -70,7 +70,7 @@ def proxy(request: pytest.FixtureRequest) -> Iterator[tuple[Proxy, int]]:
     run(made.stop())
 
 
-def test_a_line_goes_through_a_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
+def test_command_connects_through_the_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
     made, port = proxy
     address = urlsplit(lab.url)
     inside = lab.url.replace("127.0.0.1", "inside")  # a name that only the proxy knows
@@ -85,12 +85,12 @@ def test_a_line_goes_through_a_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, in
 
 
 @pytest.mark.parametrize("proxy", [b"sue:s3cret"], indirect=True)
-def test_a_proxy_with_a_login(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
+def test_proxy_login_is_sent_and_checked(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
     where = f"127.0.0.1:{proxy[1]}"
     assert go(f"rtt 1 -s {lab.url} --socks-proxy socks5://sue:s3cret@{where}")
     assert refused(f"rtt -s {lab.url} --socks-proxy socks5://sue:x@{where}", ClientError, "proxy") == snapshot
 
 
-def test_no_proxy(lab: Lab) -> None:
+def test_non_socks_server_is_reported(lab: Lab) -> None:
     server = urlsplit(lab.url)
     refused(f"rtt --socks-proxy 127.0.0.1:{server.port}", ClientError, "SOCKS5")

@@ -21,7 +21,7 @@ from tests.kit.wording import mentions
 
 
 class TestAdd:
-    def test_a_new_one(self, go: Bench, snapshot) -> None:
+    def test_add_returns_the_stream_info(self, go: Bench, snapshot) -> None:
         created = go("js stream add ORDERS --subjects 'orders.>' --max-age 1h --storage memory --defaults")
         assert isinstance(created, StreamInfo)
         assert_message(repr(created), snapshot, "ORDERS")
@@ -67,7 +67,7 @@ class TestAdd:
         }  # fmt: skip
         assert {k: config.get(k) for k in want} == want
 
-    def test_flags_add_to_the_body_and_contradict_it_not(self, go: Bench, snapshot) -> None:
+    def test_flags_extend_the_body_unless_in_conflict(self, go: Bench, snapshot) -> None:
         body = "subjects: ['orders.>']\nmax_age: 2h\nmetadata: {a: b}\n"
         created = go("%%js stream add ORDERS --max-msgs 7 --max-age 2h --metadata c:d", body)
         assert (created.config.max_msgs, created.config.max_age) == (7, 7200 * 10**9)
@@ -77,7 +77,7 @@ class TestAdd:
             assert_message(refused, snapshot, "max_msgs", 5, 3)
         assert go("js stream ls").names == ["ORDERS"] and go("js stream info ORDERS").config.max_msgs == 7
 
-    def test_a_warning_is_shown_though_the_rest_is_not(
+    def test_quiet_still_shows_warnings(
         self, go: Bench, capsys: pytest.CaptureFixture[str], snapshot
     ) -> None:
         flags = "--max-bytes 100 --max-msg-size 1KB --max-msgs 3 --max-msgs-per-subject 9"
@@ -93,12 +93,12 @@ class TestAdd:
         quiet._ipython_display_()
         assert quiet.notes and not capsys.readouterr().out
 
-    def test_the_short_form(self, go: Bench) -> None:
+    def test_add_may_be_omitted_with_a_body(self, go: Bench) -> None:
         created = go("%%js stream ORDERS", "subjects: ['orders.>']")
         assert created.config.subjects == ["orders.>"]
         assert isinstance(go("%%nats str ORDERS", '{"subjects": ["orders.>", "o"]}'), Change)
 
-    def test_a_file(self, go: Bench, tmp_path: Path, snapshot) -> None:
+    def test_output_file_can_be_used_as_config(self, go: Bench, tmp_path: Path, snapshot) -> None:
         path = tmp_path / "orders.json"
         written = go(f"js stream add ORDERS --subjects 'orders.>' --output {path}")
         assert_message(repr(written), snapshot, path)
@@ -106,14 +106,14 @@ class TestAdd:
         assert go(f"js stream add --config {path}").config.subjects == ["orders.>"]
         assert_message(repr(go(f"js stream add --config {path} --validate")), snapshot)
 
-    def test_the_same_again_changes_nothing(self, go: Bench, snapshot) -> None:
+    def test_repeated_add_changes_nothing(self, go: Bench, snapshot) -> None:
         line = "js stream add ORDERS --subjects 'orders.>' --max-msgs 10 --metadata a:b --max-age 30s"
         go(line)
         again = go(line)
         assert_message(repr(again), snapshot, "ORDERS")
         assert again.diff == {}
 
-    def test_a_line_changes_no_stream_that_is_there(self, go: Bench) -> None:
+    def test_flags_update_an_existing_stream_only_with_force(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         error = refusal("js stream add ORDERS --subjects returns")
         assert isinstance(error, JetStreamError) and error.code == 10058
@@ -121,7 +121,7 @@ class TestAdd:
         assert go("js stream info ORDERS").config.subjects == ["orders.>"]
         assert go("js stream add ORDERS --subjects returns -f").diff["subjects"][1] == ["returns"]
 
-    def test_a_body_updates_it_and_the_difference_is_shown(self, go: Bench, snapshot) -> None:
+    def test_body_updates_the_stream_and_shows_the_diff(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --max-age 1h --description old")
         changed = go("%%js stream add ORDERS --max-msgs 10", "subjects: ['orders.>', returns]")
         assert_message(repr(changed), snapshot)
@@ -129,7 +129,7 @@ class TestAdd:
         assert changed.config.max_msgs == 10
         assert go("js stream info ORDERS").config.subjects == ["orders.>", "returns"]
 
-    def test_what_cannot_change_refuses_all_of_it(self, go: Bench, snapshot) -> None:
+    def test_immutable_field_rejects_the_whole_update(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         before = go("js stream info ORDERS").facts["config"]
         error = refusal("%%js stream add ORDERS --storage memory --max-msgs 3", "subjects: ['orders.>']")
@@ -140,19 +140,19 @@ class TestAdd:
         assert "storage: file -> memory" in error.hint
         assert go("js stream info ORDERS").facts["config"] == before
 
-    def test_what_copies_others_has_the_defaults_of_all(self, go: Bench) -> None:
+    def test_mirrors_and_sources_get_the_usual_defaults(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         assert go("js stream add COPY --mirror ORDERS").config.allow_direct
         created = go("js stream add ALL --source ORDERS")
         assert (created.config.allow_direct, created.config.duplicate_window) == (True, 120 * 10**9)
         assert go("js stream add NEW --source ORDERS --max-age 5s").config.duplicate_window == 5 * 10**9
 
-    def test_a_file_is_taken_as_it_is(self, go: Bench, tmp_path: Path) -> None:
+    def test_config_file_gets_no_cli_defaults(self, go: Bench, tmp_path: Path) -> None:
         (tmp_path / "a.yaml").write_text("name: A")
         created = go(f"js stream add --config {tmp_path / 'a.yaml'}")
         assert (created.config.subjects, created.config.allow_direct) == (["A"], False)
 
-    def test_a_line_without_subjects_is_refused(self, go: Bench, snapshot) -> None:
+    def test_flags_without_subjects_are_refused(self, go: Bench, snapshot) -> None:
         error = refusal("js stream add my_stream --defaults")
         assert_message(error, snapshot)
         assert "--subjects 'my_stream.>'" in error.hint
@@ -160,18 +160,18 @@ class TestAdd:
         assert created.config.subjects == ["my_stream"]
         assert_message(created.notes, snapshot, "my_stream")
 
-    def test_a_mirror_of_nothing(self, go: Bench, snapshot) -> None:
+    def test_mirror_of_an_unknown_stream_warns(self, go: Bench, snapshot) -> None:
         created = go("js stream add M --mirror NOPE")
         assert_message(created.notes, snapshot, "NOPE")
         assert go("nats js stream ls").names == ["M"]
 
-    def test_dry_run(self, go: Bench) -> None:
+    def test_dry_run_creates_nothing(self, go: Bench) -> None:
         output = go("js stream add ORDERS --subjects orders.new --dry-run")
         assert "$JS.API.STREAM.CREATE.ORDERS" in repr(output)
         assert output.body["subjects"] == ["orders.new"]
         assert go("js stream ls").names == []
 
-    def test_a_mirror_and_sources(self, go: Bench, lab: Lab, wait_for: Any) -> None:
+    def test_mirror_and_source_replicate_messages(self, go: Bench, lab: Lab, wait_for: Any) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         go("js stream add COPY --mirror ORDERS")
         created = go("js stream add ALL --source ORDERS")
@@ -228,14 +228,16 @@ class TestAdd:
             ("js stream info B", "x"),
         ],
     )
-    def test_wrong_input(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
+    def test_invalid_add_arguments_are_refused(
+        self, go: Bench, line: str, body: str | None, facts, snapshot
+    ) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         error = refusal(line, body)
         assert_message(error, snapshot, *facts)
         assert go("js stream ls --names").names == ["ORDERS"]
 
 
-def test_no_room_names_who_has_it(go: Bench, snapshot) -> None:
+def test_storage_error_names_the_reserving_streams(go: Bench, snapshot) -> None:
     go("js stream add BIG --subjects big --max-bytes 1000MB")
     go("js stream add MORE --subjects more --max-bytes 24MB")
     error = refusal("js stream add SMALL --subjects small")
@@ -246,7 +248,7 @@ def test_no_room_names_who_has_it(go: Bench, snapshot) -> None:
 
 
 class TestEdit:
-    def test_fields(self, go: Bench, snapshot) -> None:
+    def test_edit_changes_only_the_given_fields(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --max-age 1h --description x")
         changed = go("js stream edit ORDERS --max-msgs 5 -f")
         assert_message(repr(changed), snapshot, "ORDERS", "max_msgs", 5)
@@ -254,7 +256,7 @@ class TestEdit:
         assert (now.max_msgs, now.max_age, now.description) == (5, 3600 * 10**9, "x")
         assert go("js stream edit ORDERS --max-age -1").diff == {"max_age": (3600 * 10**9, -1)}
 
-    def test_the_body(self, go: Bench) -> None:
+    def test_edit_reads_the_cell_body(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --max-age 1h")
         assert go("%%js stream edit ORDERS", "max_bytes: 1MB").diff == {"max_bytes": (-1, 1 << 20)}
         assert go("js stream info ORDERS").config.max_age == 3600 * 10**9
@@ -272,7 +274,7 @@ class TestEdit:
     @pytest.mark.parametrize(
         ("verb", "body"), [("edit", None), ("add", "subjects: ['orders.>']")], ids=["edit", "add"]
     )
-    def test_messages_do_not_go_unasked(
+    def test_edit_that_drops_messages_needs_force(
         self,
         go: Bench,
         wait_for: Callable[..., float],
@@ -307,14 +309,14 @@ class TestEdit:
             "--max-msgs 2 --discard new",
         ],
     )
-    def test_nothing_is_asked_when_nothing_goes(self, go: Bench, flags: str) -> None:
+    def test_edit_that_drops_nothing_needs_no_force(self, go: Bench, flags: str) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         go("pub orders.a hello --count 4 -J")
         go("pub orders.b hello --count 4 -J")
         assert go(f"js stream edit ORDERS {flags}").diff
         assert go("js stream state ORDERS").messages == 8
 
-    def test_metadata_and_placement_are_as_the_line_says(self, go: Bench, tmp_path: Path) -> None:
+    def test_metadata_and_placement_are_replaced(self, go: Bench, tmp_path: Path) -> None:
         """Applies to streams, buckets and object stores."""
         go("js stream add S --subjects s --metadata a:1 --tag ssd")
         go("js kv add B --metadata a:1 --tags ssd")
@@ -328,7 +330,7 @@ class TestEdit:
         copied = go("js stream copy S T --subjects t --metadata c:3").facts["config"]["metadata"]
         assert "b" not in copied and copied["c"] == "3"
 
-    def test_an_empty_subject_is_none(self, go: Bench, snapshot) -> None:
+    def test_empty_subjects_are_refused(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         for line in ("edit ORDERS --subjects ''", "edit ORDERS --subjects ,", "add NEW --subjects ''"):
             assert_message(refusal(f"js stream {line}"), snapshot)
@@ -336,16 +338,16 @@ class TestEdit:
         assert go("js stream info ORDERS").config.subjects == ["orders.>"]
         assert go("js stream ls").names == ["ORDERS"]
 
-    def test_nothing(self, go: Bench, snapshot) -> None:
+    def test_edit_without_flags_changes_nothing(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         assert_message(repr(go("js stream edit ORDERS")), snapshot, "ORDERS")
 
-    def test_dry_run(self, go: Bench) -> None:
+    def test_dry_run_shows_the_diff_and_changes_nothing(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         assert "max_msgs: unlimited -> 5" in repr(go("js stream edit ORDERS --max-msgs 5 --dry-run"))
         assert go("js stream info ORDERS").config.max_msgs == -1
 
-    def test_transform_and_republish_go_again(self, go: Bench) -> None:
+    def test_transform_and_republish_can_be_removed(self, go: Bench) -> None:
         go(
             "js stream add S --subjects s --republish-source s --republish-destination r "
             "--transform-source s --transform-destination t"
@@ -363,14 +365,14 @@ class TestEdit:
             ("js stream edit ORDERS --replicas 3", "ORDERS", 10074),
         ],
     )
-    def test_wrong_input(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_edit_arguments_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         before = go("js stream info ORDERS").facts["config"]
         assert_message(refusal(line), snapshot, *facts)
         assert go("js stream info ORDERS").facts["config"] == before
 
 
-def test_no_limit_is_no_limit_in_any_spelling() -> None:
+def test_all_spellings_of_unlimited_compare_equal() -> None:
     from natslab.commands.common.config_schema import STREAM
 
     assert diff_configs({"max_msgs": -1, "max_age": 0, "metadata": {"_nats.ver": "1"}}, {}, STREAM) == {}

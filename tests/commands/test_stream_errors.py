@@ -29,7 +29,7 @@ def parse_tree() -> list[tuple[str, Any]]:
 
 
 class TestRemoving:
-    def test_nothing_goes_without_force(self, go: Bench, snapshot) -> None:
+    def test_destructive_commands_need_force(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         publish(go, "orders.new", "a", "b")
         for line in (
@@ -43,7 +43,7 @@ class TestRemoving:
             assert_message(error, snapshot, f"%js stream {line} -f")
         assert go("js stream info ORDERS").state.messages == 2
 
-    def test_purge(self, go: Bench, snapshot) -> None:
+    def test_purge_by_subject_keep_and_sequence(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         publish(go, "orders.a", *"12345")
         publish(go, "orders.b", *"67")
@@ -58,7 +58,7 @@ class TestRemoving:
         assert go("js stream state ORDERS").last_seq == 7
         assert_message(refusal("js stream purge ORDERS --seq 1 --keep 1 -f"), snapshot)
 
-    def test_one_message(self, go: Bench, snapshot) -> None:
+    def test_rmm_removes_one_message(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         publish(go, "orders.a", *"123")
         assert_message(repr(go("js stream rmm ORDERS 2 -f")), snapshot, 2, "ORDERS")
@@ -66,13 +66,13 @@ class TestRemoving:
         assert_message(refusal("js stream rmm ORDERS -f"), snapshot)
         assert go("js stream state ORDERS").num_deleted == 1
 
-    def test_a_stream(self, go: Bench, snapshot) -> None:
+    def test_rm_removes_the_stream(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         assert_message(repr(go("js stream rm ORDERS -f")), snapshot, "ORDERS")
         error = refusal("js stream rm ORDERS -f")
         assert_message(error, snapshot, "ORDERS", 10059)
 
-    def test_dry_runs(self, go: Bench) -> None:
+    def test_dry_run_removes_nothing(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>'")
         publish(go, "orders.a", "1")
         for verb, subject in (
@@ -85,7 +85,7 @@ class TestRemoving:
         assert go("js stream state ORDERS").messages == 1
         assert not go("js stream info ORDERS").config.sealed
 
-    def test_a_copy_and_a_seal(self, go: Bench, snapshot) -> None:
+    def test_copy_and_seal(self, go: Bench, snapshot) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --max-age 1h --metadata a:b")
         publish(go, "orders.a", "1")
         created = go("js stream copy ORDERS COPY --subjects 'c.>' --description 'a copy'")
@@ -104,7 +104,7 @@ class TestRemoving:
 
 class TestExplain:
     @pytest.mark.parametrize("path", [p for p, _ in parse_tree() if p.startswith("stream ")])
-    def test_every_verb(self, path: str) -> None:
+    def test_every_stream_command_supports_explain(self, path: str) -> None:
         words = {
             "stream add": "A",
             "stream copy": "A B",
@@ -116,7 +116,7 @@ class TestExplain:
         assert output.why.endswith(".")
         assert output.bytes and mentions(output, output.bytes[0])
 
-    def test_the_bytes(self) -> None:
+    def test_explain_shows_the_exact_requests(self) -> None:
         output = parse("%%js stream add A --max-msgs 5 --explain", "max_age: 1h").run()
         assert output.bytes == [
             "PUB $JS.API.STREAM.INFO.A _INBOX.… 0",
@@ -147,8 +147,8 @@ class TestFull:
         assert go("js stream state S").messages == 2
 
 
-class TestTrouble:
-    def test_frozen_and_killed(self, go: Bench, lab: Lab, snapshot) -> None:
+class TestServerFailures:
+    def test_frozen_and_killed_servers_are_reported(self, go: Bench, lab: Lab, snapshot) -> None:
         go("js stream add S --subjects s")
         server = lab.server("n1")
         server.freeze()
@@ -165,7 +165,7 @@ class TestTrouble:
         server.restart()
         assert go("js stream ls").names == ["S"]
 
-    def test_killed_in_mid_call(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
+    def test_server_killed_during_a_request_is_reported(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
         go("js stream add S --subjects s")
         server = lab.server("n1")
         server.freeze()  # the requests wait until it is killed
@@ -182,7 +182,7 @@ class TestTrouble:
         assert go("js stream info S").config.max_msgs == -1
 
 
-def test_in_a_terminal(go: Bench, lab: Lab, snapshot) -> None:
+def test_stream_commands_work_in_a_terminal(go: Bench, lab: Lab, snapshot) -> None:
     def natslab(*words: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "natslab", "nats", "--server", lab.url, *words]
         return subprocess.run(command, capture_output=True, text=True, timeout=60)
@@ -196,7 +196,7 @@ def test_in_a_terminal(go: Bench, lab: Lab, snapshot) -> None:
     assert "Traceback" not in wrong.stderr
 
 
-class TestCodes:
+class TestErrorCodes:
     def test_lookup(self, go: Bench, snapshot) -> None:
         output = go("nats errors lookup 10065")
         assert output.code == 10065
@@ -207,13 +207,13 @@ class TestCodes:
         full = go("natslab explain 10077")
         assert_message(full.means, snapshot, "max_msgs", "max_bytes", "max_msgs_per_subject")
 
-    def test_a_message_that_is_not_there(self, go: Bench, snapshot) -> None:
+    def test_missing_message_error_is_explained(self, go: Bench, snapshot) -> None:
         go("js stream add S --subjects s")
         publish(go, "s", "1", "2")
         error = refusal("js stream rmm S 99 -f")
         assert_message(error, snapshot, 99, 2, 10037)
 
-    def test_no_code_is_explained_by_what_the_server_would_say(self, go: Bench) -> None:
+    def test_explanations_have_no_unfilled_placeholders(self, go: Bench) -> None:
         for code in MEANINGS:
             assert not re.search(r"\{said|the server says|:\s*\.", " ".join(look_up(code) or ())), code
 

@@ -60,7 +60,7 @@ def test_terminal_output_adds_the_creation_date(go, orders):
     assert state.terminal() == repr(state)
 
 
-def test_empty_stream_has_nothing_to_lose_by_a_shorter_age(go):
+def test_shorter_max_age_needs_no_force_if_empty(go):
     go("stream add S --subjects s")
     assert go("stream edit S --max-age 5m").config.max_age == 300 * 10**9
 

@@ -15,7 +15,7 @@ from tests.kit.refusals import assert_message, cases
 from tests.kit.streams import Bench, refusal
 
 
-def test_the_only_stream_is_meant(go: Bench) -> None:
+def test_the_only_stream_is_the_default(go: Bench) -> None:
     """With --all, the streams of buckets count too."""
     go("js kv add CFG")
     assert go("js stream state --all").stream == "KV_CFG"
@@ -30,7 +30,7 @@ def test_the_only_stream_is_meant(go: Bench) -> None:
         assert "KV_CFG" in refusal(line).hint
 
 
-class TestLooking:
+class TestInspect:
     @pytest.fixture
     def orders(self, go: Bench) -> None:
         go("js stream add ORDERS --subjects 'orders.>' --description 'all of them'")
@@ -38,7 +38,7 @@ class TestLooking:
         publish(go, "orders.us", "c")
 
     @pytest.mark.usefixtures("orders")
-    def test_the_object(self, go: Bench) -> None:
+    def test_info_result_attributes(self, go: Bench) -> None:
         x = go("js stream info ORDERS")
         assert (x.state.messages, x.state.first_seq, x.state.last_seq) == (3, 1, 3)
         assert x["state"]["messages"] == 3
@@ -83,7 +83,7 @@ class TestLooking:
         assert go("js stream report --messages").names == ["ORDERS", "EMPTY"]
         assert "Stream Report" in repr(output)
 
-    def test_a_graph_for_graphviz(self, go: Bench, tmp_path: Path) -> None:
+    def test_report_writes_a_graphviz_file(self, go: Bench, tmp_path: Path) -> None:
         go("js stream add A --subjects a")
         go("js stream add B --mirror A")
         go(f"js stream report --dot {tmp_path / 'x.dot'}")
@@ -128,7 +128,7 @@ class TestLooking:
         assert repr(go("js stream view ORDERS --raw")) == "a\nc"
         assert_message(repr(go("js stream view ORDERS --id 9")), snapshot, "ORDERS")
 
-    def test_a_stored_message_is_foreign_text(self, go: Bench) -> None:
+    def test_stored_message_is_escaped_for_display(self, go: Bench) -> None:
         go("js stream add S --subjects s")
         go("pub s '<b>\x1b[31mred\x07' -J -H 'X:<i>'")
         got = go("js stream get S 1")
@@ -173,7 +173,7 @@ class TestLooking:
             "nats server raft peer-remove n1 -f",
         ],
     )
-    def test_wrong_input(self, go: Bench, line: str, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(self, go: Bench, line: str, facts, snapshot) -> None:
         go("js stream rmm ORDERS 1 -f")
         error = refusal(line)
         assert_message(error, snapshot, *facts)
@@ -197,14 +197,14 @@ class TestLooking:
         assert f"Messages: 3 of 6  {'█' * 15}{'░' * 15}" in output
         assert f"orders.us: {'█' * 15}{'░' * 15} 1" in output
 
-    def test_which_stream(self, go: Bench, snapshot) -> None:
+    def test_name_is_optional_only_with_one_stream(self, go: Bench, snapshot) -> None:
         assert_message(refusal("js stream info"), snapshot)
         go("js stream add A --subjects a")
         assert go("js stream info").name == "A"
         go("js stream add B --subjects b")
         assert_message(refusal("js stream info"), snapshot)
 
-    def test_the_wire(self, go: Bench) -> None:
+    def test_trace_shows_the_api_request(self, go: Bench) -> None:
         go("js stream add A --subjects a")
         output = repr(go("js stream state A --trace"))
         assert ">>> $JS.API.STREAM.INFO.A" in output
@@ -213,18 +213,18 @@ class TestLooking:
 @pytest.mark.parametrize(
     ("numbers", "want"), [([], []), ([5], [(5, 5)]), ([3, 1, 2, 7, 9, 8], [(1, 3), (7, 9)])]
 )
-def test_runs(numbers: list[int], want: list[tuple[int, int]]) -> None:
+def test_runs_groups_consecutive_numbers(numbers: list[int], want: list[tuple[int, int]]) -> None:
     assert list(consecutive_ranges(numbers)) == want
 
 
-def test_bars() -> None:
+def test_bar_is_scaled_and_clamped() -> None:
     assert text_bar(0, 10) == "░" * 30
     assert text_bar(1, 10_000).count("█") == 1
     assert text_bar(20, 10) == "█" * 30
     assert text_bar(1, 0).count("█") == 1
 
 
-def test_a_stream_is_searched(go: Bench, snapshot) -> None:
+def test_view_match_searches_payloads_and_headers(go: Bench, snapshot) -> None:
     for direct in ("--allow-direct", "--no-allow-direct"):
         go(f"js stream add {{S}} --subjects {{s}}.> --defaults {direct}")
         go("pub {s}.a 'order {{Count}}' --count 30 -J")
@@ -238,7 +238,7 @@ def test_a_stream_is_searched(go: Bench, snapshot) -> None:
         go("js stream rm {S} -f")
 
 
-def test_streams_that_hold_a_subject(go: Bench) -> None:
+def test_find_holds_matches_stored_subjects(go: Bench) -> None:
     go("js stream add {S} --subjects {s}.> --defaults")
     go("js stream add {S}B --subjects {s}b.> --defaults")
     go("pub {s}.a x -J")

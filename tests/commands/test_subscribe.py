@@ -24,14 +24,14 @@ from tests.kit.streams import Bench
 
 
 class TestSubscribe:
-    def test_it_is_live_when_the_command_returns(self, go: Bench) -> None:
+    def test_subscription_is_active_when_sub_returns(self, go: Bench) -> None:
         for i in range(20):
             subscriber = go(f"sub live.{i} --count 1")
             go(f"pub live.{i} x")
             subscriber.wait(10)
             assert subscriber.ended
 
-    def test_count_ends_it_and_does_not_block(self, go: Bench, lab: Lab) -> None:
+    def test_count_ends_the_subscription_without_blocking(self, go: Bench, lab: Lab) -> None:
         subscriber = go("sub c.> --count 2")
         assert not subscriber.ended and subscriber.id in lab.jobs
         go("pub c.x hi --count 5")
@@ -40,14 +40,14 @@ class TestSubscribe:
         assert subscriber.id not in lab.jobs
         assert subscriber.name not in lab.hub.clients
 
-    def test_a_group_loses_nothing_when_a_member_ends(self, go: Bench) -> None:
+    def test_queue_group_loses_nothing_when_a_member_ends(self, go: Bench) -> None:
         short, long = go("sub g --queue w --count 3"), go("sub g --queue w")
         go("pub g x --count 50")
         short.wait(10)
         long.wait(10, count=47)
         assert short.count + long.count == 50
 
-    def test_wait(self, go: Bench, lab: Lab, wait_for, snapshot) -> None:
+    def test_wait_blocks_until_count_or_timeout(self, go: Bench, lab: Lab, wait_for, snapshot) -> None:
         jobs = set(lab.jobs)
         with raises(Timeout, snapshot, 0, 1, "0.2"):
             go("sub w --count 1 --wait 200ms")
@@ -79,26 +79,26 @@ class TestSubscribe:
         subscriber.wait(10)
         assert subscriber.subjects == {"m.a": 2, "m.b": 1}
 
-    def test_names(self, go: Bench) -> None:
+    def test_client_names_are_unique(self, go: Bench) -> None:
         first, second = go("sub n"), go("sub n")
         assert first.name.startswith("sub") and first.name != second.name
         twins = [go("sub n --as twin") for _ in range(2)]
         assert [t.name for t in twins] == ["twin", "twin#2"]
 
-    def test_inbox(self, go: Bench, snapshot) -> None:
+    def test_inbox_subscribes_to_a_new_inbox(self, go: Bench, snapshot) -> None:
         subscriber = go("sub --inbox --as box")
         go(f"pub {subscriber.subject} x")
         subscriber.wait(count=1)
         assert_message(repr(subscriber).splitlines()[0], snapshot, "box")
 
-    def test_ignore(self, go: Bench) -> None:
+    def test_ignore_skips_matching_subjects(self, go: Bench) -> None:
         subscriber = go("sub i.> -I i.no.* -I i.bad --count 2")
         for subject in ("i.yes", "i.no.x", "i.bad", "i.yes"):
             go(f"pub {subject} x")
         subscriber.wait(10)
         assert subscriber.subjects == {"i.yes": 2}
 
-    def test_views_of_the_same(self, go: Bench) -> None:
+    def test_sub_output_format_flags(self, go: Bench) -> None:
         flags = ["--raw", "--headers-only", "--subjects-only", "--timestamp", "--delta-time"]
         handles = {f: go(f"sub v {f}") for f in flags}
         go("pub v hello -H A:b")
@@ -111,7 +111,7 @@ class TestSubscribe:
         assert "hello" in text["--timestamp"] and re.search(r"\d\d:\d\d:\d\d v ", text["--timestamp"])
         assert "s v" in text["--delta-time"]
 
-    def test_reports(self, go: Bench) -> None:
+    def test_report_subjects_and_subscriptions(self, go: Bench) -> None:
         subjects, patterns = go("sub r.> --report-subjects"), go("sub 'r.*' --report-subscriptions")
         go("pub r.a xx --count 3")
         go("pub r.b x")
@@ -129,11 +129,11 @@ class TestSubscribe:
         wait_for(lambda: subscriber.replies)
         assert "the question → the answer" in repr(subscriber)
 
-    def test_the_observer_is_warned_of(self, go: Bench, snapshot) -> None:
+    def test_full_wildcard_subscription_warns(self, go: Bench, snapshot) -> None:
         assert go("sub '>'").notes == snapshot
         assert go("sub 'orders.>'").notes == []
 
-    def test_dump(self, go: Bench, tmp_path: Path) -> None:
+    def test_dump_writes_messages_to_files(self, go: Bench, tmp_path: Path) -> None:
         subscriber = go(f"sub d --dump {tmp_path / 'out'}")
         go("pub d 'a\nb' -H K:v")
         subscriber.wait(count=1)
@@ -163,14 +163,14 @@ class TestSubscribe:
             ("sub _NATSLAB.x", "_NATSLAB.x"),
         ],
     )
-    def test_wrong_input(self, go: Bench, lab: Lab, line: str, facts, snapshot) -> None:
+    def test_invalid_arguments_are_refused(self, go: Bench, lab: Lab, line: str, facts, snapshot) -> None:
         before = set(lab.hub.clients)
         with raises(NatslabError, snapshot, *facts):
             go(line)
         assert set(lab.hub.clients) == before
         assert not lab.jobs
 
-    def test_foreign_text_stays_text(self, go: Bench) -> None:
+    def test_untrusted_message_text_is_escaped(self, go: Bench) -> None:
         subscriber = go("sub html.>")
         evil = "<script>alert(1)</script>\x1b[31m\x00 & \"'"
         go(f"pub 'html.<b>x</b>' {shlex.quote(evil)} -H 'X:<i>'")
@@ -181,7 +181,7 @@ class TestSubscribe:
         assert "\x1b" not in bundle["text/plain"] and "\x00" not in bundle["text/plain"]
         assert "&lt;script&gt;" in bundle["text/html"]
 
-    def test_it_comes_back_after_the_server(self, go: Bench, lab: Lab, snapshot) -> None:
+    def test_subscription_survives_a_server_restart(self, go: Bench, lab: Lab, snapshot) -> None:
         subscriber = go("sub back --as survivor")
         go("natslab kill n1")
         with raises(ServerError, snapshot, "n1", "down"):
@@ -190,7 +190,7 @@ class TestSubscribe:
         go("pub back x")
         subscriber.wait(10, count=1)
 
-    def test_only_so_many_rows(self, go: Bench, snapshot) -> None:
+    def test_output_shows_only_the_latest_rows(self, go: Bench, snapshot) -> None:
         subscriber = go("sub rows")
         go("pub rows 'n {{Count}}' --count 50")
         subscriber.wait(count=50)

@@ -19,7 +19,7 @@ def test_interest_is_not_awaited_over_two_routes(lab, monkeypatch):
     assert heard.wait(count=1).count == 1
 
 
-def test_a_cancellation_that_comes_with_the_answer_is_kept(lab):
+def test_cancellation_with_the_reply_is_not_lost(lab):
     async def cancelled():
         system = await lab.fleet.system_client("n1")
         await lab.fleet.query("n1", "varz")

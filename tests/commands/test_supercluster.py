@@ -18,7 +18,7 @@ from tests.kit.wording import mentions
 pytestmark = pytest.mark.lab(start=Lab.supercluster, sizes={"EAST": 2, "WEST": 2})
 
 
-def test_reports(lab: Lab) -> None:
+def test_reports_cover_both_clusters(lab: Lab) -> None:
     names = ["EAST-n1", "EAST-n2", "WEST-n1", "WEST-n2"]
     assert [(r["name"], r["cluster"]) for r in go("server ls")] == [(n, n[:4]) for n in names]
     gates = go("server report gateways")
@@ -42,7 +42,7 @@ def test_reports(lab: Lab) -> None:
     assert go("server request gateways --accounts")["EAST-n1"].data.outbound_gateways.WEST
 
 
-def test_placement(lab: Lab, snapshot) -> None:
+def test_stream_placement_by_cluster(lab: Lab, snapshot) -> None:
     made = go("js stream add ORDERS --subjects 'orders.>' --replicas 2 --cluster WEST --defaults")
     assert made.cluster.name == "WEST"
     row = go("js stream report").rows[0]
@@ -59,7 +59,7 @@ def test_placement(lab: Lab, snapshot) -> None:
     assert "placement: {cluster: WEST} -> {cluster: EAST}" in repr(moved)
 
 
-def test_the_meta_leader_in_a_cluster(lab: Lab) -> None:
+def test_meta_leader_steps_down_to_a_cluster(lab: Lab) -> None:
     for cluster in ("WEST", "EAST"):
         if not go("server report jetstream --full").rows:
             continue
@@ -76,7 +76,7 @@ def whole(lab: Lab) -> Iterator[None]:
         lab.heal()
 
 
-def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
+def test_cut_and_heal_all_links_between_clusters(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
     """Links are selected by cluster name. Each cluster still serves its streams but cannot add one."""
     for cluster in ("EAST", "WEST"):
         go(f"js stream add {cluster} --subjects {cluster} --replicas 2 --cluster {cluster} --defaults")
@@ -101,7 +101,7 @@ def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float]
     wait_for(lambda: "WEST" in run(lab.fleet.query("EAST-n1", "gatewayz"))["outbound_gateways"], 10)
 
 
-def test_a_cluster_and_a_server(lab: Lab, snapshot) -> None:
+def test_link_faults_accept_cluster_and_server_names(lab: Lab, snapshot) -> None:
     texts = []
     for command, states in {
         "cut --isolate EAST": ["cut"] * 4,
@@ -118,7 +118,7 @@ def test_a_cluster_and_a_server(lab: Lab, snapshot) -> None:
     assert all_refused(NatslabError, table, "natslab {}") == snapshot
 
 
-def test_a_click_on_the_gateways_means_all(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_gateway_actions_apply_to_all_its_links(lab: Lab, wait_for: Callable[..., float]) -> None:
     def lines() -> list[str]:
         lab.settle()
         marks = lab.view("topology").scene().marks
@@ -132,7 +132,7 @@ def test_a_click_on_the_gateways_means_all(lab: Lab, wait_for: Callable[..., flo
     assert lines() == want
 
 
-def test_completion(lab: Lab) -> None:
+def test_cut_completes_clusters_and_servers(lab: Lab) -> None:
     def words(text: str) -> list[str]:
         return [word for word, _ in complete("natslab", text)[0] if "(" not in word and word != "meta"]
 

@@ -49,7 +49,7 @@ def cause(*errors: ClientError) -> str:
 @pytest.mark.parametrize(
     "flags", ["--tls --auth users", "--mutual --auth nkeys", "--tls --mutual --tls-first --auth jwt"]
 )
-def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
+def test_commands_and_views_match_a_plain_lab(flags: str) -> None:
     lines = (
         "sub a --as ann", "pub a hi", "stream add S --subjects s --defaults", "pub s x -J",
         "%natslab picture routing", "%natslab picture stream", "pub b hi --context natslab",
@@ -67,7 +67,7 @@ def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
 
 
 @pytest.mark.soak
-def test_raft_is_still_read_from_the_wires_and_a_new_server_has_tls() -> None:
+def test_raft_is_decoded_and_a_new_server_has_tls() -> None:
     lab = up("up --servers 2 --mutual")
     assert lab.add().report("varz")["tls_verify"]
     go("pub a hi --on n3")
@@ -77,7 +77,7 @@ def test_raft_is_still_read_from_the_wires_and_a_new_server_has_tls() -> None:
 @pytest.mark.parametrize(
     ("shape", "kinds"), [("leaf hub edge", ["leaf"]), ("super E=2 W=1", ["cluster", "gateway"])]
 )
-def test_without_wires_servers_speak_mutual_tls(shape: str, kinds: list[str]) -> None:
+def test_unproxied_server_links_use_mutual_tls(shape: str, kinds: list[str]) -> None:
     lab = up(f"{shape} --tls --no-wires")
     varz = next(iter(lab.servers.values())).report("varz")
     assert all(varz[kind]["tls_required"] and varz[kind]["tls_verify"] for kind in kinds)
@@ -100,7 +100,7 @@ def test_a_bad_server_certificate_stops_new_connections_only(flags: str, snapsho
     assert int(go("account tls --as new").json()["chain"][0]["serial"], 16) == lab.certificates["n1"].serial
 
 
-def test_after_a_restart_with_an_expired_certificate_lines_say_so_until_it_is_mended() -> None:
+def test_expired_certificate_is_reported_until_rotated() -> None:
     lab = up("up --tls")
     go("pub a hi")
     go("%natslab cert issue old --age 2y")
@@ -114,7 +114,7 @@ def test_after_a_restart_with_an_expired_certificate_lines_say_so_until_it_is_me
     go("stream ls")
 
 
-def test_a_bad_client_certificate(snapshot) -> None:
+def test_bad_client_certificate_is_explained(snapshot) -> None:
     lab = up("up --mutual")
     own = lab.certificates
     go(f"pub a hi --user app --tlscert {own['n1'].cert} --tlskey {own['n1'].key}")
@@ -131,7 +131,7 @@ def test_a_bad_client_certificate(snapshot) -> None:
     assert texts == snapshot
 
 
-def test_a_key_that_does_not_match(snapshot) -> None:
+def test_mismatched_key_is_refused(snapshot) -> None:
     lab = up("up --tls")
     new, old = lab.certificates.issue("new"), lab.certificates["n1"]
     errors = (
@@ -144,7 +144,7 @@ def test_a_key_that_does_not_match(snapshot) -> None:
     assert go("account tls").json()["chain"][0]["subject"] == "CN=n1"
 
 
-def test_nobody_waits_for_ever_for_silence() -> None:
+def test_tls_requests_and_close_do_not_hang() -> None:
     lab = up("up --tls")
     go("sub q")
     assert mentions(refusal("bench service request q --msgs 1 --timeout 200ms"), "0.2", "--timeout")
@@ -154,7 +154,7 @@ def test_nobody_waits_for_ever_for_silence() -> None:
     go("%natslab thaw n1")
 
 
-def test_bad_input(snapshot) -> None:
+def test_invalid_cert_commands_are_refused(snapshot) -> None:
     with up("up"):
         assert "--tls" in refusal("%natslab cert ls").hint
     up("up --tls")
@@ -198,13 +198,13 @@ def test_token_websocket_and_mqtt_clients_get_through_mutual_tls() -> None:
     lab.do(sign.close())
 
 
-def test_a_client_that_waits_for_info_is_told_of_tls_first() -> None:
+def test_timeout_on_a_tls_first_server_suggests_tlsfirst() -> None:
     lab = up("up --tls-first")
     line = f"pub a hi -s {lab.login['servers'][0]} --tlsca {lab.certificates.ca} --timeout 200ms"
     assert "--tlsfirst" in refusal(line).hint
 
 
-def test_pictures_stay_true_when_the_store_gets_encrypted() -> None:
+def test_views_stay_correct_with_an_encrypted_store() -> None:
     lab = up("up")
     go("stream add S --subjects s --defaults")
     go("consumer add S C --pull --defaults")
@@ -224,7 +224,7 @@ def test_pictures_stay_true_when_the_store_gets_encrypted() -> None:
     assert "only for this test" not in lab.server("n1").conf()
 
 
-def test_certificates_with_a_uri_a_missing_part_and_after_the_lab() -> None:
+def test_uri_san_and_certificate_misuse() -> None:
     lab = up("up --tls --no-watch")
     issued = lab.certificates.issue("till", ["spiffe://shop/till"])
     extensions = x509.load_pem_x509_certificate(issued.cert.read_bytes()).extensions

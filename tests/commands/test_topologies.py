@@ -56,7 +56,7 @@ def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Pa
 
 
 @pytest.mark.parametrize("shape", ["up", "super EAST=1 WEST=1", "leaf hub edge1"])
-def test_what_makes_no_sense(shape: str) -> None:
+def test_invalid_options_are_refused(shape: str) -> None:
     refused(f"natslab {shape} --port 99999", CommandError, 99999)
     refused(f"natslab {shape} --max-payload 1G", CommandError, "--max-payload")
     assert current_session().lab is None

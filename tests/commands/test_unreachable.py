@@ -22,30 +22,30 @@ def routes(*cut: tuple[str, str], state: str = "cut") -> list[LinkState]:
     return [LinkState(a, b, "route", state if (a, b) in cut else "open") for a, b in pairs]
 
 
-def test_all_reach_all() -> None:
+def test_all_servers_are_reachable_over_open_links() -> None:
     assert reachable_from("n2", UP, routes()) == set(UP)
     assert reachable_from("n2", UP, []) == set(UP)  # without proxied links
 
 
 @pytest.mark.parametrize("state", ["down", "frozen", "starting", "removed"])
-def test_a_server_that_sleeps_is_not_reached_and_reaches_nobody(state: str) -> None:
+def test_server_that_is_not_up_is_unreachable(state: str) -> None:
     states = {**UP, "n3": state}
     assert reachable_from("n1", states, routes()) == {"n1", "n2"}
     assert reachable_from("n3", states, routes()) == set()
 
 
 @pytest.mark.parametrize("state", ["cut", "held", "removed"])
-def test_a_dead_wire(state: str) -> None:
+def test_dead_links_partition_the_cluster(state: str) -> None:
     between = routes(("n1", "n2"), ("n1", "n3"), state=state)
     assert reachable_from("n1", UP, between) == {"n1"}
     assert reachable_from("n3", UP, between) == {"n2", "n3"}
 
 
-def test_a_slow_wire_is_a_wire() -> None:
+def test_delayed_link_still_connects() -> None:
     assert reachable_from("n1", UP, routes(("n1", "n2"), state="delayed")) == set(UP)
 
 
-def test_a_route_passes_nothing_on_to_another_route() -> None:
+def test_routes_do_not_forward_to_other_routes() -> None:
     """After one link is cut, the third server reaches both ends but cannot connect them."""
     assert reachable_from("n1", UP, routes(("n1", "n2"))) == {"n1", "n3"}
     assert reachable_from("n3", UP, routes(("n1", "n2"))) == set(UP)
@@ -99,7 +99,7 @@ LEADS = st.dictionaries(
 
 
 @given(LEADS)
-def test_after_spreading_nobody_leads_two_more_than_one_that_could(leads: dict[str, Leadership]) -> None:
+def test_balanced_leader_counts_differ_by_at_most_one(leads: dict[str, Leadership]) -> None:
     moves = plan_moves(leads)
     where = {name: lead.leader for name, lead in leads.items()}
     for move in moves:
@@ -112,13 +112,13 @@ def test_after_spreading_nobody_leads_two_more_than_one_that_could(leads: dict[s
     assert len({m.name for m in moves}) == len(moves)
 
 
-def test_what_is_spread_stays() -> None:
+def test_balanced_leaders_are_not_moved() -> None:
     leads = {f"S{i}": Leadership(f"n{i}", "", ("n1", "n2", "n3")) for i in (1, 2, 3)}
     assert plan_moves(leads) == []
     assert plan_moves({}) == []
 
 
-def test_of_six_led_by_one_four_move() -> None:
+def test_four_of_six_leaders_move_off_one_server() -> None:
     leads = {f"S{i}": Leadership("n1", "", ("n1", "n2", "n3")) for i in range(6)}
     assert [(m.name, m.target) for m in plan_moves(leads)] == [
         ("S0", "n2"), ("S1", "n3"), ("S2", "n2"), ("S3", "n3"),

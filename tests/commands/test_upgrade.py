@@ -24,7 +24,7 @@ from tests.kit.refusals import refused
 from tests.kit.wording import stable
 
 
-def test_a_downgrade_says_what_it_costs(snapshot):
+def test_downgrade_reports_lost_and_unsupported_streams(snapshot):
     with Lab.up() as lab:
         n1 = lab.server("n1")
         for name, flags in ("FAST", "--allow-fast"), ("RAM", "--storage memory"):
@@ -59,7 +59,7 @@ def test_a_setting_that_is_too_new_leaves_the_server_running():
         assert lab.server("n1").pid == pid
 
 
-def test_one_at_a_time_and_the_picture_tells_them_apart():
+def test_upgrades_run_singly_and_versions_are_shown():
     with Lab.up(3, version="2.14") as lab:
         name, other = lab.followers()
         assert "mixed versions" not in lab.view("topology").svg()
@@ -85,13 +85,13 @@ def test_api_levels_are_those_that_servers_report(series):
 
 
 @pytest.mark.parametrize("asked", ["", "2.13", "2.10", "2.10.26", "../2.14", "2.14.6 --pre", 2.14])
-def test_what_is_no_version(asked, snapshot):
+def test_invalid_version_is_refused(asked, snapshot):
     with pytest.raises(NatslabError) as caught:
         releases.resolve(asked)
     assert stable(caught.value.what) == snapshot
 
 
-def test_the_cache_fills_from_two_sides_and_serves_offline(tmp_path, monkeypatch):
+def test_cache_fills_concurrently_and_works_offline(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with ThreadPoolExecutor() as pool:
         (path,) = set(pool.map(releases.program, ["2.14.6"] * 2))

@@ -15,7 +15,7 @@ from tests.kit.streams import Bench
 Waiting = Callable[..., float]
 
 
-def test_the_newest_look_is_shown(go: Bench, wait_for: Waiting) -> None:
+def test_watch_shows_the_latest_poll(go: Bench, wait_for: Waiting) -> None:
     go.make()
     seen = go("server watch jetstream")
     assert "HA Assets" in repr(seen)
@@ -25,7 +25,9 @@ def test_the_newest_look_is_shown(go: Bench, wait_for: Waiting) -> None:
     assert seen.stop().ended
 
 
-def test_a_cell_shows_the_newest(go: Bench, wait_for: Waiting, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_cell_output_is_updated_in_place(
+    go: Bench, wait_for: Waiting, monkeypatch: pytest.MonkeyPatch
+) -> None:
     shown: list[str] = []
 
     class Cell:
@@ -41,7 +43,7 @@ def test_a_cell_shows_the_newest(go: Bench, wait_for: Waiting, monkeypatch: pyte
     assert "%natslab stop" not in shown[-1]
 
 
-def test_accounts_servers_and_requests(go: Bench, wait_for: Waiting) -> None:
+def test_watch_accounts_servers_and_api_requests(go: Bench, wait_for: Waiting) -> None:
     assert go("server watch accounts --sort sentm -n 1").stop().latest.rows[0][0] in ("A", "SYS", "LAB")
     assert go("server watch servers").stop().latest.rows[0][0] == "n1"
     asked = go("server watch api requests --account '^A$'")
@@ -52,7 +54,7 @@ def test_accounts_servers_and_requests(go: Bench, wait_for: Waiting) -> None:
     asked.stop()
 
 
-def test_a_report_again(go: Bench) -> None:
+def test_watch_flag_repeats_a_report(go: Bench) -> None:
     seen = go("server report connections --watch 1")
     go("pub a b --as newcomer")
     seen.wait(30, count=seen.count + 2)
@@ -60,7 +62,7 @@ def test_a_report_again(go: Bench) -> None:
     seen.stop()
 
 
-def test_the_rate_of_a_subscription(go: Bench, wait_for: Waiting) -> None:
+def test_sub_graph_shows_the_message_rate(go: Bench, wait_for: Waiting) -> None:
     seen = go("sub {s} --graph --count 300")
     go("pub {s} x --count 200")
     wait_for(lambda: f"sub {go.subject}: 200 messages" in repr(seen))

@@ -105,21 +105,21 @@ def delta_e(one: tuple[float, float, float], two: tuple[float, float, float]) ->
     return math.sqrt((dl / sl) ** 2 + (dc / sc) ** 2 + (dhh / sh) ** 2 + rt * (dc / sc) * (dhh / sh))
 
 
-def test_the_formula() -> None:
+def test_delta_e_matches_published_value() -> None:
     # A published test pair of CIEDE2000.
     assert delta_e((50, 2.6772, -79.7751), (50, 0, -82.7485)) == pytest.approx(2.0425, abs=1e-4)
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
 @pytest.mark.parametrize("vision", VISION)
-def test_states_stay_apart(theme: str, vision: str) -> None:
+def test_state_colours_are_distinguishable(theme: str, vision: str) -> None:
     shades = {s: lab(linear(colours(theme)[s]), vision) for s in STATES}
     for a, b in itertools.combinations(sorted(STATES), 2):
         assert delta_e(shades[a], shades[b]) >= 20, f"{a} and {b}"
 
 
 @pytest.mark.parametrize(("theme", "least"), [("light", 3.0), ("dark", 4.5)])
-def test_states_stand_out_from_the_ground(theme: str, least: float) -> None:
+def test_state_colours_contrast_with_the_background(theme: str, least: float) -> None:
     have = colours(theme)
     for state in STATES:
         assert contrast(have[state], have["ground"]) >= least, state
@@ -127,14 +127,14 @@ def test_states_stand_out_from_the_ground(theme: str, least: float) -> None:
 
 
 @pytest.mark.parametrize("theme", ["light", "dark"])
-def test_text_is_readable_on_every_ground(theme: str) -> None:
+def test_text_is_readable_on_every_background(theme: str) -> None:
     have = colours(theme)
     for ink in ("ink", "ink2", "ink3"):
         for ground in ("ground", "floor", "raised", "panel"):
             assert contrast(have[ink], have[ground]) >= 4.5, f"{ink} on {ground}"
 
 
-def test_the_preferred_dark_theme_is_the_dark_theme() -> None:
+def test_prefers_color_scheme_matches_the_dark_theme() -> None:
     media = CSS[CSS.index("@media (prefers-color-scheme: dark)") :]
     block = media[: media.index("}")]
     assert dict(re.findall(r"--([\w-]+):\s*(#[0-9A-Fa-f]{6})", block)) == colours("dark")

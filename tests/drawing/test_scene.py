@@ -56,7 +56,7 @@ def sample(text: str = "orders.new") -> Scene:
     )
 
 
-def test_a_still_is_well_formed_and_starts_as_the_sanitiser_expects() -> None:
+def test_svg_is_well_formed_with_expected_prefix() -> None:
     svg = to_svg(sample())
     assert svg.startswith('<svg class="natslab" data-view="routing"')
     root = ET.fromstring(svg)
@@ -68,7 +68,7 @@ def test_equal_scenes_give_equal_bytes() -> None:
     assert to_svg(sample()) == to_svg(sample())
 
 
-def test_foreign_text_stays_text() -> None:
+def test_untrusted_text_is_escaped() -> None:
     svg = to_svg(sample(NASTY))
     root = ET.fromstring(svg)  # so it is well formed
     tags = {e.tag.split("}")[1] for e in root.iter()}
@@ -81,11 +81,11 @@ def test_foreign_text_stays_text() -> None:
 
 @seeded(200)
 @given(st.text(max_size=60))
-def test_any_text_gives_a_well_formed_still(text: str) -> None:
+def test_any_text_gives_well_formed_svg(text: str) -> None:
     ET.fromstring(to_svg(sample(text)))
 
 
-def test_the_vocabulary_is_closed() -> None:
+def test_unknown_css_classes_are_detected() -> None:
     assert unknown_classes(sample()) == set()
     scene = sample()
     scene.marks.append(Circle(key="x", x=1, y=1, r=1, classes="fill red"))
@@ -115,7 +115,7 @@ def test_the_theme_can_be_fixed(theme: str) -> None:
     assert names[1].split() == [c for c in ("natslab", theme, "patterns") if c]
 
 
-def test_a_still_draws_only_the_flights_that_are_seen() -> None:
+def test_svg_omits_fully_covered_flights() -> None:
     def flight(key: str, x: float, r: float = 7, label: str = "") -> Flight:
         return Flight(key=key, d="M0 0L10 10", x=x, y=150, t0=1.0, r=r, label=label)
 
@@ -127,7 +127,7 @@ def test_a_still_draws_only_the_flights_that_are_seen() -> None:
     assert "under" not in keys
 
 
-def test_words_are_broken_between_words() -> None:
+def test_text_wraps_at_word_boundaries() -> None:
     runs = [("orders.eu", "t15 mono"), (" reached two of three subscriptions, and nobody else.", "t15")]
     lines = wrap_runs(runs, 200, 2)
     assert len(lines) == 2
@@ -141,7 +141,7 @@ def test_words_are_broken_between_words() -> None:
 
 @seeded(200)
 @given(st.lists(st.tuples(st.text(max_size=30), st.sampled_from(["t15", "t15 mono"])), max_size=4))
-def test_broken_lines_fit_whatever_they_say(runs: list[tuple[str, str]]) -> None:
+def test_wrapped_lines_fit_for_any_text(runs: list[tuple[str, str]]) -> None:
     lines = wrap_runs(runs, 150, 2)
     assert len(lines) <= 2
     for line in lines:
@@ -154,7 +154,7 @@ def narrow(text: str = "orders.new") -> Scene:
     return scene
 
 
-def test_a_narrow_picture_begins_higher_and_its_legend_has_lines() -> None:
+def test_narrow_scene_extends_upwards_and_wraps_legend() -> None:
     scene = narrow()
     scene.legend = [Legend("flight fill", "circle", f"word {i}", i) for i in range(12)]
     legend = legend_marks(scene)
@@ -198,7 +198,7 @@ def test_unknown_classes_of_text_runs_are_found() -> None:
     assert unknown_classes(scene) == {"blink"}
 
 
-def test_a_narrow_header_cuts_a_long_name_and_drops_the_servers_for_its_badge() -> None:
+def test_narrow_header_fits_long_name_and_badge() -> None:
     scene = Scene(
         view="demo", title="Demo", height=130, width=NARROW, lab="production-" * 6, servers=[("n1", "up")]
     )

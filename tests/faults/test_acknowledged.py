@@ -43,7 +43,7 @@ async def work(lab: Lab, going: asyncio.Event) -> None:
             await asyncio.sleep(0.1)
 
 
-def troubles(told: list[Event]) -> list[tuple[float, float]]:
+def fault_intervals(told: list[Event]) -> list[tuple[float, float]]:
     """Return the (start, end) tape times of each server outage, link fault and leader change."""
     out: list[tuple[float, float]] = []
     since: dict[str, float] = {}
@@ -68,7 +68,7 @@ def troubles(told: list[Event]) -> list[tuple[float, float]]:
     ("seconds", "seed"),
     [(30, SEED), *(pytest.param(180, SEED + n, marks=pytest.mark.soak) for n in (1, 2))],
 )
-def test_what_was_acknowledged_is_there(lab: Lab, seconds: float, seed: int) -> None:
+def test_acknowledged_messages_survive_random_faults(lab: Lab, seconds: float, seed: int) -> None:
     body = {"name": "ORDERS", "subjects": ["orders.>"], "num_replicas": 3}
     ask(lab, "STREAM.CREATE.ORDERS", body)
     config = {"durable_name": "worker", "ack_policy": "explicit", "ack_wait": int(5e9)}
@@ -108,7 +108,7 @@ def test_what_was_acknowledged_is_there(lab: Lab, seconds: float, seed: int) -> 
     there = run(contents(lab, "ORDERS"))
     read = {e.seq: e.payload for e in told if isinstance(e, Store) and not e.client and e.stream == "ORDERS"}
     assert read == there, said
-    bad = troubles(told)
+    bad = fault_intervals(told)
     total: Counter[str] = Counter()
     for one in publishers:
         judge(one, there)

@@ -80,5 +80,5 @@ class Replicated(Consumers):
 @pytest.mark.soak
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_the_view_and_the_leader_agree_whatever_is_done(lab: Lab, storage: str) -> None:
+def test_acks_view_matches_the_leader_on_random_steps(lab: Lab, storage: str) -> None:
     play(Replicated, EXAMPLES, lab=lab, storage=storage)

@@ -38,7 +38,7 @@ def open_files(pid: int | None) -> int:
     return len(list(Path(f"/proc/{pid}/fd").iterdir()))
 
 
-def kept(lab: Lab) -> dict[str, int]:
+def resource_counts(lab: Lab) -> dict[str, int]:
     """Return the numbers of tasks and open files, which must not grow."""
 
     async def tasks() -> int:
@@ -64,7 +64,7 @@ def memory(lab: Lab) -> int:
 
 @pytest.mark.timeout(400)
 @pytest.mark.parametrize("rounds", [6, pytest.param(50, marks=pytest.mark.soak)])
-def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
+def test_repeated_cut_and_heal_leaks_nothing(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
     go = Group(lab, f"CUT{rounds}")
     go.make("c")
     go.fill_with(3)
@@ -95,9 +95,9 @@ def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
         become(whole)
         if n == 2:  # pools and caches are warm by now
             time.sleep(1)
-            before, used = kept(lab), memory(lab)
+            before, used = resource_counts(lab), memory(lab)
     time.sleep(1)
-    wait_for(lambda: all(n <= before[what] + 2 for what, n in kept(lab).items()), 20)
+    wait_for(lambda: all(n <= before[what] + 2 for what, n in resource_counts(lab).items()), 20)
     assert memory(lab) - used < rounds * MB + 20 * MB
     led(lab, go.stream, "c")
     go.fill_with(3)
@@ -105,7 +105,7 @@ def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
     agrees(lab, go.stream, "c")
 
 
-def test_no_trace_of_a_lab_that_is_gone() -> None:
+def test_stopped_cluster_leaves_no_tasks_or_open_files() -> None:
     """Everything that a three-server lab opened is closed when it stops."""
 
     async def tasks() -> Counter[str]:

@@ -289,14 +289,14 @@ def play(machine: type[Consumers], examples: int, *, seeded: bool = False, **of:
 
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_the_view_and_the_server_agree_whatever_is_done(lab: Lab, storage: str) -> None:
+def test_acks_view_matches_the_server_on_seeded_steps(lab: Lab, storage: str) -> None:
     play(Consumers, 10, seeded=True, lab=lab, storage=storage)
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_the_view_and_the_server_agree_on_random_steps(lab, storage):
+def test_acks_view_matches_the_server_on_random_steps(lab, storage):
     play(Consumers, 200, lab=lab, storage=storage)
 
 

@@ -20,7 +20,7 @@ from tests.kit.agreeing import agree, call
     ("messages", "consumers"),
     [(50_000, 40), pytest.param(1_000_000, 100, marks=[pytest.mark.soak, pytest.mark.timeout(600)])],
 )
-def test_many_messages_and_consumers(
+def test_large_stream_has_exact_totals_and_small_frames(
     lab: Lab, wait_for: Callable[..., float], messages: int, consumers: int
 ) -> None:
     name = f"BIG{messages}"

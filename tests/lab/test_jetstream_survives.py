@@ -14,9 +14,7 @@ from tests.kit.agreeing import agree, call
 
 
 @pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=pytest.mark.soak)])
-def test_what_was_acknowledged_is_there_after_a_sigkill(
-    lab: Lab, wait_for: Callable[..., float], rounds: int
-) -> None:
+def test_acknowledged_messages_survive_sigkill(lab: Lab, wait_for: Callable[..., float], rounds: int) -> None:
     run(call(lab, "STREAM.CREATE.ORDERS", {"name": "ORDERS", "subjects": ["orders.>"], "storage": "file"}))
     run(
         call(

@@ -25,12 +25,12 @@ def publish(lab: Lab, subject: str, *payloads: bytes) -> None:
     lab.do(go())
 
 
-def test_a_name_that_is_not_there() -> None:
+def test_unknown_module_attribute_raises_attribute_error() -> None:
     with pytest.raises(AttributeError):
         natslab.nothing  # noqa: B018
 
 
-def test_a_client_of_the_lab_is_made_once_and_kept(lab: Lab) -> None:
+def test_lab_client_is_cached_until_it_is_closed(lab: Lab) -> None:
     async def go() -> None:
         mine = await lab.connect("shop")  # the user's client already has this name
         first, second = await asyncio.gather(lab.client("shop"), lab.client("shop"))
@@ -43,7 +43,7 @@ def test_a_client_of_the_lab_is_made_once_and_kept(lab: Lab) -> None:
     lab.do(go())
 
 
-def test_a_click_on_a_picture_acts_without_magics(lab: Lab) -> None:
+def test_view_action_runs_without_the_magics(lab: Lab) -> None:
     said: list[dict[str, object]] = []
 
     def wait(op: str) -> None:
@@ -71,13 +71,13 @@ def test_one_lab_per_kernel(lab: Lab) -> None:
     assert lab.server("n1").state == "up"
 
 
-def test_no_lab_is_a_sentence() -> None:
+def test_current_without_a_lab_suggests_natslab_up() -> None:
     with pytest.raises(LabError) as e:
         natslab.current()
     assert "%natslab up" in e.value.hint
 
 
-def test_more_servers_than_possible_is_a_sentence() -> None:
+def test_too_many_servers_raises_and_starts_nothing() -> None:
     with pytest.raises(LabError):
         natslab.Lab.up(servers=10)
     with pytest.raises(LabError):
@@ -100,7 +100,7 @@ def test_any_client_connects_with_the_url_or_the_login(lab: Lab) -> None:
     assert asyncio.run(go()) == [b"hello"]
 
 
-def test_a_client_on_the_callers_loop_is_seen(lab: Lab) -> None:
+def test_client_on_the_callers_loop_is_observed(lab: Lab) -> None:
     async def go() -> None:
         client = await lab.connect("billing")
         await client.subscribe("orders.*")
@@ -115,7 +115,7 @@ def test_a_client_on_the_callers_loop_is_seen(lab: Lab) -> None:
     assert state.last.receivers == ["billing"]
 
 
-def test_nobody_is_let_in_without_the_password(lab: Lab) -> None:
+def test_connection_without_a_password_is_rejected(lab: Lab) -> None:
     async def go() -> None:
         port = lab.login["servers"][0].rpartition(":")[2]
         await nats.connect(
@@ -130,7 +130,7 @@ def test_nobody_is_let_in_without_the_password(lab: Lab) -> None:
         asyncio.run(go())
 
 
-def test_a_view_in_every_form(lab: Lab) -> None:
+def test_view_renders_in_every_output_format(lab: Lab) -> None:
     publish(lab, "orders.new", b"one")
     view = lab.view("routing")
     assert view is lab.view("routing")
@@ -149,14 +149,14 @@ def test_a_view_in_every_form(lab: Lab) -> None:
         lab.view("requests").dot()
 
 
-def test_a_state_is_complete_at_once(lab: Lab) -> None:
+def test_view_state_is_current_right_after_a_publish(lab: Lab) -> None:
     for i in range(1, 6):
         publish(lab, "orders.new", b"x")
         assert lab.view("routing").state.published == i
         assert lab.view("routing").state.last.outcome == "nobody"
 
 
-def test_servers_by_name(lab: Lab) -> None:
+def test_server_handle_controls_the_named_server(lab: Lab) -> None:
     n1 = lab.server("n1")
     n1.kill()
     assert n1.state == "down"
@@ -174,7 +174,7 @@ def test_servers_by_name(lab: Lab) -> None:
     assert "n1" in e.value.hint
 
 
-def test_the_tape_tells_of_the_servers(lab: Lab) -> None:
+def test_server_state_changes_are_recorded(lab: Lab) -> None:
     lab.server("n1").kill()
     lab.server("n1").restart()
     lab.settle()
@@ -182,7 +182,7 @@ def test_the_tape_tells_of_the_servers(lab: Lab) -> None:
     assert states[-3:] == ["down", "starting", "up"]
 
 
-def test_saved_and_opened_without_a_server(lab: Lab, tmp_path: Path) -> None:
+def test_saved_tape_opens_without_a_server(lab: Lab, tmp_path: Path) -> None:
     publish(lab, "orders.new", b"one", b"two")
     lab.save(tmp_path / "run.tape")
     before = lab.view("routing").picture()
@@ -192,7 +192,7 @@ def test_saved_and_opened_without_a_server(lab: Lab, tmp_path: Path) -> None:
     assert again.picture().text == before.text
 
 
-def test_after_down_what_was_seen_stays_readable(lab: Lab) -> None:
+def test_view_stays_readable_after_down(lab: Lab) -> None:
     publish(lab, "orders.new", b"one")
     view = lab.view("routing")
     assert view.state.published == 1
@@ -202,7 +202,7 @@ def test_after_down_what_was_seen_stays_readable(lab: Lab) -> None:
         natslab.current()
 
 
-def test_a_lab_without_a_watcher_sends_nothing_extra() -> None:
+def test_unwatched_lab_adds_no_headers_or_events() -> None:
     with natslab.Lab.up(servers=1, watch=False) as lab:
 
         async def go() -> dict[str, str] | None:

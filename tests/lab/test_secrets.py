@@ -55,7 +55,7 @@ def unpacked(data):
     "mode",
     ["--websocket --mqtt", "--auth users --tls", "--auth nkeys --mutual", "--auth jwt", "--auth callout"],
 )
-def test_all_works_and_no_secret_is_shown(mode, tmp_path, monkeypatch, capfd, caplog):
+def test_commands_views_and_exports_reveal_no_secret(mode, tmp_path, monkeypatch, capfd, caplog):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("natslab.playback.html_page.MAX_SAMPLES", 8)
     shown, secrets = {}, {GUESS, AT_REST}

@@ -69,7 +69,7 @@ def test_stopping_one_lab_leaves_the_other_intact(labs, alive, wait_for):
         east.run("rtt")
 
 
-def test_an_independent_lab_is_not_the_kernels():
+def test_independent_lab_is_separate_from_the_kernels_lab():
     with Lab.start() as independent:
         with pytest.raises(LabError):
             natslab.current()
@@ -136,7 +136,7 @@ def test_bets_belong_to_their_session(labs):
     assert east.run("natslab answer copies 5")
 
 
-def test_an_activated_session_holds_a_lab_of_any_shape():
+def test_activated_session_owns_a_lab_of_any_topology():
     with Session().activate() as session:
         lab = Lab.leafnodes("hub", ["edge"])
     with lab:
@@ -154,7 +154,7 @@ def test_an_inner_with_block_leaves_the_outer_lab_running():
     assert not outer.running
 
 
-def test_a_with_block_leaves_a_lab_that_was_up_before():
+def test_with_block_does_not_stop_an_existing_lab():
     lab = Lab.up(max_payload=1024)
     try:
         for same in ({}, {"max_payload": 1024}):

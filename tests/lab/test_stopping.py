@@ -8,7 +8,7 @@ import natslab
 from natslab.loop import loop
 
 
-def test_down_right_after_a_view_closed() -> None:
+def test_down_does_not_hang_right_after_a_view_closes() -> None:
     def often() -> None:
         for _ in range(5):
             lab = natslab.Lab.up()

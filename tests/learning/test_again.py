@@ -23,21 +23,21 @@ def lesson(*cells: str) -> dict[str, Any]:
     return {"cells": [*asked, *more]}
 
 
-def test_each_value_makes_a_question_and_its_run() -> None:
+def test_each_value_produces_a_question_and_its_code() -> None:
     own, three, four = again.questions(lesson(CELL, CELL.replace("copies", "other", 1)), "copies")
     assert (own.bet.options, own.cell) == (["1", "5"], "")
     assert (three.bet.text, three.bet.options) == ("3 listen. How many copies?", ["1", "3"])
     assert four.cell == "n = 4\n%nats pub a b\nn"
 
 
-def test_a_reason_of_the_lesson_serves_the_option_at_its_place() -> None:
+def test_variant_reuses_the_reasons_by_option_position() -> None:
     three = again.questions(lesson(CELL), "copies")[1]
     assert three.answer == "The server sent {}.\n1: The server makes them.\n3: One for each."  # not a message
     own = again.questions(lesson(f"{CELL}\n---\nThere were {{}} for {{n}}."), "copies")[1]
     assert own.answer == "There were {} for 3."  # not a message
 
 
-def test_values_may_be_words_and_pairs() -> None:
+def test_variant_values_may_be_strings_and_tuples() -> None:
     cell = "x: for who, n in ('ann', 1), ('ben', 2)\nHow often does {who} get it?\n---\nn"
     assert [one.bet.text for one in again.parse_variants(cell)] == [
         "How often does ann get it?",  # not a message

@@ -20,7 +20,7 @@ COPIES = (
 )
 
 
-def test_a_question_and_its_setting() -> None:
+def test_bet_is_split_into_setting_question_and_options() -> None:
     bet = bets.parse_bet("copies", COPIES)
     assert (bet.kind, bet.options) == ("one", ["1", "5", "6"])
     assert bet.question == "How many copies leave the server?"  # not a message
@@ -36,20 +36,20 @@ def test_a_question_and_its_setting() -> None:
         ("Who?\r\n* a\r\n* b", "one"),
     ],
 )
-def test_what_can_be_said(body: str, kind: str) -> None:
+def test_list_syntax_determines_the_bet_kind(body: str, kind: str) -> None:
     assert bets.parse_bet("x", body).kind == kind
 
 
 @pytest.mark.parametrize(
     "body", ["", "\n", "- a\n- b", "Who?\n- a", "Who?\n- a\n- a", "Who?\n- a\n- [ ] b", "Who?\n- a\n- b\nwhy"]
 )
-def test_what_is_no_bet(body: str) -> None:
+def test_invalid_bet_is_refused(body: str) -> None:
     with pytest.raises(CommandError) as e:
         bets.parse_bet("x", body)
     assert e.value.hint
 
 
-def test_a_choice_can_be_changed_and_taken_back() -> None:
+def test_choice_can_be_changed_and_withdrawn() -> None:
     bet = bets.parse_bet("copies", COPIES)
     for said, now in (("1", ["1"]), ("5", ["5"]), ("7", ["5"]), ("5", [])):
         bet.choose(said)
@@ -60,7 +60,7 @@ def test_a_choice_can_be_changed_and_taken_back() -> None:
     assert several.guess == ["b", "a"]
 
 
-def test_a_verdict_has_both_and_a_reason_for_what_was_said(snapshot) -> None:
+def test_verdict_shows_choice_result_and_reason(snapshot) -> None:
     bet = bets.parse_bet("copies", COPIES)
     body = "The server sent {}.\n1: One copy leaves the publisher.\n5: One for each."
     alone = bets.parse_answer(bet, ["5"], body)
@@ -78,7 +78,7 @@ def test_a_verdict_has_both_and_a_reason_for_what_was_said(snapshot) -> None:
     assert bets.parse_answer(bet, ["5"], body).right
 
 
-def test_words_that_were_said_stand_out() -> None:
+def test_verdict_quotes_a_text_choice() -> None:
     bet = bets.parse_bet("gone", "What becomes of it?\n- kept for later\n- gone")
     bet.choose("kept for later")
     assert mentions(
@@ -86,7 +86,7 @@ def test_words_that_were_said_stand_out() -> None:
     )
 
 
-def test_of_several_each_wrong_name_has_its_reason() -> None:
+def test_multiple_choice_explains_each_wrong_option() -> None:
     bet = bets.parse_bet("who", "Who gets it?\n- [ ] stats\n- [ ] billing\n- [ ] audit")
     bet.choose("stats")
     bet.choose("audit")
@@ -101,7 +101,7 @@ def test_of_several_each_wrong_name_has_its_reason() -> None:
     assert answer.explanations() == ["a * in the middle.", "all."]  # not a message
 
 
-def test_chance_is_held_against_its_band() -> None:
+def test_random_result_is_checked_against_its_band() -> None:
     bet = bets.parse_bet("share", "How many of 100 does one worker of two get?")
     bet.choose("48")
     answer = bets.parse_answer(bet, ["53"], "It got {}.", "35-65")
@@ -112,14 +112,14 @@ def test_chance_is_held_against_its_band() -> None:
         bets.parse_answer(bet, ["53"], "", "about 50")
 
 
-def test_a_number_may_be_typed_in_any_way() -> None:
+def test_number_may_have_thousands_separators() -> None:
     bet = bets.parse_bet("n", "How many?")
     bet.choose("1,000")
     bet.choose("1,000")  # an input field submits on Enter, and again on blur
     assert bets.parse_answer(bet, ["1000"], "").right
 
 
-def test_how_a_card_looks_may_change_and_no_lesson_fails_of_it() -> None:
+def test_sanitizer_masks_the_html_of_every_card() -> None:
     rules = configparser.RawConfigParser()
     rules.read(lessons.shipped() / "sanitize.cfg")
     rule = next(rules[name] for name in rules if name.startswith("card"))

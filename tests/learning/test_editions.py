@@ -22,18 +22,18 @@ def notebook(*sources: str) -> dict[str, Any]:
     return {"cells": cells, "metadata": {}, "nbformat": 4, "nbformat_minor": 5}
 
 
-def test_a_gap_stands_where_the_solution_was() -> None:
+def test_solution_is_replaced_by_a_placeholder() -> None:
     assert editions.without_solution(SOLVED) == "x = 1\n    # your lines here\ny = 2"
     assert editions.solution_in(SOLVED).strip() == "%nats pub a b"
 
 
 @pytest.mark.parametrize("mark", [editions.BEGIN, editions.END])
-def test_marks_that_do_not_pair(mark: str) -> None:
+def test_unpaired_solution_marker_is_refused(mark: str) -> None:
     with pytest.raises(CommandError, match="without"):
         editions.without_solution(f"a\n{mark}\nb")
 
 
-def test_wrong_solutions_what_comes_back_and_outputs_stay_with_the_author() -> None:
+def test_learners_edition_drops_author_cells_and_outputs() -> None:
     book = notebook(SOLVED)
     for tag in ("wrong", "again"):
         book["cells"].append({"cell_type": "raw", "source": "%nats pub a", "metadata": {"tags": [tag]}})
@@ -42,7 +42,7 @@ def test_wrong_solutions_what_comes_back_and_outputs_stay_with_the_author() -> N
     assert "pub" not in json.dumps(made)
 
 
-def test_a_folded_proof_does_not_tell_what_a_bet_above_it_asks() -> None:
+def test_collapsed_proof_does_not_reveal_the_answer() -> None:
     proof = "%%natslab proves A late subscriber gets nothing.\nassert late.count == 0"
     (cell,) = editions.learner_edition(notebook(proof))["cells"]
     assert cell["metadata"]["jupyter"]["source_hidden"]
@@ -50,20 +50,20 @@ def test_a_folded_proof_does_not_tell_what_a_bet_above_it_asks() -> None:
     assert cell["source"].strip() == proof
 
 
-def test_the_solution_of_a_task_is_the_last_above_its_check() -> None:
+def test_task_solution_is_the_last_one_above_its_check() -> None:
     book = notebook(SOLVED, "%%natslab check one\nassert 1", "%%natslab check two\nassert 1")
     assert editions.find_solution(book, "one").strip() == "%nats pub a b"
     assert editions.find_solution(book, "three") == ""
 
 
-def test_what_a_lesson_asks_is_understood_without_it() -> None:
+def test_bet_description_includes_its_setting() -> None:
     bet = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
     assert [one.about for one in editions.find_exercises(notebook(bet))] == [
         "Five clients listen. How many copies leave the server?"  # not a message
     ]
 
 
-def test_started_over_a_lesson_is_as_it_came_and_what_was_written_is_kept(tmp_path: Path) -> None:
+def test_start_over_resets_the_lesson_and_keeps_a_backup(tmp_path: Path) -> None:
     lessons.lay_out(lessons.shipped(), tmp_path)
     lesson = tmp_path / "01-publish-subscribe.ipynb"
     fresh = lesson.read_bytes()
@@ -79,7 +79,7 @@ def test_started_over_a_lesson_is_as_it_came_and_what_was_written_is_kept(tmp_pa
         lessons.reset_lesson(lessons.shipped() / lesson.name)
 
 
-def test_a_lesson_is_named_by_its_number_and_where_two_share_it_by_more() -> None:
+def test_lesson_is_found_by_number_or_unique_prefix() -> None:
     assert (
         lessons.resolve_lesson("1")
         == lessons.resolve_lesson("01")
@@ -101,13 +101,13 @@ def test_a_bet_is_found_with_its_answer() -> None:
     assert editions.find_bet(book, "shares") == ("", "", "")
 
 
-def test_a_lesson_that_asks_begins_with_what_was_missed() -> None:
+def test_lesson_with_bets_gets_a_recall_cell() -> None:
     book = notebook("%load_ext natslab", "%%natslab predict a\nWho?\n- b\n- c")
     assert [cell["source"] for cell in editions.learner_edition(book)["cells"]][1] == editions.RECALL
     assert len(editions.learner_edition(notebook("%load_ext natslab"))["cells"]) == 1
 
 
-def test_a_question_in_short_lines_is_the_same_question() -> None:
+def test_wrapping_a_question_does_not_change_it() -> None:
     for path in sorted(lessons.shipped().glob("*.ipynb")):
         book = lessons.read_author_edition(path.name) or {}
         short = editions.learner_edition(book)

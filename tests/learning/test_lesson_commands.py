@@ -85,7 +85,7 @@ def test_unwritable_progress_file_is_a_warning(lesson_folder):
         assert mentions(repr(card), progress.FILE)
 
 
-def test_solution_opens_after_two_failed_tries(lesson_folder, snapshot):
+def test_solution_unlocks_after_two_failed_attempts(lesson_folder, snapshot):
     name = next(
         item.id
         for item in editions.find_exercises(lessons.read_author_edition(LESSON))
@@ -146,7 +146,7 @@ def test_lesson_command_counts_bets_and_tasks_and_changes_nothing(lesson_folder)
 @pytest.mark.parametrize(
     "command", ["lesson", "check count", "predict copies", "answer nope 1", "hint nope", "solution nope"]
 )
-def test_command_outside_its_place_is_refused(command, monkeypatch, snapshot):
+def test_command_without_its_context_is_refused(command, monkeypatch, snapshot):
     monkeypatch.delenv("JPY_SESSION_NAME")
     error = refusal(f"natslab {command}")
     assert isinstance(error, CommandError)

@@ -54,7 +54,7 @@ def test_regions_are_hidden_in_any_spelling_and_cell_type() -> None:
         "# BEGIN_{0}\nx\n# END_{0}",
     ],
 )
-def test_bad_marks_are_refused_with_their_cell(source: str, kind: str) -> None:
+def test_bad_markers_are_refused_with_their_cell_number(source: str, kind: str) -> None:
     with pytest.raises(CommandError, match="Cell 2 "):
         learners(cell("1"), cell(source.format(kind), "markdown"))
 
@@ -74,7 +74,7 @@ def test_attachments_and_widget_state_of_solutions_are_removed() -> None:
     assert "question" in result and "secret" not in result
 
 
-def test_a_mark_is_not_the_heading_of_a_task() -> None:
+def test_marker_is_not_taken_as_a_task_heading() -> None:
     text = cell("## Your turn\n### BEGIN SOLUTION\n# secret\n### END SOLUTION", "markdown")
     assert editions.find_exercises({"cells": [text, cell("%%natslab check t")]})[0].about == "Your turn"
 
@@ -101,7 +101,7 @@ def test_nbgrader_metadata_is_valid_and_stable() -> None:
     assert cells == before
 
 
-def test_a_sentence_may_quote_the_marks() -> None:
+def test_prose_may_quote_the_markers() -> None:
     sentence = cell("Write between `### BEGIN SOLUTION` and `### END SOLUTION`.", "markdown")
     assert learners(sentence)[0]["source"] == sentence["source"] and not marks.is_solution(sentence)
     region = cell("From `BEGIN SOLUTION`\nsecret\nto `END SOLUTION`", "markdown")

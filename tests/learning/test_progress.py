@@ -16,7 +16,7 @@ def bet(right: bool, name: str = "copies") -> Record:
     return Record("01", "bet", name, right, "How many?", said="1", seen="The server sent 5.")
 
 
-def test_what_was_right_last_is_sure(tmp_path: Path) -> None:
+def test_latest_answer_determines_a_bets_standing(tmp_path: Path) -> None:
     for right in (False, True, False):
         assert progress.append_record(tmp_path, bet(right)) == ""
     assert progress.append_record(tmp_path, bet(True, "late")) == ""
@@ -24,7 +24,7 @@ def test_what_was_right_last_is_sure(tmp_path: Path) -> None:
     assert {key[2]: standing for key, (standing, _) in found.items()} == {"copies": "shaky", "late": "sure"}
 
 
-def test_a_task_that_is_done_stays_done(tmp_path: Path) -> None:
+def test_completed_task_stays_completed(tmp_path: Path) -> None:
     for right, seen in ((False, ""), (True, ""), (False, "")):
         progress.append_record(tmp_path, Record("01", "task", "radio", right, seen=seen))
     progress.append_record(tmp_path, Record("01", "task", "looked", True, seen="solution"))
@@ -32,7 +32,7 @@ def test_a_task_that_is_done_stays_done(tmp_path: Path) -> None:
     assert [standing for standing, _ in found.values()] == ["sure", "shaky"]
 
 
-def test_a_line_that_was_cut_off_costs_only_itself(tmp_path: Path) -> None:
+def test_truncated_line_loses_only_its_own_record(tmp_path: Path) -> None:
     path = tmp_path / FILE
     progress.append_record(tmp_path, bet(True))
     progress.append_record(tmp_path, bet(True, "late"))
@@ -41,7 +41,7 @@ def test_a_line_that_was_cut_off_costs_only_itself(tmp_path: Path) -> None:
     assert [note.id for note in progress.read_records(tmp_path)] == ["copies", "echo"]
 
 
-def test_a_newer_file_is_left_as_it_is(tmp_path: Path) -> None:
+def test_file_in_a_newer_format_is_left_unchanged(tmp_path: Path) -> None:
     path = tmp_path / FILE
     path.write_text(json.dumps({"kind": "progress", "format": 2}) + "\n")
     assert "newer natslab" in progress.append_record(tmp_path, bet(True))
@@ -50,14 +50,14 @@ def test_a_newer_file_is_left_as_it_is(tmp_path: Path) -> None:
     assert path.read_text().count("\n") == 1
 
 
-def test_where_nothing_can_be_written_there_is_a_sentence(tmp_path: Path) -> None:
+def test_unwritable_file_returns_a_warning(tmp_path: Path) -> None:
     (tmp_path / FILE).mkdir()
     assert "not kept" in progress.append_record(tmp_path, bet(True))
     with pytest.raises(CommandError, match="cannot be read"):
         progress.read_records(tmp_path)
 
 
-def test_a_file_of_format_1_opens_whole(tmp_path: Path) -> None:
+def test_format_1_file_is_read_completely(tmp_path: Path) -> None:
     (tmp_path / FILE).write_bytes((Path(__file__).parents[1] / "data" / "progress-1.jsonl").read_bytes())
     notes = progress.read_records(tmp_path)
     assert [(note.id, note.right, note.values) for note in notes] == [
@@ -86,7 +86,7 @@ def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -
     [json.dumps([RECORD] * 2), json.dumps([RECORD] * 2, indent=2), json.dumps(RECORD, indent=2) * 2],
     ids=["list", "indented list", "indented objects"],
 )
-def test_a_reformatted_file_is_read_and_continued(tmp_path: Path, text: str) -> None:
+def test_reformatted_file_is_read_and_appended_to(tmp_path: Path, text: str) -> None:
     (tmp_path / FILE).write_text(text, encoding="utf-16")
     assert progress.append_record(tmp_path, bet(True, "a\N{LINE SEPARATOR}b")) == ""
     problems: list[str] = []

@@ -38,7 +38,7 @@ def room(tmp_path, monkeypatch):
         progress.append_record(folder, progress.Record("01", "bet", "copies", True, "Again?", "7", t=900))
 
 
-def test_first_answers_count_and_the_even_split_comes_first():
+def test_report_counts_first_answers_and_sorts_by_split():
     assert "\nnatslab progress class\n" in PAGE
     said = natslab("progress class")
     assert said.exit_code == 0
@@ -47,7 +47,7 @@ def test_first_answers_count_and_the_even_split_comes_first():
     assert "\x1b" not in said.output and "Again" not in said.output
 
 
-def test_what_cannot_be_read_is_named_and_hides_nobody():
+def test_unreadable_files_are_reported_and_hide_no_learner():
     Path("class/ann/natslab-lessons", resolve_lesson("01")).write_text('{"cells": [')
     Path("class/ben/natslab-lessons", progress.FILE).write_text(
         '{"kind":"bet","lesson":"01","id":"a","said":[]}'
@@ -58,7 +58,7 @@ def test_what_cannot_be_read_is_named_and_hides_nobody():
     assert re.findall(r"^(ann|ben|cem|dora) ", said.stdout, re.MULTILINE) == ["ann", "ben", "cem", "dora"]
 
 
-def test_the_sheet_has_the_tables_of_its_lessons():
+def test_summary_contains_the_lessons_tables():
     natslab(re.search(r"^natslab (summary .*)", PAGE, re.MULTILINE)[1])
     sheet = Path("summary.html").read_text()
     assert sheet.count("<table>") == 3 and "<code>nats request price.get melon</code>" in sheet
@@ -66,7 +66,7 @@ def test_the_sheet_has_the_tables_of_its_lessons():
     assert "<p>|" not in Path("summary.html").read_text()
 
 
-def test_a_sheet_takes_no_html_and_replaces_no_notebook():
+def test_summary_escapes_html_and_overwrites_no_notebook():
     text = "# <script>\n## At the terminal\n| a | b |\n|---|---|\n| <script> | c |"
     Path("own.ipynb").write_text(json.dumps({"cells": [{"cell_type": "markdown", "source": text}]}))
     assert natslab("summary -o own.ipynb").exit_code == 1

@@ -28,7 +28,7 @@ OWN = {
 }
 
 
-def test_a_section_reaches_from_its_heading_to_the_next() -> None:
+def test_section_extends_to_the_next_heading() -> None:
     assert [(one.title, one.minutes, one.skippable, one.code) for one in sections.sections(OWN)] == [
         ("Garage", 2, False, [0]),
         ("Gate", 1, False, []),
@@ -36,7 +36,7 @@ def test_a_section_reaches_from_its_heading_to_the_next() -> None:
     ]
 
 
-def test_a_lesson_says_its_minutes_once(snapshot) -> None:
+def test_minutes_are_inserted_only_once(snapshot) -> None:
     made = sections.with_minutes(OWN)
     first, second = (one["source"] for one in made["cells"][1:3])
     assert mentions(first, "2 min", "6 min", 3)
@@ -45,9 +45,7 @@ def test_a_lesson_says_its_minutes_once(snapshot) -> None:
     assert sections.with_minutes(made) == made
 
 
-def test_other_rates_renew_untouched_copies_and_keep_changed_ones(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_new_estimates_update_only_unedited_copies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     mine = tmp_path / "mine"
     untouched, changed = mine / "60-a.ipynb", mine / "61-b.ipynb"
     for path in untouched, changed:

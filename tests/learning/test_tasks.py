@@ -20,26 +20,26 @@ class Radio:
         self.count = count
 
 
-def judged(*ran: str, **names: Any) -> tuple[str, str, str]:
+def run_check(*ran: str, **names: Any) -> tuple[str, str, str]:
     found = tasks.run_check(tasks.parse_task("radio", CHECK), names, ran)
     return found.state, found.sentence, found.detail
 
 
-def test_each_state_is_a_sentence() -> None:
-    assert judged(radio=Radio(1)) == ("done", "it speaks", "")
-    assert judged(radio=Radio(0)) == ("not yet", "the radio is silent", "expected 1, found 0")
-    assert judged() == ("nothing tried", "there is no radio yet", "")
-    assert judged(radio=None)[:2] == ("nothing tried", "radio is still empty")
-    assert judged(radio=5)[0] == "not yet"
+def test_each_state_has_a_verdict() -> None:
+    assert run_check(radio=Radio(1)) == ("done", "it speaks", "")
+    assert run_check(radio=Radio(0)) == ("not yet", "the radio is silent", "expected 1, found 0")
+    assert run_check() == ("nothing tried", "there is no radio yet", "")
+    assert run_check(radio=None)[:2] == ("nothing tried", "radio is still empty")
+    assert run_check(radio=5)[0] == "not yet"
 
 
-def test_a_gap_that_was_run_is_nothing_tried() -> None:
+def test_unedited_placeholder_counts_as_nothing_tried() -> None:
     check = f"%%natslab check radio\n{CHECK}"
-    assert judged("", GAP, check, radio=Radio(1))[0] == "nothing tried"
-    assert judged("", f"{GAP}\n%nats pub a b", check, radio=Radio(1))[0] == "done"
+    assert run_check("", GAP, check, radio=Radio(1))[0] == "nothing tried"
+    assert run_check("", f"{GAP}\n%nats pub a b", check, radio=Radio(1))[0] == "done"
 
 
-def test_without_a_lab() -> None:
+def test_check_without_a_lab_suggests_starting_one() -> None:
     def look() -> None:
         raise LabError("There is no lab.", "Start one: %natslab up")  # not a message
 
@@ -47,19 +47,19 @@ def test_without_a_lab() -> None:
     assert (found.state, found.detail) == ("no lab", "Start one: %natslab up")
 
 
-def test_a_check_leaves_the_names_alone() -> None:
+def test_check_does_not_modify_the_namespace() -> None:
     names = {"a": 1}
     assert tasks.run_check(tasks.parse_task("x", "a = 2\nassert a == 2"), names).state == "done"
     assert names == {"a": 1}
 
 
-def test_hints_and_what_it_shows_are_comments() -> None:
+def test_hints_and_success_text_are_read_from_comments() -> None:
     task = tasks.parse_task("radio", CHECK)
     assert (task.done, task.hints) == ("it speaks", ["one", "two"])
 
 
 @pytest.mark.parametrize("body", ["assert (", "x = 1", ""])
-def test_what_is_no_check(body: str) -> None:
+def test_invalid_check_is_refused(body: str) -> None:
     with pytest.raises(CommandError):
         tasks.parse_task("x", body)
 
@@ -79,6 +79,6 @@ def test_a_cell_that_ran_twice_is_named_as_a_cause() -> None:
     assert "A cell ran twice." in card.html(True) and "A cell ran twice." in card.text()
 
 
-def test_a_check_reads_the_names_that_it_is_given() -> None:
+def test_check_reads_the_given_namespace() -> None:
     card = parse("natslab check n", "assert n == 1\n# done: yes", names={"n": 1}).run()
     assert "done: yes" in str(card)

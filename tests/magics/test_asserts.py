@@ -10,7 +10,7 @@ from natslab.magics.asserts import AssertExplainer
 from tests.kit.wording import mentions
 
 
-def failed(cell: str) -> str:
+def failure_message(cell: str) -> str:
     tree = AssertExplainer().visit(ast.parse(cell))
     with pytest.raises(AssertionError) as e:
         exec(compile(tree, "cell", "exec"), {})
@@ -28,10 +28,10 @@ def failed(cell: str) -> str:
     ],
 )
 def test_failed_assert_shows_its_values(cell: str, facts: list[object], snapshot) -> None:
-    assert mentions(failed(cell), *facts)
-    assert failed(cell) == snapshot
+    assert mentions(failure_message(cell), *facts)
+    assert failure_message(cell) == snapshot
 
 
-def test_what_may_do_something_is_not_done_again() -> None:
-    message = failed("x = iter([1, 2])\nassert next(x) == 3")
+def test_expression_with_side_effects_is_not_reevaluated() -> None:
+    message = failure_message("x = iter([1, 2])\nassert next(x) == 3")
     assert mentions(message, "next(x) == 3") and not mentions(message, 1) and not mentions(message, 2)

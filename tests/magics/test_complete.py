@@ -58,18 +58,18 @@ def names(tree: str, text: str) -> list[str]:
         ("server list --sort na", ["name"]),
     ],
 )
-def test_without_a_lab(text: str, want: list[str]) -> None:
+def test_commands_and_flags_complete_without_a_lab(text: str, want: list[str]) -> None:
     assert names("nats", text) == want
 
 
-def test_verbs_and_flags_say_what_they_do() -> None:
+def test_completions_have_descriptions() -> None:
     assert dict(complete("nats", "pu")[0]) == {"publish": "Publish messages"}
     assert dict(complete("nats", "pub --cou")[0]) == {"--count": "so many messages"}
     assert "publish" in names("nats", "") and "up" in names("natslab", "")
 
 
 @pytest.mark.usefixtures("busy")
-def test_names_of_the_lab(lab: Lab) -> None:
+def test_names_from_the_lab_are_completed(lab: Lab) -> None:
     assert names("nats", "pub ord") == ["orders.us.new", "orders.eu.new"]
     assert names("nats", "pub orders.e") == ["orders.eu.new"]
     assert names("nats", "sub ord") == ["orders.us.new", "orders.eu.new", "orders.>"]
@@ -104,7 +104,9 @@ def test_completion_is_limited_in_size_and_time(lab: Lab, monkeypatch) -> None:
         ("%natslab pic", None, "picture"),
     ],
 )
-def test_in_ipython(ip: InteractiveShell, text: str, at: int | None, want: str) -> None:
+def test_ipython_completer_offers_commands_and_flags(
+    ip: InteractiveShell, text: str, at: int | None, want: str
+) -> None:
     at = len(text) if at is None else at
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
@@ -115,7 +117,7 @@ def test_in_ipython(ip: InteractiveShell, text: str, at: int | None, want: str) 
 
 
 @pytest.mark.parametrize("text", ["x = foo.", "nats pub", "# %nats", "print('%nats pu"])
-def test_other_lines_are_not_ours(ip: InteractiveShell, text: str) -> None:
+def test_non_magic_lines_get_no_command_completions(ip: InteractiveShell, text: str) -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         assert not any(c.text == "publish" for c in ip.Completer.completions(text, len(text)))

@@ -9,7 +9,7 @@ from natslab.magics.editor import lines
 from tests.kit.wording import mentions
 
 
-def marked(cell: str) -> list[str]:
+def flagged_words(cell: str) -> list[str]:
     """Return the words of the cell that have a diagnostic."""
     rows = cell.split("\n")
     return [rows[c["line"]][c["from"] : c["to"]] for c in lines.check(cell)]
@@ -45,17 +45,17 @@ def marked(cell: str) -> list[str]:
         ("%nats pub a | tee", ["|"]),
     ],
 )
-def test_wrong_words_are_found(cell: str, wrong: list[str]) -> None:
-    assert marked(cell) == wrong
+def test_invalid_words_are_flagged(cell: str, wrong: list[str]) -> None:
+    assert flagged_words(cell) == wrong
 
 
-def test_it_says_what_is_wrong_and_what_to_do() -> None:
+def test_diagnostic_has_a_problem_and_a_hint() -> None:
     (found,) = lines.check("%nats pub a b --cuont 3")
     assert mentions(found["what"], "--cuont", "publish")
     assert found["hint"] == "Did you mean --count?"
 
 
-def test_columns_are_the_browsers() -> None:
+def test_columns_count_utf16_code_units() -> None:
     cell = "%nats pub 🙂.a x --cuont 3"
     (found,) = lines.check(cell)
     units = cell.encode("utf-16-le")
@@ -79,7 +79,7 @@ def test_columns_are_the_browsers() -> None:
         "  ",
     ],
 )
-def test_spans_are_the_words_that_the_shell_would_see(text: str) -> None:
+def test_spans_match_shell_word_splitting(text: str) -> None:
     found = lines.word_spans(text)
     assert [word for word, _, _ in found] == shell_words.split(text)
     for _, a, b in found:
@@ -92,7 +92,7 @@ def title(cell: str, needle: str, line: int = 0) -> str | None:
     return None if found is None else str(found["title"])
 
 
-def test_help_of_the_word_under_the_pointer() -> None:
+def test_hover_help_describes_the_word() -> None:
     cell = "x = 1\n%nats stream add ORDERS --subjects 'a.>'"
     assert title(cell, "nats", 1) == "nats"
     assert (title(cell, "stream", 1) or "").split()[0] == "stream"
@@ -108,7 +108,7 @@ def test_help_of_the_word_under_the_pointer() -> None:
     assert lines.explain("%nats pub", 5, 0) is None
 
 
-def test_completion_says_what_each_is_and_where_it_begins() -> None:
+def test_completion_has_descriptions_and_a_start_column() -> None:
     assert lines.complete("%nats pu", 0, 8) == {
         "items": [{"text": "publish", "says": "Publish messages"}],
         "from": 6,

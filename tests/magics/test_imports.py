@@ -35,6 +35,6 @@ print(wrong)
 
 
 @pytest.mark.parametrize("apart", ["0.003", "0.02"])
-def test_none_finds_half_a_module(apart: str) -> None:
+def test_concurrent_imports_see_no_partial_module(apart: str) -> None:
     done = subprocess.run([sys.executable, "-c", AT_ONCE, apart], capture_output=True, text=True, timeout=60)
     assert done.stdout == "[]\n", done.stdout + done.stderr

@@ -29,7 +29,9 @@ def ip() -> Iterator[Any]:
     InteractiveShell.clear_instance()
 
 
-def test_a_cell(ip: Any, capsys: pytest.CaptureFixture[str], snapshot) -> None:
+def test_interrupt_has_a_traceback_only_in_user_code(
+    ip: Any, capsys: pytest.CaptureFixture[str], snapshot
+) -> None:
     ip.push({"result": Interrupted()})
     assert isinstance(ip.run_cell("result").error_in_exec, KeyboardInterrupt)
     assert capsys.readouterr().out.partition(": ")[2] == snapshot  # the text after the prompt
@@ -37,7 +39,7 @@ def test_a_cell(ip: Any, capsys: pytest.CaptureFixture[str], snapshot) -> None:
     assert "Traceback" in capsys.readouterr().out
 
 
-def test_a_cell_that_awaits(ip: Any, capsys: pytest.CaptureFixture[str]) -> None:
+def test_interrupted_await_names_the_statement(ip: Any, capsys: pytest.CaptureFixture[str]) -> None:
     async def interrupted() -> None:
         source = "begun.set()\nawait asyncio.sleep(60)"
         begun = asyncio.Event()

@@ -51,7 +51,7 @@ def shell(made: Shell) -> Iterator[Shell]:
         made.run(f"%js stream rm {name} -f")
 
 
-def test_a_line_is_a_line_of_nats(shell: Shell) -> None:
+def test_js_magic_matches_the_nats_magic(shell: Shell) -> None:
     made = shell.run("%js stream add ORDERS --subjects 'orders.>'")
     assert isinstance(made, StreamInfo)
     shell.run("x = %js stream info ORDERS")
@@ -59,7 +59,7 @@ def test_a_line_is_a_line_of_nats(shell: Shell) -> None:
     assert repr(shell.run("%nats stream info ORDERS")) == repr(shell.run("%js str i ORDERS"))
 
 
-def test_every_line_of_a_cell_is_shown(shell: Shell) -> None:
+def test_every_command_in_a_cell_displays_its_result(shell: Shell) -> None:
     assert shell.run("%js stream add A --subjects a\n%js stream state A\n1") == 1
     assert [data["text/plain"].splitlines()[0] for data in shell.shown] == [
         "Stream A was created",
@@ -67,14 +67,14 @@ def test_every_line_of_a_cell_is_shown(shell: Shell) -> None:
     ]
 
 
-def test_a_body_as_it_was_typed(shell: Shell) -> None:
+def test_cell_body_is_read_as_yaml_or_json(shell: Shell) -> None:
     shell.run("%%js stream add ORDERS\n# what goes where\nsubjects:\n  - orders.>\n\nmax_age: 1h\n")
     assert shell.run("%js stream info ORDERS").config.max_age == 3600 * 10**9
     changed = shell.run('%%js stream ORDERS\n{"subjects": ["orders.>"], "max_msgs": 3}')
     assert sorted(changed.diff) == ["max_age", "max_msgs"]
 
 
-def test_an_empty_body_is_our_error(shell: Shell) -> None:
+def test_empty_body_raises_command_error(shell: Shell) -> None:
     with pytest.raises(CommandError, match=r"body.*empty|empty.*body"):
         shell.run("%%js stream add ORDERS\n")
 
@@ -90,19 +90,19 @@ def test_errors_fail_the_cell(shell: Shell) -> None:
     assert caught.value.hint == "Did you mean stream?"
 
 
-def test_help(shell: Shell) -> None:
+def test_help_lists_commands_and_usage(shell: Shell) -> None:
     assert "stream, str, st, ms, s" in repr(shell.run("%js --help"))
     assert repr(shell.run("%js")) == repr(shell.run("%js help"))
     assert repr(shell.run("%js stream add -h")).startswith("Usage: %js stream add")
     assert "JetStream" in (register.js.__doc__ or "")
 
 
-def test_a_script_may_hold_both(shell: Shell) -> None:
+def test_script_accepts_nats_and_js_commands(shell: Shell) -> None:
     shell.run("%%nats script\nnats stream add A --subjects a\njs stream add B --subjects b\nstream ls\n")
     assert shell.run("%js stream ls").names == ["A", "B"]
 
 
-def test_javascript_stays_javascript(shell: Shell) -> None:
+def test_bare_js_cell_magic_still_runs_javascript(shell: Shell) -> None:
     code = "// a comment\n\nconsole.log('{{x}} $y')\n"
     shell.run("%%js\n" + code)
     ours = shell.shown
@@ -113,7 +113,7 @@ def test_javascript_stays_javascript(shell: Shell) -> None:
     assert shell.shown[0]["application/javascript"] == "1\n"
 
 
-def test_unloading_gives_it_back(shell: Shell) -> None:
+def test_unload_restores_ipythons_js_magic(shell: Shell) -> None:
     magics = shell.ip.magics_manager.magics
     before = register._loaded.original_magic("cell", "js") if register._loaded is not None else None
     assert before is not None
@@ -132,7 +132,7 @@ def names(text: str) -> list[str]:
     return [word for word, _ in complete("js", text)[0]]
 
 
-def test_completion(shell: Shell) -> None:
+def test_js_completes_commands_flags_and_stream_names(shell: Shell) -> None:
     shell.run("%js stream add ORDERS --subjects 'orders.>'")
     shell.run("%js stream add OTHER --subjects other")
     shell.run("%js stream add KV_CFG --subjects '$KV.CFG.>'")

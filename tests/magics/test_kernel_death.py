@@ -24,7 +24,7 @@ print(os.getpid(), lab.server("n1").pid, lab.fleet.servers["n1"].port, lab.fleet
 """
 
 
-def started() -> tuple[KernelManager, Any, list[str]]:
+def start_kernel_with_lab() -> tuple[KernelManager, Any, list[str]]:
     manager, client = start_new_kernel(kernel_name="python3")
     said: list[str] = []
 
@@ -37,8 +37,8 @@ def started() -> tuple[KernelManager, Any, list[str]]:
     return manager, client, said[-4:]
 
 
-def dies(wait_for: Callable[..., float], alive: Callable[[int], bool]) -> float:
-    manager, client, (kernel, server, port, folder) = started()
+def kill_and_await_cleanup(wait_for: Callable[..., float], alive: Callable[[int], bool]) -> float:
+    manager, client, (kernel, server, port, folder) = start_kernel_with_lab()
     assert alive(int(server))
     assert Path(folder).exists()
     client.stop_channels()
@@ -55,21 +55,21 @@ def dies(wait_for: Callable[..., float], alive: Callable[[int], bool]) -> float:
 def test_a_killed_kernel_leaves_nothing(
     _: int, wait_for: Callable[..., float], alive: Callable[[int], bool]
 ) -> None:
-    dies(wait_for, alive)
+    kill_and_await_cleanup(wait_for, alive)
 
 
 @pytest.mark.soak
 def test_twenty_killed_kernels_leave_nothing(
     wait_for: Callable[..., float], alive: Callable[[int], bool]
 ) -> None:
-    took = [dies(wait_for, alive) for _ in range(20)]
+    took = [kill_and_await_cleanup(wait_for, alive) for _ in range(20)]
     assert sorted(took)[10] < 1.0, took
 
 
 def test_a_restarted_kernel_leaves_nothing(
     wait_for: Callable[..., float], alive: Callable[[int], bool]
 ) -> None:
-    manager, client, (_, server, _, folder) = started()
+    manager, client, (_, server, _, folder) = start_kernel_with_lab()
     manager.restart_kernel(now=False)
     wait_for(lambda: not alive(int(server)) and not Path(folder).exists(), 10)
     client.stop_channels()

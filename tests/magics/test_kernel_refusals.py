@@ -52,7 +52,7 @@ def cell() -> Iterator[Cell]:
         manager.cleanup_resources()
 
 
-def refused(cell: Cell, line: str) -> list[str]:
+def run_refused(cell: Cell, line: str) -> list[str]:
     """Assert that the command fails and changes no server or link. Return the problem and the hint."""
     before = cell(FACTS)
     status, lines = cell(line)
@@ -83,29 +83,32 @@ def refused(cell: Cell, line: str) -> list[str]:
         ("%js stream add S --subjects s --replicas x --defaults", "--replicas|x"),
     ],
 )
-def test_a_line_that_makes_no_sense(cell: Cell, line: str, facts: str, snapshot) -> None:
-    error = refused(cell, line)
+def test_invalid_command_is_refused_with_a_hint(cell: Cell, line: str, facts: str, snapshot) -> None:
+    error = run_refused(cell, line)
     assert mentions(error, *facts.split("|"))
     assert error == snapshot
 
 
-def test_what_was_done_already(cell: Cell, snapshot) -> None:
+def test_repeated_cut_or_heal_is_refused(cell: Cell, snapshot) -> None:
     assert cell("%natslab cut n1 n2")[0] == "ok"
-    errors = [refused(cell, "%natslab cut n2 n1")]
+    errors = [run_refused(cell, "%natslab cut n2 n1")]
     assert mentions(errors[0], "%natslab heal n2 n1")
     assert cell("%natslab cut --isolate n1")[0] == "ok"
-    errors += [refused(cell, "%natslab cut --isolate n1"), refused(cell, "%natslab delay --isolate n1 1s")]
+    errors += [
+        run_refused(cell, "%natslab cut --isolate n1"),
+        run_refused(cell, "%natslab delay --isolate n1 1s"),
+    ]
     assert cell("%natslab heal n1")[0] == "ok"
-    errors.append(refused(cell, "%natslab heal n1"))
+    errors.append(run_refused(cell, "%natslab heal n1"))
     assert all(mentions(error, "n1") for error in errors)
     assert errors == snapshot
 
 
-def test_the_last_server_and_none(cell: Cell, snapshot) -> None:
+def test_errors_with_one_or_no_server_running(cell: Cell, snapshot) -> None:
     errors = {}
 
     def assert_refused(line: str, *facts: str) -> None:
-        errors[line] = refused(cell, line)
+        errors[line] = run_refused(cell, line)
         assert mentions(errors[line], *facts)
 
     assert cell("%natslab kill n1")[0] == "ok"
@@ -125,7 +128,7 @@ def test_the_last_server_and_none(cell: Cell, snapshot) -> None:
     assert errors == snapshot
 
 
-def test_even_sizes_are_allowed_and_told_what_they_cost(cell: Cell, snapshot) -> None:
+def test_even_cluster_size_is_allowed_with_a_warning(cell: Cell, snapshot) -> None:
     cell("%natslab down")
     for size, majority in ((2, 2), (4, 3)):
         status, lines = cell(f"%natslab up --servers {size}")

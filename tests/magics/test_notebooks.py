@@ -30,7 +30,7 @@ def paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("JUPYTER_PLATFORM_DIRS", "1")
 
 
-def book(*cells: str) -> Any:
+def make_notebook(*cells: str) -> Any:
     made: Any = nbformat.v4.new_notebook()  # type: ignore[no-untyped-call]
     made.cells = [nbformat.v4.new_code_cell(c) for c in ("%load_ext natslab", *cells)]  # type: ignore[no-untyped-call]
     for i, cell in enumerate(made.cells):
@@ -77,14 +77,14 @@ FAILING = [
 
 def test_a_failing_cell_fails_in_nbclient() -> None:
     with pytest.raises(CellExecutionError, match="Nobody subscribes to nobody"):
-        execute(book("%natslab up", "%nats req nobody x", "%natslab down"))
+        execute(make_notebook("%natslab up", "%nats req nobody x", "%natslab down"))
 
 
 def test_failing_cells_fail_in_nbval(tmp_path: Path) -> None:
-    good = book("%natslab up", "%nats pub fine x", "%natslab down")
+    good = make_notebook("%natslab up", "%nats pub fine x", "%natslab down")
     execute(good)
     # Store the failing cells as if they had succeeded.
-    bad = book(*FAILING).cells[1:]
+    bad = make_notebook(*FAILING).cells[1:]
     for cell in bad:
         cell.execution_count = 1
     good.cells[2:2] = bad
@@ -97,8 +97,8 @@ def test_failing_cells_fail_in_nbval(tmp_path: Path) -> None:
     assert f"{len(FAILING)} failed, 4 passed" in done.stdout, done.stdout[-1500:]
 
 
-def test_a_stored_error_is_the_same_again(tmp_path: Path) -> None:
-    made = book("%natslab up", *FAILING, "%natslab down")
+def test_stored_error_output_is_reproducible(tmp_path: Path) -> None:
+    made = make_notebook("%natslab up", *FAILING, "%natslab down")
     for cell in made.cells[2:-1]:
         cell.metadata.tags = ["raises-exception"]
     execute(made)
@@ -111,8 +111,8 @@ def test_a_stored_error_is_the_same_again(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stdout[-2000:]
 
 
-def test_outputs_are_the_same_twice(tmp_path: Path) -> None:
-    made = book(
+def test_outputs_are_reproducible(tmp_path: Path) -> None:
+    made = make_notebook(
         "%natslab up\n%natslab status",
         "%natslab view routing --dock right",
         "h = %nats sub orders.> --as audit\n%nats pub orders.new '<script>alert(1)</script>' --count 3",
@@ -209,7 +209,7 @@ WAITING = [
 ]
 
 
-def test_an_interrupt_cancels_and_leaves_the_lab(kernel: Kernel) -> None:
+def test_interrupt_cancels_the_command_and_keeps_the_lab(kernel: Kernel) -> None:
     assert kernel.run("mute = %nats sub mute")["status"] == "ok"
     kernel.run(TELL)
     clients = kernel.value(OTHERS)
@@ -236,7 +236,7 @@ def test_an_interrupt_reaches_a_cell_that_awaits(kernel: Kernel) -> None:
     assert time.monotonic() - begun < 5
 
 
-def test_nothing_is_left_when_the_kernel_ends(
+def test_kernel_shutdown_removes_server_and_directory(
     kernel: Kernel, wait_for: Callable[..., float], alive: Any
 ) -> None:
     pid = int(kernel.value("natslab.current().fleet.servers['n1'].pid"))

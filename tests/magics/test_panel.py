@@ -42,7 +42,7 @@ def hub() -> Iterator[PanelSession]:
     run(asyncio.sleep(0))
 
 
-def test_without_a_lab_it_says_so_and_a_line_changes_that(hub: PanelSession) -> None:
+def test_state_follows_lab_start_and_stop(hub: PanelSession) -> None:
     panel = opened(hub)
     assert panel.wait("state")["lab"] is None
     try:
@@ -56,7 +56,7 @@ def test_without_a_lab_it_says_so_and_a_line_changes_that(hub: PanelSession) -> 
         parse("natslab down").run()
 
 
-def test_everything_that_is_there_is_told(hub: PanelSession, lab: Lab) -> None:
+def test_state_lists_servers_streams_clients_and_jobs(hub: PanelSession, lab: Lab) -> None:
     parse("stream add ORDERS --subjects 'orders.>' --defaults").run()
     parse("consumer add ORDERS billing --pull --defaults").run()
     parse("kv add CFG --history 5").run()
@@ -83,7 +83,7 @@ def test_everything_that_is_there_is_told(hub: PanelSession, lab: Lab) -> None:
     assert {v["name"] for v in state["views_there"]} >= {"routing", "stream", "acks"}
 
 
-def test_no_credentials_and_no_payloads_travel(hub: PanelSession, lab: Lab) -> None:
+def test_state_contains_no_credentials_or_payloads(hub: PanelSession, lab: Lab) -> None:
     parse("pub orders.new very-secret-payload").run()
     panel = opened(hub)
     panel.wait("state", lambda m: m["clients"]["rows"])
@@ -92,7 +92,7 @@ def test_no_credentials_and_no_payloads_travel(hub: PanelSession, lab: Lab) -> N
     assert lab.login["password"] not in said
 
 
-def test_news_come_twice_a_second_at_most_and_only_when_there_are_some(hub: PanelSession, lab: Lab) -> None:
+def test_updates_are_throttled_and_sent_only_on_change(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     panel.wait("state", lambda m: m["lab"])
     began, before, sent = time.monotonic(), len(panel.of("state")), 0
@@ -114,7 +114,7 @@ def test_news_come_twice_a_second_at_most_and_only_when_there_are_some(hub: Pane
             assert later | {"seq": 0, "servers": 0} == at_rest | {"seq": 0, "servers": 0}
 
 
-def test_who_does_not_look_is_not_told(hub: PanelSession, lab: Lab) -> None:
+def test_panel_that_is_not_watching_gets_no_updates(hub: PanelSession, lab: Lab) -> None:
     looking, away = opened(hub, "a"), opened(hub, "b", watch=False)
     looking.wait("state")
     parse("sub foo").run()
@@ -130,7 +130,7 @@ def test_who_does_not_look_is_not_told(hub: PanelSession, lab: Lab) -> None:
     assert len(looking.of("state")) == before
 
 
-def test_a_page_that_is_loaded_again_takes_the_place_of_the_former(hub: PanelSession, lab: Lab) -> None:
+def test_reloaded_page_replaces_its_previous_panel(hub: PanelSession, lab: Lab) -> None:
     first = opened(hub, "same", "before")
     first.wait("state")
     second = opened(hub, "same", "after")
@@ -141,7 +141,7 @@ def test_a_page_that_is_loaded_again_takes_the_place_of_the_former(hub: PanelSes
     assert len(first.of("state")) == before and not first.closed
 
 
-def test_two_panels_of_one_connection_are_both_told(hub: PanelSession, lab: Lab) -> None:
+def test_two_panels_on_one_connection_both_get_updates(hub: PanelSession, lab: Lab) -> None:
     one, other = opened(hub, "same"), opened(hub, "same")
     for panel in (one, other):
         panel.wait("state")
@@ -153,7 +153,7 @@ def test_two_panels_of_one_connection_are_both_told(hub: PanelSession, lab: Lab)
     other.wait("state", lambda m: not m["jobs"]["total"])
 
 
-def test_a_click_can_do_nothing_that_a_line_cannot(hub: PanelSession, lab: Lab) -> None:
+def test_run_request_executes_only_natslab_commands(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     refused = panel.ask("run", line="natslab kill n9")
     assert mentions(refused["error"], "n9")
@@ -178,7 +178,7 @@ def test_the_panel_shows_a_frozen_server(hub: PanelSession, lab: Lab) -> None:
     lab.server("n1").thaw()
 
 
-def test_rates_are_those_of_the_clients(hub: PanelSession, lab: Lab) -> None:
+def test_message_rate_matches_client_traffic(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     panel.wait("state")
     end = time.monotonic() + 3
@@ -190,7 +190,7 @@ def test_rates_are_those_of_the_clients(hub: PanelSession, lab: Lab) -> None:
     assert 0.3 * sent / 3 < rate < 3 * sent / 3
 
 
-def test_long_lists_are_cut_and_say_so(hub: PanelSession, lab: Lab) -> None:
+def test_long_lists_are_truncated_with_a_total(hub: PanelSession, lab: Lab) -> None:
     async def many() -> None:
         client = await lab.client("maker")
         js = client.jetstream()
@@ -203,7 +203,7 @@ def test_long_lists_are_cut_and_say_so(hub: PanelSession, lab: Lab) -> None:
     assert [s["name"] for s in state["streams"]["rows"]] == [f"S{i:03}" for i in range(60)]
 
 
-def test_a_lost_quorum_is_an_alarm_until_it_is_back(hub: PanelSession, lab: Lab) -> None:
+def test_lost_quorum_is_an_alarm_until_restored(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
 
     def append(event: object) -> None:
@@ -219,7 +219,7 @@ def test_a_lost_quorum_is_an_alarm_until_it_is_back(hub: PanelSession, lab: Lab)
     panel.wait("state", lambda m: not m["alarms"])
 
 
-def test_of_what_is_frozen_it_says_at_once_what_follows(hub: PanelSession) -> None:
+def test_freeze_or_cut_updates_reachable_replicas_at_once(hub: PanelSession) -> None:
     def frozen(name: str) -> Callable[[dict[str, Any]], object]:
         return lambda m: {"kind": "frozen", "of": name} in m["alarms"]
 
@@ -249,7 +249,7 @@ def test_of_what_is_frozen_it_says_at_once_what_follows(hub: PanelSession) -> No
         panel.wait("state", lambda m: m["streams"]["rows"][0]["reach"] == 2)
 
 
-def test_a_meta_leader_that_stops_is_not_called_one(hub: PanelSession, lab: Lab) -> None:
+def test_frozen_server_is_not_shown_as_meta_leader(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     loop().post(lab.tape.append, Leader(group="_meta_", leader="n1"))
     panel.wait("state", lambda m: m["servers"]["rows"][0]["meta"])
@@ -260,7 +260,7 @@ def test_a_meta_leader_that_stops_is_not_called_one(hub: PanelSession, lab: Lab)
     panel.wait("state", lambda m: m["servers"]["rows"][0]["meta"])
 
 
-def test_the_connections_of_leafnodes_are_no_clients(hub: PanelSession) -> None:
+def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> None:
     with natslab.Lab.leafnodes("hub", ("edge1",)) as lab:
         panel = opened(hub)
         joined = panel.wait("state", lambda m: all(li["connected"] for li in m["links"]["rows"]))
@@ -294,7 +294,7 @@ def test_the_connections_of_leafnodes_are_no_clients(hub: PanelSession) -> None:
         assert "local.>" in repr(there)
 
 
-def test_one_thing_in_detail(hub: PanelSession, lab: Lab) -> None:
+def test_inspect_returns_stream_consumer_and_server_details(hub: PanelSession, lab: Lab) -> None:
     parse("stream add ORDERS --subjects 'orders.>' --max-age 1h --defaults").run()
     parse("consumer add ORDERS billing --pull --wait 7s --defaults").run()
     panel = opened(hub)
@@ -308,14 +308,14 @@ def test_one_thing_in_detail(hub: PanelSession, lab: Lab) -> None:
     assert panel.ask("inspect", kind="stream", name="GONE", of="")["facts"] == []
 
 
-def test_the_editor_is_answered(hub: PanelSession) -> None:
+def test_editor_requests_get_replies(hub: PanelSession) -> None:
     panel = opened(hub, watch=False)
     assert panel.ask("check", cell="%nats pub a --cuont 3")["found"][0]["hint"] == "Did you mean --count?"
     assert panel.ask("complete", cell="%nats pu", line=0, column=8)["items"][0]["text"] == "publish"
     assert panel.ask("help", cell="%nats pub a", line=0, column=7)["help"]["title"].startswith("publish")
 
 
-def test_nonsense_harms_nobody(hub: PanelSession) -> None:
+def test_malformed_messages_do_not_break_the_session(hub: PanelSession) -> None:
     panel = opened(hub)
     for data in ({}, {"op": None}, {"op": "watch", "hz": "fast", "on": 1}, {"op": "launch"}):
         panel.say(**data)
@@ -324,7 +324,7 @@ def test_nonsense_harms_nobody(hub: PanelSession) -> None:
     assert panel.wait("state")["lab"] is None
 
 
-def test_a_view_is_asked_for_beside_the_notebook_that_ran_the_line(hub: PanelSession, lab: Lab) -> None:
+def test_dock_request_goes_to_the_requesting_tab(hub: PanelSession, lab: Lab) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2")
     run(asyncio.sleep(0.05))
     view = lab.view("routing", "orders.>")
@@ -334,7 +334,7 @@ def test_a_view_is_asked_for_beside_the_notebook_that_ran_the_line(hub: PanelSes
     assert other.of("dock") == []
 
 
-def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession) -> None:
+def test_view_action_is_reported_to_every_panel(hub: PanelSession) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2", watch=False)
     here.wait("state")
     frontend.use(frontend.Frontend(run_command=hub.run_action))
@@ -342,7 +342,7 @@ def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession)
         with natslab.Lab.up() as lab:
             began = here.wait("state", lambda m: m["lab"])["lab"]["started"]
             assert here.ask("run", line="nats pub a b")["lab"] == began
-            place = docked(hub, "topology")
+            place = dock_view(hub, "topology")
             place.wait("fresh")
             place.say(op="hello")
             scene = place.wait("scene", lambda m: "natslab kill n1" in str(m))["scene"]
@@ -379,14 +379,14 @@ def marks_of(one: Any) -> Iterator[dict[str, Any]]:
             yield from marks_of(value)
 
 
-def docked(hub: PanelSession, view: str, *of: str) -> Comm:
+def dock_view(hub: PanelSession, view: str, *of: str) -> Comm:
     comm = Comm()
     hub.open_view(comm, {"content": {"data": {"view": view, "of": list(of)}}})
     return comm
 
 
-def test_a_docked_view_shows_its_lab_and_the_next_one(hub: PanelSession) -> None:
-    place = docked(hub, "routing")
+def test_docked_view_switches_to_the_next_lab(hub: PanelSession) -> None:
+    place = dock_view(hub, "routing")
     assert mentions(place.wait("sorry")["hint"], "%natslab up")
     with natslab.Lab.up() as lab:
         stage = place.wait("stage")
@@ -410,7 +410,7 @@ def test_a_docked_view_shows_its_lab_and_the_next_one(hub: PanelSession) -> None
     assert len(place.of("stage")) == 1
 
 
-def test_the_same_place_of_a_page_that_was_loaded_again_is_one(hub: PanelSession, lab: Lab) -> None:
+def test_reloaded_page_replaces_its_docked_view(hub: PanelSession, lab: Lab) -> None:
     for client in ("page", "page", "other"):
         comm = Comm()
         hub.open_view(comm, {"content": {"data": {"view": "routing", "of": [], "client": client}}})
@@ -420,7 +420,7 @@ def test_the_same_place_of_a_page_that_was_loaded_again_is_one(hub: PanelSession
     assert lab.view("routing").stages == 2
 
 
-def test_a_page_may_say_on_another_comm_that_a_view_is_closed(hub: PanelSession, lab: Lab) -> None:
+def test_undock_on_the_panel_comm_closes_the_view(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub, "page")
     comm = Comm()
     hub.open_view(comm, {"content": {"data": {"view": "routing", "of": ["a.>"], "client": "page"}}})
@@ -435,7 +435,7 @@ def test_a_page_may_say_on_another_comm_that_a_view_is_closed(hub: PanelSession,
     assert lab.view("routing", "a.>").stages == 0
 
 
-def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_dock_waits_for_a_page_that_is_connecting(monkeypatch: pytest.MonkeyPatch) -> None:
     kernel = MagicMock()
     targets = CommTargets(kernel, print)
     view = SimpleNamespace(name="routing", player=SimpleNamespace(of=(), tape=SimpleNamespace(foreign=False)))
@@ -464,7 +464,7 @@ def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.Mo
     targets.close()
 
 
-def test_a_notebook_is_saved_with_what_its_live_views_show(hub: PanelSession, lab: Lab) -> None:
+def test_still_request_returns_the_live_views_svg(hub: PanelSession, lab: Lab) -> None:
     view, panel = lab.view("topology"), opened(hub)
     assert view._repr_mimebundle_()[0][MIME] == {"view": "topology", "of": []}
     svg = panel.ask("still", model=view.widget().model_id)["svg"]
@@ -472,12 +472,12 @@ def test_a_notebook_is_saved_with_what_its_live_views_show(hub: PanelSession, la
     assert "earlier kernel" in panel.ask("still", model="nobody")["error"]
 
 
-def test_a_docked_view_that_does_not_exist_says_so(hub: PanelSession, lab: Lab) -> None:
-    sorry = docked(hub, "ruoting").wait("sorry")
+def test_docking_an_unknown_view_suggests_a_name(hub: PanelSession, lab: Lab) -> None:
+    sorry = dock_view(hub, "ruoting").wait("sorry")
     assert "ruoting" in sorry["what"] and "routing" in sorry["hint"]
 
 
-def test_the_line_docks_where_there_is_a_workbench_and_shows_the_view_elsewhere(
+def test_dock_flag_falls_back_to_an_inline_view(
     lab: Lab, capsys: pytest.CaptureFixture[str], snapshot
 ) -> None:
     assert repr(parse("natslab view routing --dock right").run()) == "[routing] the live view"
@@ -503,7 +503,7 @@ def test_the_line_docks_where_there_is_a_workbench_and_shows_the_view_elsewhere(
     assert capsys.readouterr().out == ""
 
 
-def test_a_lab_that_is_gone_is_let_go_of(hub: PanelSession) -> None:
+def test_stopped_lab_is_garbage_collected(hub: PanelSession) -> None:
     panel = opened(hub)
     with natslab.Lab.up() as lab:
         panel.wait("state", lambda m: m["lab"])
@@ -519,7 +519,7 @@ def test_a_lab_that_is_gone_is_let_go_of(hub: PanelSession) -> None:
     panel.leave()
 
 
-def test_the_hub_rests_when_nobody_looks(hub: PanelSession) -> None:
+def test_update_task_stops_when_no_panel_watches(hub: PanelSession) -> None:
     panel = opened(hub)
     panel.wait("state")
     panel.say(op="watch", on=False)
@@ -535,7 +535,7 @@ def test_the_hub_rests_when_nobody_looks(hub: PanelSession) -> None:
     panel.wait("state", lambda m: len(panel.of("state")) > count)
 
 
-def test_a_cell_and_a_button_that_start_a_lab_at_once_start_one(hub: PanelSession) -> None:
+def test_concurrent_up_from_cell_and_button_starts_one_lab(hub: PanelSession) -> None:
     panel = opened(hub)
     panel.say(op="run", id=1, line="natslab up")
     try:
@@ -547,7 +547,7 @@ def test_a_cell_and_a_button_that_start_a_lab_at_once_start_one(hub: PanelSessio
     panel.wait("state", lambda m: m["lab"] is None)
 
 
-def test_a_slow_consumer_is_an_alarm_for_a_while(hub: PanelSession, lab: Lab) -> None:
+def test_slow_consumer_raises_an_alarm(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     panel.wait("state")
     panel.wait("state", lambda m: m["servers"]["rows"][0].get("connections") is not None)

@@ -39,12 +39,12 @@ def cell(ip: Any, capsys: pytest.CaptureFixture[str]) -> Callable[..., str]:
     return run
 
 
-def test_what_holds_is_said_in_one_line(cell: Callable[..., str]) -> None:
+def test_passing_proof_prints_its_statement(cell: Callable[..., str]) -> None:
     sentence = """A stream doesn't lose "it" -- {not} even #3 of 'em."""
     assert cell("assert True", sentence=sentence) == f"✓ {sentence}"
 
 
-def test_the_body_is_a_cell(ip: Any, cell: Callable[..., str]) -> None:
+def test_body_supports_await_magics_and_variables(ip: Any, cell: Callable[..., str]) -> None:
     body = "import asyncio\nawait asyncio.sleep(0)\njobs = %natslab jobs\ntext = '''a\n  b'''\n"
     assert cell(f"{body}assert jobs is not None") == "✓ It holds."
     assert ip.user_ns["text"] == "a\n  b"
@@ -61,7 +61,7 @@ def test_the_body_is_a_cell(ip: Any, cell: Callable[..., str]) -> None:
         pytest.param("got = {}\nassert got['a'] == 1", ["got['a'] == 1", "KeyError"], id="exception"),
     ],
 )
-def test_what_does_not_hold_is_a_failed_assert_and_two_sentences(
+def test_failing_proof_raises_with_a_problem_and_a_hint(
     cell: Callable[..., str], body: str, facts: list[str], snapshot
 ) -> None:
     assert issubclass(NotProved, AssertionError)
@@ -70,7 +70,7 @@ def test_what_does_not_hold_is_a_failed_assert_and_two_sentences(
     assert [problem, hint] == snapshot
 
 
-def test_a_cell_that_ran_twice_is_named_as_it_was_typed(ip: Any, cell: Callable[..., str]) -> None:
+def test_failure_quotes_a_cell_that_ran_twice(ip: Any, cell: Callable[..., str]) -> None:
     for _ in range(2):
         ip.run_cell("%nats pub --help -q", store_history=True)
     try:
@@ -79,7 +79,7 @@ def test_a_cell_that_ran_twice_is_named_as_it_was_typed(ip: Any, cell: Callable[
         ip.history_manager.reset()
 
 
-def test_an_answer_knows_that_nothing_has_run_since_its_bet(
+def test_answer_directly_after_its_bet_is_refused(
     ip: Any, capsys: pytest.CaptureFixture[str], snapshot
 ) -> None:
     ip.run_cell("%%natslab predict n\nHow many?\n- 1\n- 2", store_history=True)
@@ -89,10 +89,10 @@ def test_an_answer_knows_that_nothing_has_run_since_its_bet(
     ip.run_cell("%%natslab answer n 2\nIt was {}.", store_history=True).raise_error()
 
 
-def test_errors_of_ours_stay_as_they_are(cell: Callable[..., str]) -> None:
+def test_natslab_errors_propagate_unchanged(cell: Callable[..., str]) -> None:
     assert "Start one: %natslab up" in cell("assert __import__('natslab').current()", LabError)
 
 
 @pytest.mark.parametrize("body", ["", "# nothing", "x = 1"])
-def test_without_an_assert_nothing_is_proved(cell: Callable[..., str], body: str) -> None:
+def test_proof_without_an_assert_is_refused(cell: Callable[..., str], body: str) -> None:
     assert "✓" not in cell(body, CommandError)

@@ -58,21 +58,21 @@ def shell(made: Shell) -> Iterator[Shell]:
         handle.stop()
 
 
-def test_the_result_of_a_line(shell: Shell) -> None:
+def test_magic_returns_its_result(shell: Shell) -> None:
     assert repr(shell.run("%nats pub orders.new hello")) == "Published 5 bytes to orders.new"
     shell.run("x = %nats pub orders.new hello")
     assert shell.ip.user_ns["x"].bytes == 5
     assert shell.shown == []
 
 
-def test_every_line_shows_its_result(shell: Shell) -> None:
+def test_every_command_in_a_cell_displays_its_result(shell: Shell) -> None:
     shell.run("%nats pub a 1\nx = %nats pub b 22\n%nats pub c 333\n1 + 1\n%nats pub d 4444")
     # IPython itself displays the last result.
     assert shell.shown[:2] == ["Published 1 byte to a", "Published 3 bytes to c"]
     assert "Published 4 bytes to d" in str(shell.shown[2:]) + shell.said
 
 
-def test_blocks(shell: Shell) -> None:
+def test_results_are_displayed_in_if_and_with_but_not_loops(shell: Shell) -> None:
     shell.run(
         "if True:\n    %nats pub a 1\nfor i in range(3):\n    %nats pub b 1\n"
         "with open('/dev/null'):\n    %nats pub c 1"
@@ -87,7 +87,7 @@ def test_other_magics_and_code_are_left_alone(shell: Shell) -> None:
     assert shell.shown == []
 
 
-def test_a_cell_is_taken_byte_for_byte(shell: Shell) -> None:
+def test_cell_body_is_sent_byte_for_byte(shell: Shell) -> None:
     shell.run("h = %nats sub cell")
     bodies = (
         "hello",
@@ -104,7 +104,7 @@ def test_a_cell_is_taken_byte_for_byte(shell: Shell) -> None:
         assert shell.ip.user_ns["h"].messages[-1].text in (body, body.removesuffix("\n")), body
 
 
-def test_ipython_does_not_touch_the_line(shell: Shell) -> None:
+def test_ipython_does_not_expand_variables_in_commands(shell: Shell) -> None:
     shell.run("KV = 'no'\nCount = 'no'\nh = %nats sub '$KV.>' n.>")
     shell.run("%nats pub $KV.cfg.a '{KV} {{Count}} $KV {{.Count}}'")
     shell.ip.user_ns["h"].wait(2, count=1)
@@ -112,7 +112,7 @@ def test_ipython_does_not_touch_the_line(shell: Shell) -> None:
     assert (message.subject, message.text) == ("$KV.cfg.a", "{KV} 1 $KV 1")
 
 
-def test_python_in_a_line(shell: Shell) -> None:
+def test_python_expressions_are_interpolated(shell: Shell) -> None:
     shell.run("city, order = 'Oslo', {'id': 7}\nh = %nats sub py.>")
     shell.run("%nats pub py.{=city.lower()} {=order}")
     shell.ip.user_ns["h"].wait(2, count=1)
@@ -122,14 +122,14 @@ def test_python_in_a_line(shell: Shell) -> None:
         shell.run("%nats pub a {=nope}")
 
 
-def test_a_function_s_own_names_come_first(shell: Shell) -> None:
+def test_local_variables_shadow_globals_in_expressions(shell: Shell) -> None:
     shell.run("land, kind = 'eu', 'new'\nh = %nats sub 'shop.>'")
     shell.run("def order(land):\n    %nats pub shop.{=land}.{=kind} x\norder('us')")
     shell.ip.user_ns["h"].wait(2, count=1)
     assert shell.ip.user_ns["h"].messages[0].subject == "shop.us.new"
 
 
-def test_braces_that_lack_their_sign(shell: Shell) -> None:
+def test_missing_equals_sign_in_braces_gives_a_note(shell: Shell) -> None:
     shell.run("order = 'A-1'\n%nats pub a '{order} {nothing} {{Count}}' -q\n1")
     assert "the value of order is {=order}" in shell.said
     assert "nothing" not in shell.said
@@ -140,13 +140,13 @@ def test_braces_that_lack_their_sign(shell: Shell) -> None:
     assert "cell body" in shell.said
 
 
-def test_python_in_a_line_keeps_its_quotes(shell: Shell) -> None:
+def test_interpolated_expression_may_contain_quotes(shell: Shell) -> None:
     shell.run("book = {'a b': 'x'}")
     assert shell.run("%nats pub a {=book['a b'] * 3} -J --explain")
     assert shell.run("%nats pub a {=book['a b'] * 3}").bytes == 3
 
 
-def test_a_semicolon_is_no_text(shell: Shell) -> None:
+def test_trailing_semicolon_suppresses_output(shell: Shell) -> None:
     shell.run('h = %nats sub a\n%nats pub a "one";\nx = %nats pub a two;')
     shell.ip.user_ns["h"].wait(2, count=2)
     assert [m.text for m in shell.ip.user_ns["h"].messages] == ["one", "two"]
@@ -154,14 +154,14 @@ def test_a_semicolon_is_no_text(shell: Shell) -> None:
     assert shell.ip.user_ns["x"].bytes == 3
 
 
-def test_windows_line_ends(shell: Shell) -> None:
+def test_crlf_in_a_cell_body_becomes_lf(shell: Shell) -> None:
     shell.run("h = %nats sub a")
     shell.run("%%nats pub a\r\none\r\ntwo\r\n")
     shell.ip.user_ns["h"].wait(2, count=1)
     assert shell.ip.user_ns["h"].messages[0].text == "one\ntwo"
 
 
-def test_what_a_button_runs_holds_no_python(shell: Shell) -> None:
+def test_button_commands_do_not_evaluate_python(shell: Shell) -> None:
     shell.run("hit = []\nh = %nats sub act")
     register.run_action("nats pub act '{=hit.append(1)}'")
     shell.ip.user_ns["h"].wait(2, count=1)
@@ -169,7 +169,7 @@ def test_what_a_button_runs_holds_no_python(shell: Shell) -> None:
     assert shell.ip.user_ns["h"].messages[0].text == "{=hit.append(1)}"
 
 
-def test_a_handler_sees_the_notebook(shell: Shell) -> None:
+def test_reply_handler_sees_notebook_variables(shell: Shell) -> None:
     shell.run("seen = []\nrate = 2")
     shell.run(
         "%%nats reply calc\ndef handle(msg):\n    seen.append(msg.text)\n    print('hi')\n"
@@ -183,7 +183,7 @@ def test_a_handler_sees_the_notebook(shell: Shell) -> None:
     assert "hi" not in shell.said
 
 
-def test_errors_are_errors(shell: Shell) -> None:
+def test_errors_are_raised_and_shown_without_traceback(shell: Shell) -> None:
     with pytest.raises(NoResponders):
         shell.run("%nats req nobody x")
     with capture_output() as said:
@@ -194,18 +194,18 @@ def test_errors_are_errors(shell: Shell) -> None:
 
 
 @pytest.mark.parametrize("cell", ["%%nats pub x", "%%nats pub x\n", "%%natslab reload\n", "\n\n%%nats pub x"])
-def test_an_empty_body_is_our_error(shell: Shell, cell: str) -> None:
+def test_empty_body_raises_command_error(shell: Shell, cell: str) -> None:
     with pytest.raises(CommandError, match=r"body.*empty|empty.*body"):
         shell.run(cell)
 
 
-def test_help(shell: Shell) -> None:
+def test_help_lists_commands_and_usage(shell: Shell) -> None:
     assert repr(shell.run("%nats pub --help")).startswith("Usage: %nats publish")
     assert "Verbs:" in repr(shell.run("%nats"))
     assert "natslab view routing" in str(shell.ip.object_inspect("%natslab")["docstring"])
 
 
-def test_script_cell(shell: Shell) -> None:
+def test_script_cell_runs_each_command(shell: Shell) -> None:
     results = shell.run("%%nats script\nnats pub a 1\n# a comment\nnats pub b 'two\nlines'\n")
     assert [r.subject for r in results] == ["a", "b"]
 
@@ -261,17 +261,17 @@ def test_loading_imports_neither_client_nor_commands() -> None:
     assert done.stdout.strip().endswith("heavy []"), done.stdout + done.stderr
 
 
-def test_names_reach_parse(shell: Shell) -> None:
+def test_parse_sees_notebook_variables(shell: Shell) -> None:
     shell.run("import natslab.commands\nn = 5\nc = natslab.commands.parse('rtt {=n}')")
     assert shell.ip.user_ns["c"].values["iterations"] == 5
     assert current_session().variables() is shell.ip.user_ns
 
 
-def test_the_lab_of_the_shell(shell: Shell) -> None:
+def test_shell_uses_the_current_lab(shell: Shell) -> None:
     assert natslab.current() is current()
 
 
-def test_the_value_of_a_cell_shows_no_password(made: Shell) -> None:
+def test_displayed_values_redact_passwords(made: Shell) -> None:
     lab = natslab.Lab.up()
     shown = made.ip.display_formatter.format([lab.url, lab.login])[0]["text/plain"]
     assert "app:****@127.0.0.1" in shown and lab.login["password"] not in shown

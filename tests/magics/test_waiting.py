@@ -10,7 +10,7 @@ import pytest
 from natslab.magics.waiting import ProgressLine
 
 
-def test_on_a_terminal_it_goes_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_status_line_is_erased_on_a_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     out = io.StringIO()
     monkeypatch.setattr(out, "isatty", lambda: True, raising=False)
     monkeypatch.setattr("sys.stderr", out)
@@ -22,13 +22,15 @@ def test_on_a_terminal_it_goes_again(monkeypatch: pytest.MonkeyPatch) -> None:
     assert shown == ["", "Waiting: for n3.", "Waiting.        ", "        ", ""]
 
 
-def test_nothing_in_a_file(capsys: pytest.CaptureFixture[str]) -> None:
+def test_status_line_is_not_written_to_a_file(capsys: pytest.CaptureFixture[str]) -> None:
     ProgressLine(SimpleNamespace())("Waiting.")
     assert capsys.readouterr() == ("", "")
 
 
 @pytest.mark.parametrize("asked", [True, False])
-def test_in_a_notebook(monkeypatch: pytest.MonkeyPatch, asked: bool) -> None:
+def test_status_line_is_shown_only_in_interactive_kernels(
+    monkeypatch: pytest.MonkeyPatch, asked: bool
+) -> None:
     """A notebook that is run by a program does not allow stdin, which is how the two are distinguished."""
     shown: list[tuple[str, str]] = []
 

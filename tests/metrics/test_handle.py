@@ -72,7 +72,7 @@ def test_waiting_for_an_alert_times_out(metrics):
         metrics.wait("unprocessed", timeout=0.05)
 
 
-def test_stopped_metrics_refuse_to_answer():
+def test_stopped_metrics_raise_lab_error():
     with Lab.up() as lab:
         metrics = lab.metrics()
         metrics.close()

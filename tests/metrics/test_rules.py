@@ -151,7 +151,7 @@ def connections(lab):
         yield
 
 
-def test_prometheus_takes_every_metric(query, lab):
+def test_prometheus_ingests_every_metric(query, lab):
     require("prometheus")  # without it, the other tests check only natslab's own evaluation of the rules
     names = {line.split()[2] for line in lab.metrics().text().splitlines() if line.startswith("#")}
     until(lambda: names <= {one["metric"]["__name__"] for one in query('{job="nats"}')})
@@ -164,7 +164,7 @@ def fired_in_prometheus(query, rule, over=""):
 
 
 @pytest.mark.parametrize("rule", RULES[::-1], ids=lambda rule: rule.name)
-def test_a_fault_raises_exactly_its_alert(query, lab, rule, tmp_path):
+def test_each_fault_fires_only_its_own_alert(query, lab, rule, tmp_path):
     metrics = lab.metrics()
     metrics.wait()
     until(lambda: not query or not fired_in_prometheus(query, rule))

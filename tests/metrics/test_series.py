@@ -56,7 +56,7 @@ def test_accounts_beyond_the_first_page_are_exported(tmp_path):
     assert len([name for name in series if name.startswith("jetstream_account_memory_used{")]) == 1031
 
 
-def test_a_large_report_behind_a_leafnode_is_cut_and_flagged(tmp_path):
+def test_large_leafnode_report_is_truncated_and_flagged(tmp_path):
     async def create(server):
         js, chance = (await server.connect("setup")).jetstream(), random.Random(1)
         await js.add_stream(name="ORDERS", subjects=["orders"], storage="memory")

@@ -13,7 +13,7 @@ from tests.kit import foreign
 from tests.metrics.prometheus import get
 
 
-def test_values_are_the_servers_and_names_stay_text(go):
+def test_values_match_the_server_and_names_are_escaped(go):
     go("js stream add '<i' --subjects s --defaults")
     go("""js consumer add '<i' c --pull --description 'a "b"' --defaults""")
     go("nats pub s x --count 7 -J")
@@ -60,7 +60,7 @@ def test_only_private_files_have_the_token(go, tmp_path):
         get(url, token)
 
 
-def test_a_login_that_only_reads_is_enough(tmp_path):
+def test_read_only_system_user_is_enough_for_metrics(tmp_path):
     with foreign.Foreign(tmp_path) as shop:
         with shop.attach(system=None), pytest.raises(ClientError, match="system account"):
             foreign.go("natslab metrics")

@@ -16,13 +16,13 @@ from natslab.learning.lessons import shipped
 from tests.kit.shell import ipython
 
 
-def named(path: Path) -> list[str]:
+def bets_with_variants(path: Path) -> list[str]:
     """Return the name of the bet that each variant cell of the lesson refers to."""
     cells = json.loads(path.read_bytes())["cells"]
     return [editions.source_of(cell).partition(":")[0] for cell in cells if "again" in editions.tags_of(cell)]
 
 
-LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if named(path)]
+LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if bets_with_variants(path)]
 
 
 @pytest.fixture(scope="module")
@@ -34,8 +34,8 @@ def shell() -> Iterator[InteractiveShell]:
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_the_server_answers_what_comes_back(path: Path, shell: InteractiveShell) -> None:
-    for name in dict.fromkeys(named(path)):
+def test_every_bet_variant_has_a_valid_answer(path: Path, shell: InteractiveShell) -> None:
+    for name in dict.fromkeys(bets_with_variants(path)):
         questions = again.questions(json.loads(path.read_bytes()), name)
         assert len({one.bet.text for one in questions}) == len(questions), f"{name} is asked twice alike"
         for one in questions[1:]:

@@ -25,7 +25,7 @@ def cuts() -> Iterator[object]:
 
 @pytest.mark.soak  # `make test` covers the 90-minute workshop's cuts: test_workshop.py
 @pytest.mark.parametrize(("name", "titles"), list(cuts()))
-def test_the_rest_of_the_lesson_holds(name: str, titles: list[str], tmp_path: Path) -> None:
+def test_lesson_passes_without_skippable_sections(name: str, titles: list[str], tmp_path: Path) -> None:
     book = editions.learner_edition(json.loads((lessons.shipped() / name).read_bytes()))
     (tmp_path / name).write_text(json.dumps(book), encoding="utf-8")
     Learner(tmp_path).play(name, skip=titles)

@@ -63,7 +63,7 @@ def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_a_lesson_asks_before_it_shows_and_checks_after(path: Path) -> None:
+def test_lesson_has_predictions_and_checks(path: Path) -> None:
     notebook = read(path)
     text = "\n".join(c.source for c in notebook.cells if c.cell_type == "markdown")
     assert text.count("<details>") == text.count("</details>")
@@ -80,24 +80,24 @@ def test_a_lesson_asks_before_it_shows_and_checks_after(path: Path) -> None:
     assert all(c.id.startswith(f"{path.name[:2]}-") for c in notebook.cells)
 
 
-def test_every_lesson_leads_to_the_next() -> None:
+def test_every_lesson_links_to_the_next() -> None:
     for this, then in pairwise(LESSONS):
         assert f"({then.name})" in this.read_text(encoding="utf-8"), f"{this.name} has no link to {then.name}"
 
 
-def test_progress_can_tell_every_bet_and_task_from_the_others() -> None:
+def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
     keys = [(path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.find_exercises(read(path))]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_no_answer_is_shown_as_a_list_in_a_list(path: Path) -> None:
+def test_no_answer_renders_as_a_nested_list(path: Path) -> None:
     for cell in read(path).cells:
         assert not re.search(r"^> \d+\. \d+\.$", cell.source, re.MULTILINE), cell.id
 
 
-def test_plain_nbval_knows_what_nats_randomises(tmp_path: Path) -> None:
+def test_plain_nbval_ignores_random_nats_values(tmp_path: Path) -> None:
     lesson = next(path for path in LESSONS if path.name.startswith("03"))
     shutil.copy(lesson, tmp_path)
     command = [sys.executable, "-m", "pytest", "-q", "--nbval", "-p", "no:cacheprovider", lesson.name]
@@ -106,7 +106,7 @@ def test_plain_nbval_knows_what_nats_randomises(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("failures", "code"), [(1, 0), (2, 1)])
-def test_retry_forgives_one_failure(failures: int, code: int, tmp_path: Path) -> None:
+def test_retry_tolerates_one_failure(failures: int, code: int, tmp_path: Path) -> None:
     cell = f"with open({str(tmp_path / 'runs')!r}, 'a') as f: assert f.tell() + f.write('x') > {failures}"
     nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell)]), tmp_path / "my.ipynb")
     done = subprocess.run([sys.executable, "-m", "natslab", "test", "--retry", "my.ipynb"], cwd=tmp_path)

@@ -16,7 +16,7 @@ HANDLER = """async def handle(job):
     print((await client.request("price", timeout=2)).data.decode())"""
 
 
-def test_handlers_still_get_answers_after_sigterm(go: Bench, wait_for: Callable[..., float]) -> None:
+def test_handlers_still_get_replies_after_sigterm(go: Bench, wait_for: Callable[..., float]) -> None:
     cells = nbformat.read(shipped() / "08-resilient-clients.ipynb", as_version=4).cells
     text = next(cell.source for cell in cells if "add_signal_handler" in cell.source)
     code = text.partition("```python")[2].partition("```")[0]

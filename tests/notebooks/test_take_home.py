@@ -22,7 +22,7 @@ from natslab.commands.run import parse
 from natslab.lab import Lab
 
 
-def pasted(lesson: str, **given: Any) -> dict[str, Any]:
+def load_lesson_code(lesson: str, **given: Any) -> dict[str, Any]:
     """Execute a lesson's imports and function definitions in the namespace `given`, and return it."""
     (path,) = (Path(__file__).parents[2] / "notebooks").glob(f"{lesson}-*.ipynb")
     kinds = ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef
@@ -47,7 +47,7 @@ def shop() -> Iterator[Lab]:
         yield lab
 
 
-def test_a_message_that_kills_its_worker_takes_no_others_with_it(shop: Lab) -> None:
+def test_poison_message_does_not_lose_other_messages(shop: Lab) -> None:
     made = []
 
     async def make(order: Msg) -> None:
@@ -57,7 +57,7 @@ def test_a_message_that_kills_its_worker_takes_no_others_with_it(shop: Lab) -> N
 
     async def run() -> None:
         async with asyncio.timeout(60), await nats.connect(shop.server("n1").url) as client:
-            js, work = client.jetstream(), pasted("18", log=logging.getLogger())["work"]
+            js, work = client.jetstream(), load_lesson_code("18", log=logging.getLogger())["work"]
             for n in range(5):
                 await js.publish("tea", b"%d" % n)
             for _ in range(3):
@@ -68,14 +68,14 @@ def test_a_message_that_kills_its_worker_takes_no_others_with_it(shop: Lab) -> N
 
 
 @pytest.mark.soak
-def test_each_letter_comes_back_once_through_failures_and_a_crash(shop: Lab) -> None:
+def test_dead_letters_are_redriven_once_despite_failures(shop: Lab) -> None:
     dice, count = random.Random(1), 300
 
     async def run() -> None:
         client = await nats.connect(shop.server("n1").url, reconnect_time_wait=0.2)
         async with asyncio.timeout(90), client:
             js = client.jetstream()
-            code, publish = pasted("18", js=js, log=logging.getLogger()), js.publish
+            code, publish = load_lesson_code("18", js=js, log=logging.getLogger()), js.publish
 
             async def refuse(order: Msg) -> None:
                 raise ValueError
@@ -107,8 +107,8 @@ def test_each_letter_comes_back_once_through_failures_and_a_crash(shop: Lab) -> 
     assert sorted(int(m.text) for m in parse("js stream view ORDERS 1000").run()) == list(range(count))
 
 
-def test_relays_that_die_at_any_moment_publish_each_row_once_in_order(shop: Lab) -> None:
-    code, dice = pasted("25"), random.Random(1)
+def test_crashing_relays_publish_each_row_once_in_order(shop: Lab) -> None:
+    code, dice = load_lesson_code("25"), random.Random(1)
 
     async def run() -> None:
         async with asyncio.timeout(60), await nats.connect(shop.server("n1").url) as client:

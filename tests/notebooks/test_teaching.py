@@ -20,7 +20,7 @@ LESSONS = [
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
+def test_checks_distinguish_empty_wrong_and_right_attempts(path: Path) -> None:
     signs = {"gap": "[ ]", "wrong solution": "[/]", "solution": "[x]"}
     tasks = [one.id for one in editions.find_exercises(json.loads(path.read_bytes())) if one.kind == "task"]
     attempts = attempt_tasks(path)
@@ -31,7 +31,7 @@ def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_nbgrader_is_told_which_cells_are_graded(path: Path) -> None:
+def test_nbgrader_metadata_is_up_to_date(path: Path) -> None:
     book = json.loads(path.read_bytes())
     marked = copy.deepcopy(book)
     editions.add_tool_metadata(marked)

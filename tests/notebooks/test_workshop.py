@@ -12,7 +12,7 @@ from natslab.learning.sections import sections
 from tests.kit import workshop
 
 
-def test_the_page_has_the_lessons_minutes_and_only_cuts_that_they_allow() -> None:
+def test_documented_minutes_and_cuts_match_the_lessons() -> None:
     shortest = 0
     for name, cuts in workshop.CUTS.items():
         parts = sections(lessons.read_author_edition(name) or {})

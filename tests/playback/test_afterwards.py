@@ -35,7 +35,7 @@ def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.PageData:
     return made
 
 
-def test_an_early_picture_is_not_spoiled_by_what_comes_later(
+def test_early_picture_is_unaffected_by_later_events(
     sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
@@ -56,7 +56,7 @@ def test_an_early_picture_is_not_spoiled_by_what_comes_later(
     assert (track["t1"], track["pubs"], [sign["n"] for sign in track["signs"]]) == (12.0, [], [1])
 
 
-def test_the_time_line_of_a_page_says_who_led(sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_page_timeline_shows_leaders(sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pages, "MAX_SAMPLES", 10)
     place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE_MIME]
     assert sheet.build()[f"{place['tape']}-{place['to']}"]["bands"]
@@ -87,7 +87,7 @@ def test_a_demo_opens_with_the_views_that_were_shown(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("views", "names"), [((), ["routing"]), (((),), ["routing"]), ((("later",), ("queue",)), ["queue"])]
 )
-def test_a_tape_of_another_natslab_shows_what_it_can(
+def test_tape_from_another_version_shows_known_views(
     views: Any, names: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shown: list[Any] = []
@@ -99,7 +99,7 @@ def test_a_tape_of_another_natslab_shows_what_it_can(
 
 
 @pytest.mark.soak
-def test_the_lesson_of_the_teachers_page_is_exported(tmp_path: Path) -> None:
+def test_export_command_in_teaching_docs_works(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", *documented("natslab export").split()], cwd=tmp_path, check=True)
     text = next(tmp_path.glob("*.html")).read_text(encoding="utf-8")
     carried = dict(re.findall(r'id="(natslab-tape[^"]+)"[^>]*>(.*?)</script>', text))

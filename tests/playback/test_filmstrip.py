@@ -30,7 +30,7 @@ def real() -> Player:
     return Player(Tape.open(TAPE), "raft", ("ORDERS",))
 
 
-def told(rig: Rig) -> Player:
+def make_player(rig: Rig) -> Player:
     """Put a rig's events on a tape and return a raft player for it."""
     tape = Tape()
     for event in rig.events:
@@ -38,7 +38,7 @@ def told(rig: Rig) -> Player:
     return Player(tape, "raft", rig.state.of)
 
 
-def held(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
+def check_strip(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
     """Assert the invariants of a filmstrip, add it to the test's snapshot and return it."""
     scene = made.scene
     assert unknown_classes(scene) == set()
@@ -56,7 +56,7 @@ def held(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
     return made
 
 
-def words(made: Filmstrip) -> list[str]:
+def captions(made: Filmstrip) -> list[str]:
     return [row[1] for row in made.table.rows]
 
 
@@ -64,11 +64,11 @@ def texts(made: Filmstrip) -> str:
     return " ".join("".join(t for t, _ in m.runs) for m in walk(made.scene.marks) if isinstance(m, Text))
 
 
-def test_a_death_is_healthy_silence_votes_after(real: Player) -> None:
-    made = held(build_filmstrip(real))
+def test_leader_failure_has_four_frames(real: Player) -> None:
+    made = check_strip(build_filmstrip(real))
     assert mentions(snapshotted(made.sentence), "n1", "n2", 3, "n3", 2)
     assert mentions(snapshotted(made.scene.sentence[0][0]), "7.9", "n2")
-    assert words(made) == ["healthy", "silence", "votes", "after"]
+    assert captions(made) == ["healthy", "silence", "votes", "after"]
     assert [row[:3] for row in snapshotted([row[2:6] for row in made.table.rows])] == [
         ["n1", "2", "6"],
         ["nobody", "2", "6"],
@@ -77,8 +77,8 @@ def test_a_death_is_healthy_silence_votes_after(real: Player) -> None:
     ]
 
 
-def test_a_partition_has_two_leaders_and_an_entry_that_will_go(real: Player) -> None:
-    made = held(build_filmstrip(real, CUT_OFF))
+def test_partition_shows_wall_and_divergent_entry(real: Player) -> None:
+    made = check_strip(build_filmstrip(real, CUT_OFF))
     assert mentions(snapshotted(made.sentence), "n3", "n1", 2, "n2")
     assert mentions(snapshotted(made.table.rows[3][-1]), "n1")
     keyed = {m.key: m for m in walk(made.scene.marks)}
@@ -87,7 +87,7 @@ def test_a_partition_has_two_leaders_and_an_entry_that_will_go(real: Player) -> 
     assert [f"frame/{i}/wall/n3" in keyed for i in (1, 2, 3, 4)] == [False, True, True, True]
 
 
-def test_every_frame_is_what_was_then(real: Player) -> None:
+def test_each_frame_matches_the_state_at_its_event(real: Player) -> None:
     made = build_filmstrip(real)
     keyed = {m.key: m for m in walk(made.scene.marks)}
     assert made.at == sorted(made.at)
@@ -109,11 +109,11 @@ def test_every_frame_is_what_was_then(real: Player) -> None:
                 assert drawn == kinds.count(kind), (i, name, kind)
 
 
-def test_at_every_moment_there_is_a_film_or_a_sentence(real: Player) -> None:
+def test_every_event_gives_a_filmstrip_or_an_error(real: Player) -> None:
     made, said = 0, set()
     for n in range(1, real.tape.head + 1):
         try:
-            held(build_filmstrip(real, n), snapshot=False)
+            check_strip(build_filmstrip(real, n), snapshot=False)
             made += 1
         except CommandError as e:
             said.add(e.what.split(":")[0])
@@ -123,7 +123,7 @@ def test_at_every_moment_there_is_a_film_or_a_sentence(real: Player) -> None:
 
 
 @pytest.mark.parametrize("servers", [3, 5, 7])
-def test_more_servers_are_a_smaller_ring(servers: int) -> None:
+def test_larger_clusters_fit_their_frames(servers: int) -> None:
     rig = Rig(servers).healthy(12)
     rig.isolate("n1")
     rig.publish(answer=False)
@@ -133,24 +133,24 @@ def test_more_servers_are_a_smaller_ring(servers: int) -> None:
     rig.wait(2.5)
     rig.elect("n2", 2)
     rig.publish()
-    made = held(build_filmstrip(told(rig)))
-    assert words(made) == ["healthy", "silence", "votes", "after"]
+    made = check_strip(build_filmstrip(make_player(rig)))
+    assert captions(made) == ["healthy", "silence", "votes", "after"]
     assert mentions(snapshotted(made.sentence), servers - 1, servers)
     assert sum(
         m.key.startswith("frame/3/log/") and m.key.count("/") == 3 for m in walk(made.scene.marks)
     ) == (servers)
 
 
-def test_a_hand_over_has_no_silence() -> None:
+def test_leader_transfer_has_no_silence_frame() -> None:
     rig = Rig().healthy()
     rig.append(ops=["leader transfer"])
     rig.elect("n3", 2)
-    made = held(build_filmstrip(told(rig)))
-    assert words(made) == ["healthy", "votes", "after"]
+    made = check_strip(build_filmstrip(make_player(rig)))
+    assert captions(made) == ["healthy", "votes", "after"]
     assert mentions(snapshotted(made.sentence), "n1", "n3", 2)
 
 
-def test_an_election_that_the_story_no_longer_tells_of_has_its_frames() -> None:
+def test_election_dropped_from_story_still_has_frames() -> None:
     rig = Rig().healthy()
     rig.server("n1", "down", "kill")
     rig.wait(6)
@@ -158,13 +158,13 @@ def test_an_election_that_the_story_no_longer_tells_of_has_its_frames() -> None:
     for _ in range(12):
         rig.server("n1", "up")
         rig.server("n1", "down")
-    made = held(build_filmstrip(told(rig)))
+    made = check_strip(build_filmstrip(make_player(rig)))
     assert mentions(snapshotted(made.sentence), "n2", 2, "n3", 3)
-    assert words(made) == ["healthy", "silence", "votes", "after"]
+    assert captions(made) == ["healthy", "silence", "votes", "after"]
     assert made.table.rows[0][2] == "n1"
 
 
-def test_a_death_before_the_group_had_a_name_begins_with_the_silence() -> None:
+def test_failure_before_group_report_starts_at_silence() -> None:
     rig = Rig().healthy()
     named = [e for e in rig.events if isinstance(e, Snap) and e.what in ("group", "stream")]
     rig.events = [e for e in rig.events if e not in named]
@@ -172,16 +172,16 @@ def test_a_death_before_the_group_had_a_name_begins_with_the_silence() -> None:
     rig.events += [msgspec.structs.replace(e, t=rig.t) for e in named]
     rig.wait(6)
     rig.elect("n2", 2)
-    assert words(held(build_filmstrip(told(rig)))) == ["silence", "votes", "after"]
+    assert captions(check_strip(build_filmstrip(make_player(rig)))) == ["silence", "votes", "after"]
 
 
-def test_without_a_name_all_frames_are_of_one_group() -> None:
+def test_unfiltered_frames_all_show_one_group() -> None:
     rig = Rig(of=()).healthy()
     rig.server("n1", "down", "kill")
     rig.wait(6)
     meta(rig, 0)
     rig.elect("n3", 2)
-    made = held(build_filmstrip(told(rig)))
+    made = check_strip(build_filmstrip(make_player(rig)))
     assert mentions(snapshotted(made.sentence), "n3", 2)
     assert [row[2] for row in made.table.rows] == ["n1", "nobody", "nobody", "n3"]
     assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS", "n1", "n2", "n3")
@@ -201,21 +201,21 @@ def test_names_of_any_length_stay_in_their_frame() -> None:
     rig.isolate(rig.names[0])
     rig.wait(6)
     rig.elect(rig.names[1], 2)
-    held(build_filmstrip(told(rig)))
+    check_strip(build_filmstrip(make_player(rig)))
 
 
-def test_what_has_no_film_says_so() -> None:
+def test_unavailable_filmstrip_raises_an_error() -> None:
     with pytest.raises(CommandError) as no_election:
-        build_filmstrip(told(Rig().healthy()))
+        build_filmstrip(make_player(Rig().healthy()))
     with pytest.raises(CommandError) as other_view:
         View(Tape(), "routing").film()
     with pytest.raises(CommandError) as too_many_servers:
-        build_filmstrip(told(Rig(9).healthy(2)))
+        build_filmstrip(make_player(Rig(9).healthy(2)))
     assert mentions(no_election.value, "ORDERS") and mentions(other_view.value, "routing")
     snapshotted([stable(error.value) for error in (no_election, other_view, too_many_servers)])
 
 
-def test_a_view_has_it_as_a_still() -> None:
+def test_view_film_returns_a_static_image() -> None:
     picture = View(Tape.open(TAPE), "raft", ("ORDERS",)).film()
     bundle = picture._repr_mimebundle_()
     assert set(bundle) == {"text/plain", "image/svg+xml"}
@@ -223,7 +223,7 @@ def test_a_view_has_it_as_a_still() -> None:
     assert bundle["image/svg+xml"].startswith('<svg class="natslab patterns" data-view="raft"')
 
 
-def test_a_recording_that_lacks_the_election_and_an_attached_system_have_no_film(real: Player) -> None:
+def test_no_filmstrip_for_late_recording_or_attached_nats(real: Player) -> None:
     late = real.tape.part(real.tape.head, real.tape.head)
     attached = Tape(foreign=True)
     for tape in (late, attached):
@@ -232,13 +232,13 @@ def test_a_recording_that_lacks_the_election_and_an_attached_system_have_no_film
         snapshotted(stable(error.value))
 
 
-def test_a_recording_that_begins_during_the_silence_still_shows_the_healthy_group(real: Player) -> None:
+def test_recording_from_mid_silence_keeps_healthy_frame(real: Player) -> None:
     whole = build_filmstrip(real)
     late = real.tape.part(whole.at[1], real.tape.head)
     assert build_filmstrip(Player(late, "raft", ("ORDERS",))).at == whole.at
 
 
-def test_a_film_ignores_trouble_before_the_last_election() -> None:
+def test_faults_before_the_last_election_are_ignored() -> None:
     rig = Rig(5).healthy(2)
     rig.server("n2", "frozen")
     rig.server("n2", "up")
@@ -250,5 +250,5 @@ def test_a_film_ignores_trouble_before_the_last_election() -> None:
     rig.wait(6)
     rig.ask("n3", 3)
     rig.win("n3")
-    made = held(build_filmstrip(told(rig)))
+    made = check_strip(build_filmstrip(make_player(rig)))
     assert not mentions(made.sentence, "frozen")

@@ -66,7 +66,7 @@ def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: p
         assert [list(reel["rows"][i][1]) for i in rows] == table.rows
 
 
-def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_are_placed_where_the_scene_changes(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pages, "MAX_SAMPLES", 100)
     tape = Tape()
     for i in range(1_000):
@@ -85,7 +85,7 @@ def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatc
     assert places[-1] > 900
 
 
-def test_a_page_has_a_picture_wherever_a_step_through_the_story_ends() -> None:
+def test_page_has_frames_at_the_story_stops() -> None:
     player = Player(Tape.open(TAPE), "raft", ("ORDERS",))
     reel = pages.build_reel(player)
     places = [frame["n"] for frame in reel["frames"]]
@@ -101,7 +101,7 @@ def test_a_page_has_a_picture_wherever_a_step_through_the_story_ends() -> None:
     assert "stops" not in pages.build_reel(Player(player.tape, "topology"))
 
 
-class Scripts(HTMLParser):
+class ScriptCollector(HTMLParser):
     """Collects the scripts and tag names of a page."""
 
     def __init__(self) -> None:
@@ -126,12 +126,12 @@ class Scripts(HTMLParser):
             self.texts[-1] += data
 
 
-def test_foreign_text_does_not_become_a_script(tmp_path: Path) -> None:
+def test_untrusted_text_does_not_become_a_script(tmp_path: Path) -> None:
     tape = Tape(lab=EVIL)
     tape.append(Sub(client=EVIL, sid=1, subject="orders.>", queue=EVIL))
     tape.append(Pub(id="c/1/1", client=EVIL, subject=f"orders.{EVIL}", payload=EVIL.encode(), traced=True))
     text = Recording(tape).export(tmp_path / "page.html", ["routing", "queue"]).read_text(encoding="utf-8")
-    page = Scripts()
+    page = ScriptCollector()
     page.feed(text)
     kinds = [s.get("type") for s in page.scripts]
     assert kinds == ["application/json"] * 3 + [None], "the tape, two views, and the stage"
@@ -145,7 +145,7 @@ def test_foreign_text_does_not_become_a_script(tmp_path: Path) -> None:
     assert "unsafe-eval" not in policy[1]
 
 
-def test_a_long_export_says_where_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_export_reports_progress(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     said: list[str] = []
     monkeypatch.setattr(frontend, "PROGRESS_DELAY", 0.0)
     frontend.use(frontend.Frontend(show_progress=said.append))
@@ -156,7 +156,7 @@ def test_a_long_export_says_where_it_is(tmp_path: Path, monkeypatch: pytest.Monk
     assert mentions(snapshotted(said), 1, 2, "ORDERS")
 
 
-def test_what_cannot_be_exported_is_said(tmp_path: Path) -> None:
+def test_export_errors_name_the_problem(tmp_path: Path) -> None:
     rec = Recording(Tape())
     with pytest.raises(LabError) as no_views:
         rec.export(tmp_path / "page.html")
@@ -169,7 +169,7 @@ def test_what_cannot_be_exported_is_said(tmp_path: Path) -> None:
     assert rec.export(tmp_path / "page.html").exists(), "those that were opened"
 
 
-def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
+def test_kernel_records_scenes_only_during_export(
     tape: Tape, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(pages, "MAX_SAMPLES", 10)

@@ -42,7 +42,7 @@ def test_a_replayed_journal_gives_the_live_state(
 
 
 @pytest.mark.parametrize("name", views.names())
-def test_seeking_back_gives_the_state_of_then(name: str, tape: Tape) -> None:
+def test_seeking_gives_the_same_state_as_a_new_player(name: str, tape: Tape) -> None:
     there = [1, 17, FOLD_BATCH - 1, FOLD_BATCH, FOLD_BATCH + 1, 777, READ_BATCH, READ_BATCH + 1, tape.head]
     fresh = {n: msgspec.json.encode(Player(tape, name).at(n)) for n in there}
     player = Player(tape, name)
@@ -52,7 +52,7 @@ def test_seeking_back_gives_the_state_of_then(name: str, tape: Tape) -> None:
 
 
 @pytest.mark.parametrize("name", views.names())
-def test_a_state_that_was_handed_out_does_not_change(name: str) -> None:
+def test_returned_state_is_not_mutated_later(name: str) -> None:
     tape = Tape()
     for event in life(2, 20):
         tape.append(event)
@@ -66,7 +66,7 @@ def test_a_state_that_was_handed_out_does_not_change(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", views.names())
-def test_looking_changes_nothing_that_is_known(name: str, tape: Tape) -> None:
+def test_drawing_a_scene_does_not_change_the_state(name: str, tape: Tape) -> None:
     player = Player(tape, name)
     known, told, rows = msgspec.json.encode(player.at()), player.describe(), player.table()
     message = player.at().messages[0].id if name == "routing" else "c/9/1"
@@ -98,7 +98,7 @@ def test_a_long_tape_has_few_keyframes(monkeypatch: pytest.MonkeyPatch) -> None:
         assert msgspec.json.encode(player.at(n)) == msgspec.json.encode(Player(tape, "queue").at(n))
 
 
-def test_a_step_back_folds_only_what_is_since_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_seeking_folds_from_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 0.0)
     monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
     tape = Tape()
@@ -118,7 +118,7 @@ def test_a_step_back_folds_only_what_is_since_the_nearest_keyframe(monkeypatch: 
 
 
 @pytest.mark.parametrize("name", views.names())
-def test_an_empty_tape_is_a_sentence_and_a_picture(name: str) -> None:
+def test_empty_tape_has_a_summary_and_a_picture(name: str) -> None:
     player = Player(Tape(), name)
     sentence, _ = player.describe()
     assert sentence.endswith(".")

@@ -57,7 +57,7 @@ def test_a_recording_has_exactly_its_block(lab: natslab.Lab, tmp_path: Path) -> 
     assert msgspec.json.encode(saved.view("queue", "q").state) == msgspec.json.encode(view.state)
 
 
-def test_a_block_that_fails_is_recorded_all_the_same(lab: natslab.Lab) -> None:
+def test_block_that_raises_is_still_recorded(lab: natslab.Lab) -> None:
     block = lab.record()
 
     def fails() -> None:
@@ -70,7 +70,7 @@ def test_a_block_that_fails_is_recorded_all_the_same(lab: natslab.Lab) -> None:
     assert subjects(block) == ["oops"]
 
 
-def test_a_block_of_a_coroutine(lab: natslab.Lab) -> None:
+def test_record_works_as_an_async_context_manager(lab: natslab.Lab) -> None:
     async def work() -> object:
         client = await lab.connect("worker")
         async with lab.record() as rec:
@@ -82,7 +82,7 @@ def test_a_block_of_a_coroutine(lab: natslab.Lab) -> None:
     assert subjects(asyncio.run(work())) == ["async.one"]
 
 
-def test_record_as_a_pair_of_lines(lab: natslab.Lab) -> None:
+def test_record_on_and_off_commands(lab: natslab.Lab) -> None:
     with pytest.raises(CommandError) as not_recording:
         run("natslab record off")
     snapshotted(stable(not_recording.value))
@@ -130,7 +130,7 @@ def short(monkeypatch: pytest.MonkeyPatch) -> Tape:
     return tape
 
 
-def test_a_journal_that_is_too_long_lets_go_of_what_is_over(short: Tape, tmp_path: Path) -> None:
+def test_full_journal_drops_obsolete_events(short: Tape, tmp_path: Path) -> None:
     assert 0 < short.cut < short.head
     kept = short.between(0, short.head)
     assert [e.n for e in kept if e.n > short.cut] == list(range(short.cut + 1, short.head + 1))
@@ -144,14 +144,14 @@ def test_a_journal_that_is_too_long_lets_go_of_what_is_over(short: Tape, tmp_pat
     assert again.between(0, again.head) == kept
 
 
-def test_views_of_a_cut_tape_know_what_still_held(short: Tape) -> None:
+def test_truncated_tape_keeps_open_subscriptions(short: Tape) -> None:
     short.cursor.seek(1)
     assert short.cursor.n == short.cut, "before that nothing is known"
     state = Player(short, "routing").at(short.head)
     assert [s.subject for s in state.subs.values() if s.open] == ["orders.>"]
 
 
-def test_a_view_that_was_open_goes_on_when_the_tape_is_cut(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_open_view_keeps_its_state_after_truncation(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(journal, "MAX_SIZE", 60_000)
     monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
     monkeypatch.setattr("natslab.playback.player.KEYFRAME_INTERVAL", 0.0)
@@ -168,7 +168,7 @@ def test_a_view_that_was_open_goes_on_when_the_tape_is_cut(monkeypatch: pytest.M
     assert all(n == 0 or n >= tape.cut for n in player._positions)
 
 
-def test_an_event_that_is_not_understood_is_said(tmp_path: Path) -> None:
+def test_unknown_event_raises_with_its_line_number(tmp_path: Path) -> None:
     tape = Tape()
     tape.append(Mark(what="run", text="one"))
     tape.append(Store(stream="ORDERS", seq=1))
@@ -181,7 +181,7 @@ def test_an_event_that_is_not_understood_is_said(tmp_path: Path) -> None:
     snapshotted(stable(e.value))
 
 
-def test_a_cut_off_file_is_reported_and_a_running_tape_shows_no_view(tmp_path, monkeypatch, capsys) -> None:
+def test_display_of_running_tape_and_truncated_file(tmp_path, monkeypatch, capsys) -> None:
     shown = []
     monkeypatch.setattr("IPython.display.display", shown.append)
     tape = Tape()

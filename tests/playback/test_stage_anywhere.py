@@ -13,7 +13,7 @@ STYLES = "".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage
 PROMISED = {"get", "set", "on", "off", "send", "save_changes"}
 
 
-def test_only_what_a_widget_promises_is_used() -> None:
+def test_only_the_portable_anywidget_api_is_used() -> None:
     wire = (ROOT / "labextension" / "src" / "stage" / "wire.ts").read_text(encoding="utf-8")
     body = re.search(r"interface Model \{(.*?)\n\}", wire, re.DOTALL)
     assert body
@@ -22,14 +22,14 @@ def test_only_what_a_widget_promises_is_used() -> None:
     assert "export default" in SCRIPT or re.search(r"export\s*\{\s*\w+ as default", SCRIPT)
 
 
-def test_it_comes_whole() -> None:
+def test_bundle_has_no_external_dependencies() -> None:
     assert not re.search(r"\b(jupyterapp|requirejs|__webpack|import\()|from\s*[\"']", SCRIPT)
     addresses = set(re.findall(r"https?://[^\"'`\s)]*", SCRIPT + STYLES))
     assert addresses <= {"http://www.w3.org/2000/svg"}, "names and no addresses"
     assert not re.search(r"@import|url\((?!#)", STYLES)
 
 
-def test_its_styles_are_its_own() -> None:
+def test_styles_are_self_contained_and_scoped() -> None:
     assert not re.search(r"--(jp|vscode|mo|colab)-", STYLES + SCRIPT)
     made = set(re.findall(r"(--[\w-]+)\s*:", STYLES)) | set(re.findall(r"[\"'`](--[\w-]+)[\"'`:]", SCRIPT))
     assert len(made) > 20

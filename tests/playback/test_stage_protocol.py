@@ -22,7 +22,7 @@ from natslab.tape.tape import Tape
 from tests.views.rafts import Rig
 
 
-class Wire:
+class FrameRecorder:
     """A fake renderer that records when frames arrive."""
 
     def __init__(self) -> None:
@@ -43,8 +43,8 @@ class Wire:
 
 
 @pytest.fixture
-def wire() -> Iterator[Wire]:
-    opened = Wire()
+def wire() -> Iterator[FrameRecorder]:
+    opened = FrameRecorder()
     yield opened
     opened.close()
 
@@ -94,8 +94,8 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
 
 
 @pytest.mark.parametrize("later", [0.0, 0.02, 0.05, 0.09, 0.11, 0.3])
-def test_the_end_of_a_tape_is_told_whenever_it_comes(
-    wire: Wire, wait_for: Callable[..., float], later: float
+def test_end_of_tape_is_always_sent(
+    wire: FrameRecorder, wait_for: Callable[..., float], later: float
 ) -> None:
     wait_for(lambda: wire.at)
     loop().post(wire.tape.append, Pub(id="c/1/1", client="a", subject="x", t=wire.tape.now()))
@@ -104,26 +104,26 @@ def test_the_end_of_a_tape_is_told_whenever_it_comes(
     wait_for(lambda: wire.over, 20)
 
 
-def test_never_more_than_ten_a_second(clock: Clock) -> None:
+def test_at_most_ten_frames_a_second(clock: Clock) -> None:
     assert clock.intervals(6) == pytest.approx([PERIOD] * 6)
 
 
-def test_a_stage_that_is_behind_gets_fewer_until_it_has_caught_up(clock: Clock) -> None:
+def test_lagging_renderer_gets_fewer_frames_for_a_while(clock: Clock) -> None:
     intervals = clock.intervals(20, behind=2)
     assert intervals == sorted(intervals, reverse=True)
     assert set(intervals) == {4 * PERIOD, 2 * PERIOD, PERIOD}
     assert intervals.count(4 * PERIOD) * 4 * PERIOD == pytest.approx(RECOVERY_TIME, abs=5 * PERIOD)
 
 
-def test_the_lab_has_most_of_the_time(clock: Clock) -> None:
+def test_slow_drawing_lowers_the_frame_rate(clock: Clock) -> None:
     assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.3
 
 
-def test_one_picture_that_took_long_delays_no_other(clock: Clock) -> None:
+def test_one_slow_frame_does_not_delay_later_ones(clock: Clock) -> None:
     assert clock.intervals(4, draw_times=[0, 0.8]) == pytest.approx([PERIOD, 0.8, PERIOD, PERIOD])
 
 
-def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., float]) -> None:
+def test_scene_width_follows_the_renderer(wait_for: Callable[..., float]) -> None:
     tape = Tape()
     for known in (True, False):
         player, got = Player(tape, "raft"), list[dict[str, Any]]()
@@ -144,7 +144,7 @@ def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., f
     tape.close()
 
 
-def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., float]) -> None:
+def test_scene_width_follows_the_widest_renderer(wait_for: Callable[..., float]) -> None:
     tape = Tape()
     got: list[dict[str, Any]] = []
     frames = FrameSender(Player(tape, "raft"), got.append)
@@ -178,7 +178,7 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
     tape.close()
 
 
-def test_a_step_ends_where_the_view_has_something_to_show(
+def test_step_stops_at_the_next_visible_change(
     wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("natslab.playback.player.STEP_TIMEOUT", 60)  # or a busy machine ends the search early
@@ -229,7 +229,7 @@ def test_every_publish_is_on_the_scrubber(bursts: int) -> None:
     tape.close()
 
 
-def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
+def test_draw_error_is_reported_and_frames_resume(
     monkeypatch: pytest.MonkeyPatch, wait_for: Callable[..., float]
 ) -> None:
     said: list[dict[str, Any]] = []
@@ -252,7 +252,7 @@ def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
     tape.close()
 
 
-def test_what_becomes_of_messages_is_on_the_scrubber_too() -> None:
+def test_acks_are_on_the_scrubber() -> None:
     tape = Tape()
     track = Timeline(tape)
     for i in range(5 * BINS):

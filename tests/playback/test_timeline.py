@@ -9,7 +9,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import snapshotted
 
 
-def test_who_led_is_told_of_the_group_that_is_asked_for() -> None:
+def test_leader_bands_are_for_the_requested_group() -> None:
     tape = Tape()
     track = Timeline(tape)
     for t, name, term in ((1.0, "n1", 1), (1.5, "n1", 1), (6.0, "", 2), (6.1, "n2", 2)):
@@ -33,7 +33,7 @@ def test_a_lead_ends_when_the_leader_dies() -> None:
     tape.close()
 
 
-def test_wires_that_change_together_have_one_sign() -> None:
+def test_simultaneous_link_changes_share_a_marker() -> None:
     tape = Tape()
     track = Timeline(tape)
     for a, b in (("n1", "n2"), ("n1", "n3"), ("n2", "n3")):
@@ -54,7 +54,7 @@ def test_wires_that_change_together_have_one_sign() -> None:
     tape.close()
 
 
-def test_heartbeats_are_no_news_and_votes_are() -> None:
+def test_votes_are_shown_but_heartbeats_are_not() -> None:
     tape = Tape()
     for i in range(5):
         tape.append(Raft(t=1.0 + i, group="S", what="append", a="n1", b="n2"))
@@ -86,7 +86,7 @@ def test_publishes_and_deliveries_close_in_time_share_a_bar() -> None:
     assert (track["pubs"], track["beats"]) == ([[2, 1.0, 41]], [[5, 3.0]])
 
 
-def test_thaws_checks_and_bets_have_their_own_signs() -> None:
+def test_thaws_checks_and_bets_have_their_own_markers() -> None:
     track = painted(
         (1, Server(name="n1", state="frozen")),
         (2, Server(name="n1", state="up")),
@@ -97,7 +97,7 @@ def test_thaws_checks_and_bets_have_their_own_signs() -> None:
     assert [sign["glyph"] for sign in track["signs"]] == ["‖", "▶", "✓", "?"]
 
 
-def test_unrelated_links_are_counted_and_a_removed_link_has_no_sign() -> None:
+def test_unrelated_links_are_counted_and_removal_ignored() -> None:
     track = painted(
         (1, Link(a="n1", b="n2", state="cut")),
         (1.1, Link(a="n3", b="n4", state="cut")),

@@ -46,6 +46,6 @@ def test_streams_read_as_a_dict(streams):
         streams["OTHER"]
 
 
-def test_burst_is_constructed_from_either(burst):
+def test_burst_accepts_a_list_or_a_dict(burst):
     assert type(burst)(streams=["A"]).stored == {"A": 0}
     assert type(burst)(streams={"A": (2, 5)}).stored == {"A": 3}

@@ -24,7 +24,7 @@ RELEASED = Path(__file__).parents[1] / "data" / "released"
 LESSONS = Path(__file__).parents[2] / "notebooks"
 
 
-def test_nothing_of_the_released_surface_is_gone() -> None:
+def test_released_api_is_still_present() -> None:
     today = rows()
     # `**options` are named parameters now: see tests/lab/test_sessions.py
     today["class Lab"].add("up(options@8)")
@@ -37,7 +37,7 @@ def test_nothing_of_the_released_surface_is_gone() -> None:
     assert not gone
 
 
-def test_public_names_are_there_and_meant() -> None:
+def test_package_exports_exactly_the_public_names() -> None:
     assert set(natslab.__all__) == {
         "AuthRequest", "Grant",
         "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
@@ -53,7 +53,7 @@ def test_public_names_are_there_and_meant() -> None:
 
 
 @pytest.mark.parametrize(("former", "now"), moved_modules.MOVED.items())
-def test_a_former_import_path_gives_the_module_of_today(former: str, now: str) -> None:
+def test_former_import_path_gives_the_current_module(former: str, now: str) -> None:
     module = importlib.import_module(now)
     assert importlib.import_module(former) is module
     package, _, name = former.rpartition(".")
@@ -82,7 +82,7 @@ def test_a_lesson_of_the_first_release_runs_unchanged(path: Path, tmp_path: Path
 
 
 @pytest.mark.parametrize(("name", "events"), [("tape-0.1.0", 528), ("block-0.1.0", 20)])
-def test_a_tape(name: str, events: int, tmp_path: Path) -> None:
+def test_released_tape_opens_draws_and_saves(name: str, events: int, tmp_path: Path) -> None:
     kept = natslab.open(RELEASED / name)
     assert len(kept.events) == events
     for view in names():
@@ -93,7 +93,7 @@ def test_a_tape(name: str, events: int, tmp_path: Path) -> None:
     assert natslab.open(tmp_path / "again").events == kept.events
 
 
-def test_what_a_tape_says() -> None:
+def test_released_tape_keeps_its_events_and_view_state() -> None:
     kept = natslab.open(RELEASED / "tape-0.1.0")
     kinds = Counter(type(event).__name__ for event in kept.events)
     assert kinds == {
@@ -104,7 +104,7 @@ def test_what_a_tape_says() -> None:
     assert kept.view("stream", "ORDERS").state.streams["ORDERS"].messages == 11
 
 
-def test_a_backup() -> None:
+def test_released_backup_is_restored() -> None:
     with Lab.up():
         info = parse(f"stream restore '{RELEASED / 'backup-0.1.0'}' --replicas 1").run()
         assert (info.state.messages, info.state.first_seq, info.state.last_seq) == (11, 1, 11)
@@ -112,7 +112,7 @@ def test_a_backup() -> None:
         assert parse("consumer info ORDERS work").run().ack_floor.stream_seq == 3
 
 
-def test_a_store(tmp_path: Path) -> None:
+def test_released_store_directory_is_opened(tmp_path: Path) -> None:
     shutil.copytree(RELEASED / "store-0.1.0", tmp_path / "store")  # a server writes into it
     with Lab.up(store=tmp_path / "store"):
         assert parse("stream info KEPT").run().state.messages == 6
@@ -121,7 +121,7 @@ def test_a_store(tmp_path: Path) -> None:
         assert parse("stream get KEPT 6").run().data == b"kept 6"
 
 
-def test_a_page_carries_its_own_reader() -> None:
+def test_released_page_embeds_its_frames() -> None:
     text = (RELEASED / "page-0.1.0.html").read_text(encoding="utf-8")
     carried = re.findall(
         r'<script type="application/json" id="natslab-reel-[^"]+">(.*?)</script>', text, re.S

@@ -128,7 +128,7 @@ RULES = {
 
 
 @pytest.mark.parametrize("rule", RULES)
-def test_a_rule_refuses_only_what_breaks_it(rule, snapshot):
+def test_each_rule_rejects_only_invalid_claims(rule, snapshot):
     kind, invalid, valid = RULES[rule]
     (problem,) = problems(kind, invalid)
     assert stable(problem) == snapshot

@@ -74,7 +74,7 @@ class TestMeter:
 
 
 class TestUsage:
-    def test_answers_and_acks_are_kept_apart_from_publishes(self):
+    def test_replies_and_acks_are_kept_apart_from_publishes(self):
         used = Usage()
         used.record_request("reply.1")
         for subject in ("orders", "reply.1", "reply.1", "$JS.ACK.S.C.1.2.3.4.5"):
@@ -132,7 +132,7 @@ class TestRegistry:
         monkeypatch.undo()
         assert not clients.is_managed("n1", 1)
 
-    def test_api_request_is_handed_out_once(self):
+    def test_api_request_body_is_returned_only_once(self):
         clients = ClientRegistry()
         clients.record_api_request("$JS.API.X", "a", b"body")
         assert [clients.pop_api_request("$JS.API.X", name) for name in "baa"] == [None, b"body", None]
@@ -144,7 +144,7 @@ class TestRegistry:
         assert list(clients.pending_traces) == ["new"]
 
 
-def test_bulk_frames_are_handed_over_in_chunks():
+def test_bulk_frames_are_yielded_in_chunks():
     chunks = list(encode_chunks("x", (b"." * 1000 for _ in range(300)), None, "", None, 2000))
     assert sum(count for _, count, _ in chunks) == 300
     assert max(len(chunk) for chunk, _, _ in chunks) < CHUNK_SIZE + 2000
@@ -166,7 +166,7 @@ def test_header_size_is_negative_for_an_invalid_name():
     assert (header_size({"K": "v"}), header_size({"bad key": "v"})) == (18, -1)
 
 
-def test_server_timestamps_are_cut_to_microseconds():
+def test_server_timestamps_are_truncated_to_microseconds():
     assert parse_time("2026-01-31T12:00:00.123456789Z").isoformat() == "2026-01-31T12:00:00.123456+00:00"
 
 

@@ -79,7 +79,7 @@ def test_every_message_is_counted_once_at_every_speed() -> None:
 
 
 @pytest.mark.parametrize("end", ["close", "kill"])
-def test_the_count_survives_the_end_of_the_client(end: str) -> None:
+def test_count_is_exact_after_close_or_server_kill(end: str) -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         n = 0
@@ -103,7 +103,7 @@ def test_the_count_survives_the_end_of_the_client(end: str) -> None:
     in_lab(go)
 
 
-def test_it_ends_also_when_it_has_just_lost_its_server() -> None:
+def test_client_closes_right_after_losing_its_server() -> None:
     """The reconnect task is cancelled while it waits for the old transport to close."""
 
     async def go(it: Lab) -> None:
@@ -120,7 +120,7 @@ def test_it_ends_also_when_it_has_just_lost_its_server() -> None:
     in_lab(go)
 
 
-def test_a_name_used_again_does_not_mix_the_counts() -> None:
+def test_reused_client_name_has_separate_counts() -> None:
     async def go(it: Lab) -> None:
         for n in (3_000, 5_000):
             a = await it.connect("a")
@@ -140,7 +140,7 @@ def test_a_name_used_again_does_not_mix_the_counts() -> None:
     in_lab(go)
 
 
-def test_a_client_whose_loop_is_gone(snapshot) -> None:
+def test_client_of_a_closed_loop_is_reported_closed(snapshot) -> None:
     fleet = run(Fleet.start(single()))
     hub = ClientRegistry()
     try:
@@ -162,7 +162,7 @@ def test_a_client_whose_loop_is_gone(snapshot) -> None:
         run(fleet.stop())
 
 
-def test_bulk_reports_come_once_in_a_window() -> None:
+def test_bulk_reports_come_once_per_window() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         bulks: list[records.Bulk] = []
@@ -177,7 +177,7 @@ def test_bulk_reports_come_once_in_a_window() -> None:
     in_lab(go)
 
 
-def test_slow_handlers_drop_and_it_is_counted() -> None:
+def test_slow_consumer_drops_are_counted() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         gate = asyncio.Event()
@@ -197,7 +197,7 @@ def test_slow_handlers_drop_and_it_is_counted() -> None:
     in_lab(go)
 
 
-def test_publishing_many() -> None:
+def test_publish_many_keeps_order_headers_and_counts() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         got, put = box()
@@ -228,7 +228,7 @@ def test_publishing_many() -> None:
 
 
 @pytest.mark.soak
-def test_many_is_quicker_than_a_loop_of_nats_py() -> None:
+def test_publish_many_is_faster_than_a_nats_py_loop() -> None:
     """With 200,000 messages it must be 1.5 times as fast as a plain loop; 10 times was measured."""
 
     async def go(it: Lab) -> None:
@@ -260,7 +260,9 @@ def test_many_is_quicker_than_a_loop_of_nats_py() -> None:
     in_lab(go)
 
 
-def test_losing_the_server_while_publishing_many(capfd: pytest.CaptureFixture[str], snapshot) -> None:
+def test_publish_many_reports_its_count_if_the_server_dies(
+    capfd: pytest.CaptureFixture[str], snapshot
+) -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         job = asyncio.ensure_future(a.publish_many("x", b"." * 1000, 100_000_000))

@@ -24,7 +24,7 @@ from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
 
-def test_max_payload_to_the_byte(snapshot) -> None:
+def test_max_payload_is_enforced_to_the_byte(snapshot) -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         got, put = box()
@@ -52,7 +52,7 @@ def test_max_payload_to_the_byte(snapshot) -> None:
     in_lab(go, max_payload=1024)
 
 
-def test_what_cannot_be_published_is_not_reported(snapshot) -> None:
+def test_invalid_publish_raises_and_is_not_reported(snapshot) -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         for subject, payload, headers in [
@@ -74,7 +74,7 @@ def test_what_cannot_be_published_is_not_reported(snapshot) -> None:
     in_lab(go)
 
 
-def test_connecting_to_what_is_not_there(capfd: pytest.CaptureFixture[str], snapshot) -> None:
+def test_failed_connect_raises_and_registers_no_client(capfd: pytest.CaptureFixture[str], snapshot) -> None:
     async def go(it: Lab) -> None:
         login, nowhere = it.fleet.login(), f"127.0.0.1:{port}"
         with raises(ClientError, snapshot) as no:
@@ -100,7 +100,7 @@ def test_connecting_to_what_is_not_there(capfd: pytest.CaptureFixture[str], snap
     assert capfd.readouterr() == ("", "")
 
 
-def test_losing_the_server_prints_nothing_and_tells_the_user(capfd: pytest.CaptureFixture[str]) -> None:
+def test_disconnect_calls_callbacks_and_prints_nothing(capfd: pytest.CaptureFixture[str]) -> None:
     async def go(it: Lab) -> None:
         heard: list[str] = []
 
@@ -143,7 +143,7 @@ def test_losing_the_server_prints_nothing_and_tells_the_user(capfd: pytest.Captu
     assert capfd.readouterr() == ("", "")
 
 
-def test_a_frozen_server_delays_and_breaks_nothing(capfd: pytest.CaptureFixture[str]) -> None:
+def test_client_recovers_after_the_server_thaws(capfd: pytest.CaptureFixture[str]) -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         got, put = box()
@@ -168,7 +168,7 @@ def test_a_frozen_server_delays_and_breaks_nothing(capfd: pytest.CaptureFixture[
     assert capfd.readouterr() == ("", "")
 
 
-def test_an_error_of_the_server_that_ends_the_connection() -> None:
+def test_protocol_error_is_reported_as_the_close_reason() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         assert a._transport is not None
@@ -180,7 +180,7 @@ def test_an_error_of_the_server_that_ends_the_connection() -> None:
     in_lab(go)
 
 
-def test_losing_the_right_to_ask_for_traces_loses_no_message() -> None:
+def test_revoked_trace_permission_loses_no_messages() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         b = await it.connect("b")
@@ -215,7 +215,7 @@ def _with(account: Any, users: Any) -> Any:
     return dataclasses.replace(account, users=users)
 
 
-def test_on_the_learners_loop() -> None:
+def test_push_flushes_a_client_whose_loop_is_blocked() -> None:
     """A cell publishes and continues without awaiting; `push` still sends the message."""
     fleet = run(Fleet.start(single()))
     hub = ClientRegistry()
@@ -262,7 +262,7 @@ def test_closing_reaches_clients_of_other_loops() -> None:
         run(fleet.stop())
 
 
-def test_a_subject_that_is_no_text_does_not_end_the_reading() -> None:
+def test_non_utf8_subject_does_not_stop_the_reader() -> None:
     async def test(lab: Lab) -> None:
         client = await lab.connect("reader")
         got, heard = box()
@@ -282,7 +282,7 @@ def test_a_subject_that_is_no_text_does_not_end_the_reading() -> None:
     in_lab(test)
 
 
-def test_a_burst_into_a_frozen_server_ends(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
+def test_publish_many_to_a_frozen_server_times_out(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     monkeypatch.setattr(clients, "STALL_TIMEOUT", 0.5)
 
     async def test(lab: Lab) -> None:
@@ -298,7 +298,7 @@ def test_a_burst_into_a_frozen_server_ends(monkeypatch: pytest.MonkeyPatch, snap
     in_lab(test)
 
 
-def test_a_cancellation_that_comes_with_an_answer_is_kept() -> None:
+def test_cancellation_at_the_moment_of_a_reply_is_not_lost() -> None:
     """nats-py, and asyncio before Python 3.12, swallow it, so a loop of requests would continue."""
 
     async def test(lab: Lab) -> None:

@@ -27,7 +27,7 @@ def test_publish_options_become_headers():
     in_lab(scenario)
 
 
-def test_refusals_are_raised_and_reported():
+def test_rejected_publishes_are_raised_and_reported():
     async def scenario(lab):
         js = await connect_with_stream(lab)
         with pytest.raises(APIError) as caught:
@@ -45,7 +45,7 @@ def test_refusals_are_raised_and_reported():
     in_lab(scenario)
 
 
-def test_cancelled_async_publish_is_no_error():
+def test_cancelled_async_publish_is_not_an_error():
     async def scenario(lab):
         js = await connect_with_stream(lab)
         loop, problems = asyncio.get_running_loop(), []
@@ -75,7 +75,7 @@ def test_duplicates_in_a_burst_are_counted():
     in_lab(scenario)
 
 
-def test_registry_learns_of_requests_that_change_something():
+def test_registry_records_only_mutating_api_requests():
     async def scenario(lab):
         captured = []
         lab.hub.on_stream_subjects = captured.append

@@ -21,7 +21,7 @@ from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
 
-def test_a_life_in_order() -> None:
+def test_client_lifecycle_is_reported_in_order() -> None:
     async def life(it: Lab) -> None:
         a = await it.connect("a")
         got, put = box()
@@ -56,7 +56,7 @@ def test_a_life_in_order() -> None:
     in_lab(life)
 
 
-def test_nobody_sees_the_trace_header() -> None:
+def test_subscribers_do_not_see_the_trace_header() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         got, put = box()
@@ -74,7 +74,7 @@ def test_nobody_sees_the_trace_header() -> None:
     in_lab(go)
 
 
-def test_the_switch_and_what_is_never_traced() -> None:
+def test_tracing_is_skipped_when_disabled_or_untrusted() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         wire = await nats.connect(**it.fleet.login())
@@ -129,7 +129,7 @@ def test_jetstream_stores_no_trace_header() -> None:
     in_lab(go)
 
 
-def test_what_is_held_says_so_and_who_acked_is_known() -> None:
+def test_held_deliveries_and_acking_clients_are_reported() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         js = a.jetstream()
@@ -159,7 +159,7 @@ def test_what_is_held_says_so_and_who_acked_is_known() -> None:
     in_lab(go)
 
 
-def test_not_every_ack_is_remembered() -> None:
+def test_number_of_remembered_acks_is_bounded() -> None:
     hub = ClientRegistry()
     for i in range(50_000):
         hub.record_ack(f"$JS.ACK.S.C.1.{i}.{i}.0.0", "a")
@@ -167,7 +167,7 @@ def test_not_every_ack_is_remembered() -> None:
     assert "$JS.ACK.S.C.1.49999.49999.0.0" in hub.ackers
 
 
-def test_runs_of_stored_messages_are_exact() -> None:
+def test_stored_messages_are_aggregated_exactly() -> None:
     stores = StoreMeter("a")
     for seq in (1, 2, 3, 7, 8, 20):
         stores.add("S", "s.1", seq, 10)
@@ -195,7 +195,7 @@ def test_runs_of_stored_messages_are_exact() -> None:
 
 
 @pytest.mark.parametrize("old_style", [False, True])
-def test_how_requests_end(old_style: bool) -> None:
+def test_request_outcomes_are_reported(old_style: bool) -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         late = asyncio.Event()
@@ -243,7 +243,7 @@ def test_how_requests_end(old_style: bool) -> None:
     in_lab(go)
 
 
-def test_gathering_answers(snapshot) -> None:
+def test_gather_collects_replies_and_reports_outcomes(snapshot) -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         for name in "bcd":
@@ -276,7 +276,7 @@ def test_gathering_answers(snapshot) -> None:
     in_lab(go)
 
 
-def test_labels_and_numbers() -> None:
+def test_same_named_clients_get_unique_labels_and_numbers() -> None:
     async def go(it: Lab) -> None:
         a, a2, a3 = [await it.connect("a") for _ in range(3)]
         assert [c.label for c in (a, a2, a3)] == ["a", "a#2", "a#3"]
@@ -292,7 +292,7 @@ def test_labels_and_numbers() -> None:
     in_lab(go)
 
 
-def test_the_end_of_a_limited_subscription() -> None:
+def test_auto_unsubscribe_is_reported_as_closed() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
         got, put = box()
@@ -310,7 +310,7 @@ def test_the_end_of_a_limited_subscription() -> None:
     in_lab(go)
 
 
-def test_the_end_of_a_limited_subscription_in_a_rush() -> None:
+def test_auto_unsubscribe_in_a_burst_is_counted_exactly() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
         got, put = box()
@@ -335,7 +335,7 @@ def test_headers_are_read_as_nats_py_reads_them() -> None:
         assert parse_header_lines(block) == theirs(block)
 
 
-def test_answer_is_not_recorded_as_a_subject_that_the_responder_needs():
+def test_reply_subject_is_not_recorded_as_needed():
     async def scenario(it):
         requester, responder = await it.connect("a"), await it.connect("b")
         got, put = box()

@@ -48,7 +48,7 @@ def routes(fleet: Fleet, name: str) -> set[str]:
     return {one["remote_name"] for one in run(fleet.query(name, "routez")).get("routes") or []}
 
 
-def test_it_is_complete_when_it_is_ready(three: Fleet) -> None:
+def test_ready_cluster_has_a_current_meta_group(three: Fleet) -> None:
     leader = run(three.query("n1", "jsz"))["meta_cluster"]["leader"]
     meta = run(three.query(leader, "jsz"))["meta_cluster"]
     assert meta["cluster_size"] == 3
@@ -67,7 +67,7 @@ def test_it_is_complete_when_it_is_ready(three: Fleet) -> None:
     assert run(store()) == 1
 
 
-def test_ready_lets_everybody_be_known(three: Fleet) -> None:
+def test_ready_sends_every_servers_stats_to_the_leader(three: Fleet) -> None:
     """The meta leader places nothing on a server until it knows that server's free storage."""
 
     async def hear() -> set[str]:
@@ -106,7 +106,7 @@ def test_no_connection_bypasses_a_link(three: Fleet, wait_for: WaitFor) -> None:
     wait_for(lambda: through_links(three))
 
 
-def test_cut_and_healed(three: Fleet, wait_for: WaitFor) -> None:
+def test_cut_drops_routes_and_heal_restores_them(three: Fleet, wait_for: WaitFor) -> None:
     try:
         for link in three.wiring.links_of(three.link_end("n1")):
             run(link.cut())
@@ -133,7 +133,7 @@ def test_ready_waits_for_the_route_between_two_followers(three: Fleet) -> None:
     assert b in routes(three, a) and a in routes(three, b)
 
 
-def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
+def test_link_counts_match_the_servers_counters(three: Fleet, wait_for: WaitFor) -> None:
     """Every message that a server counts on a route has been counted by its link."""
     link = three.link("n1", "n2")
 
@@ -174,7 +174,7 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
     wait_for(agree)
 
 
-def test_each_side_is_asked_by_itself(three: Fleet, wait_for: WaitFor) -> None:
+def test_each_server_is_monitored_over_its_own_connection(three: Fleet, wait_for: WaitFor) -> None:
     """An isolated server still replies, and a frozen one does not delay requests to the others."""
     try:
         for link in three.wiring.links_of(three.link_end("n3")):
@@ -205,7 +205,7 @@ def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: Wai
     assert run(three.query("n2", "varz"))["server_name"] == "n2"
 
 
-def test_a_client_goes_to_another_server(three: Fleet, wait_for: WaitFor) -> None:
+def test_client_fails_over_to_a_discovered_server(three: Fleet, wait_for: WaitFor) -> None:
     """The proxy also finds the restarted server on its new port."""
     inner = three.servers["n1"].inner["route"]
 
@@ -244,7 +244,7 @@ async def _quiet(_: Exception) -> None:
     pass
 
 
-def test_the_meta_leader_and_a_streams_group(three: Fleet, wait_for: WaitFor) -> None:
+def test_leader_lookup_for_meta_stream_and_consumer(three: Fleet, wait_for: WaitFor) -> None:
     run(three.wait_ready())
 
     async def make() -> str:
@@ -269,7 +269,7 @@ def test_the_meta_leader_and_a_streams_group(three: Fleet, wait_for: WaitFor) ->
         run(leaders.find_group(three, "LED", "NONE"))
 
 
-def test_one_that_was_cut_off_is_not_believed(three: Fleet, wait_for: WaitFor) -> None:
+def test_leader_lookup_ignores_an_isolated_old_leader(three: Fleet, wait_for: WaitFor) -> None:
     """The old leader still claims to lead, but the one elected later is returned."""
     old = run(leaders.find_group(three, "LED")).leader
     try:
@@ -291,7 +291,7 @@ def test_one_that_was_cut_off_is_not_believed(three: Fleet, wait_for: WaitFor) -
         run(three.wiring.heal())
 
 
-def test_a_message_crosses(three: Fleet) -> None:
+def test_link_listener_receives_a_routed_message(three: Fleet) -> None:
     heard: list[Any] = []
 
     async def cross() -> bytes:
@@ -316,7 +316,7 @@ def test_a_message_crosses(three: Fleet) -> None:
 
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(30, marks=[pytest.mark.soak, pytest.mark.timeout(300)])])
-def test_what_is_ready_takes_a_stream_at_once(rounds: int) -> None:
+def test_ready_cluster_accepts_a_replicated_stream(rounds: int) -> None:
     """Any earlier, a stream replicated on all servers is rejected (10005) or its request is lost."""
 
     async def once(size: int) -> None:
@@ -353,7 +353,7 @@ def test_a_failed_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.Monke
     assert list(tmp_path.iterdir()) == []
 
 
-def test_without_the_process_for_wires_nothing_starts(
+def test_start_fails_cleanly_if_the_proxy_cannot_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     supervisor()
@@ -370,7 +370,7 @@ def test_without_the_process_for_wires_nothing_starts(
     assert list(tmp_path.iterdir()) == [long] and not list(long.iterdir())
 
 
-def test_without_wires(wait_for: WaitFor) -> None:
+def test_cluster_without_a_proxy_has_no_links(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(cluster(2, wires=False)))
     try:
         run(fleet.wait_ready())

@@ -48,7 +48,7 @@ def accepted(text: str, folder: Path) -> bool:
     return done.returncode == 0
 
 
-def test_nats_server_takes_it(tmp_path: Path) -> None:
+def test_nats_server_accepts_the_generated_config(tmp_path: Path) -> None:
     mappings = {
         "orders.new": (Target("orders.v2.new"),),
         "split": (Target("split.a", 70), Target("split.b", 20)),
@@ -64,7 +64,7 @@ def test_nats_server_takes_it(tmp_path: Path) -> None:
 
 @given(st.text(max_size=30) | st.sampled_from(NASTY))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_no_text_breaks_out(tmp_path: Path, foreign: str) -> None:
+def test_any_value_is_quoted_safely(tmp_path: Path, foreign: str) -> None:
     marked = foreign + "end"
     account = Account("X", users=(User(marked, marked, publish_allow=("a.b",)),))
     text = a_config(tmp_path).with_account(account).text()
@@ -73,7 +73,7 @@ def test_no_text_breaks_out(tmp_path: Path, foreign: str) -> None:
 
 @given(st.text(alphabet=st.characters(codec="utf-8"), min_size=1, max_size=20))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
-def test_no_key_breaks_out(tmp_path: Path, foreign: str) -> None:
+def test_any_key_is_quoted_safely_or_rejected(tmp_path: Path, foreign: str) -> None:
     try:
         quoted = quoting.quote_key(foreign)
     except LabError:  # keys have no escapes
@@ -82,7 +82,7 @@ def test_no_key_breaks_out(tmp_path: Path, foreign: str) -> None:
     assert accepted(text, tmp_path), text
 
 
-def test_keys_and_values_arrive_whole(fleet: Fleet) -> None:
+def test_keys_and_values_round_trip_through_the_server(fleet: Fleet) -> None:
     """Uses `server_metadata`, which accepts any text and which the server reports back."""
     server = fleet.servers["n1"]
     said = {}
@@ -98,7 +98,7 @@ def test_keys_and_values_arrive_whole(fleet: Fleet) -> None:
     assert run(fleet.query("n1", "varz"))["metadata"] == said
 
 
-def test_foreign_text_arrives_whole(fleet: Fleet) -> None:
+def test_special_characters_in_credentials_survive(fleet: Fleet) -> None:
     password = "".join(NASTY) + 'x"]}}\nauthorization {}'
     server = fleet.servers["n1"]
     run(server.reload(server.config.with_account(Account("X", users=(User('o"d', password),)))))
@@ -120,12 +120,12 @@ async def _quiet(_: Exception) -> None:
     pass
 
 
-def test_half_a_character(tmp_path: Path) -> None:
+def test_lone_surrogate_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(LabError, match="not valid text"):
         a_config(tmp_path, name="\ud800").text()
 
 
-def test_masks_come_back(tmp_path: Path) -> None:
+def test_masked_secrets_can_be_restored(tmp_path: Path) -> None:
     text = a_config(tmp_path).with_account(Account("X", users=(User("u", 'p"w, x'),))).text()
     text += "authorization { token = t0ken, password 'single' }\n"
     masked, hidden = server_config.mask_passwords(text)
@@ -140,14 +140,14 @@ def test_masks_come_back(tmp_path: Path) -> None:
     assert server_config.unmask_passwords(masked, hidden) == text
 
 
-def test_passwords_are_new_each_time_and_not_in_a_repr(tmp_path: Path) -> None:
+def test_passwords_are_unique_and_absent_from_repr(tmp_path: Path) -> None:
     one, other = Passwords.generate(), Passwords.generate()
     assert len({*vars(one).values(), *vars(other).values()}) == 8
     shown = repr(single().configs(one, tmp_path, None)) + repr(one)
     assert not any(password in shown for password in vars(one).values())
 
 
-def test_an_account_is_replaced_whole(tmp_path: Path) -> None:
+def test_with_account_replaces_the_whole_account(tmp_path: Path) -> None:
     config = a_config(tmp_path)
     first = config.with_account(dataclasses.replace(config.account("A"), mappings={"a": (Target("b"),)}))
     second = first.with_account(dataclasses.replace(first.account("A"), mappings={"c": (Target("d"),)}))

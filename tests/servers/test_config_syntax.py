@@ -213,14 +213,14 @@ def test_a_key_used_as_a_variable_stays_if_the_server_knows_it() -> None:
 
 @pytest.mark.parametrize("encoding", ["utf-8", "latin-1", "utf-8-sig", "utf-16", "utf-32"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
-def test_files_as_editors_save_them(file: Path, encoding: str, newline: str) -> None:
+def test_common_encodings_and_newlines_are_read(file: Path, encoding: str, newline: str) -> None:
     file.write_text("port: 1\n# Größe\nmax_payload: 2MB\n", encoding=encoding, newline=newline)
     loaded = syntax.load(file)
     assert loaded.settings == {"port": 1, "max_payload": 2 * 1024**2}
     assert bool(loaded.warnings) == (server_digest(file) != digest(loaded.settings))
 
 
-def test_two_spellings_with_two_values_are_reported() -> None:
+def test_conflicting_values_for_two_aliases_warn() -> None:
     assert not syntax.load("max_conn: 1, max_connections: 1").warnings
     (warning,) = syntax.load("accounts { A { limits { max_conn: 1, MAX_CONNECTIONS: 2 } } }").warnings
     assert "max_conn and MAX_CONNECTIONS" in warning
@@ -246,7 +246,7 @@ def test_two_spellings_with_two_values_are_reported() -> None:
         ("{ a{ b: $EMPTY, c: $SIZE, d: (\n t\n)\n} # why\r}", "a { b: '', c: 2KB, d: '\n t\n' }"),
     ],
 )
-def test_a_slip_is_read_as_meant_with_a_warning(file: Path, slip: str, meant: str) -> None:
+def test_common_mistake_is_corrected_with_a_warning(file: Path, slip: str, meant: str) -> None:
     file.write_text(meant, encoding="utf-8")
     expected = syntax.load(file)
     assert (server_digest(file), expected.warnings) == (digest(parser.Reader().read_file(file)), [])
@@ -259,7 +259,7 @@ def test_a_slip_is_read_as_meant_with_a_warning(file: Path, slip: str, meant: st
 
 
 @pytest.mark.parametrize("text", ["a", "a: 1 b: 2", "a{b: [1}", 'a{b: 1}\nc: "x', "a: “x y”"])
-def test_text_without_a_plain_meaning_is_refused(text: str) -> None:
+def test_ambiguous_text_is_rejected_with_a_line_number(text: str) -> None:
     with pytest.raises(LabError, match=r"Line \d"):
         syntax.load(text)
 

@@ -33,7 +33,7 @@ OPERATOR = {"operator": "lab.jwt"}
         ),
     ],
 )
-def test_settings_that_stay_the_labs(wanted, base, settings, kept):
+def test_reserved_settings_keep_the_labs_values(wanted, base, settings, kept):
     confined = ConfinedSettings(wanted, base, first=True)
     assert (confined.settings, confined.kept) == (settings, kept)
 
@@ -71,7 +71,7 @@ def test_leafnode_user_with_an_allow_list_may_carry_traces():
 
 
 @pytest.mark.parametrize(("name", "fact"), [("ocsp", "tls"), ("no_header_support", "JetStream")])
-def test_setting_without_effect_or_with_harm_gets_a_caveat(name, fact):
+def test_useless_or_harmful_setting_gets_a_caveat(name, fact):
     (caveat,) = find_caveats({name: True}, {name: True})
     assert mentions(caveat, fact)
     assert list(find_caveats({name: False}, {name: False})) == []

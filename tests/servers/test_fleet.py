@@ -35,12 +35,12 @@ def test_monitoring_over_the_system_account(fleet: Fleet) -> None:
         run(fleet.query("n2", "varz"))
 
 
-def test_starting_makes_no_connections(fleet: Fleet) -> None:
+def test_starting_opens_no_connections(fleet: Fleet) -> None:
     """The only connection is the system connection that makes this request."""
     assert run(fleet.query("n1", "varz"))["total_connections"] == 1
 
 
-def test_the_watcher_sees_what_the_learner_may_not(fleet: Fleet) -> None:
+def test_watcher_receives_traces_hidden_from_the_learner(fleet: Fleet) -> None:
     async def go() -> tuple[list[str], list[str]]:
         watched: list[str] = []
         seen: list[str] = []
@@ -102,7 +102,7 @@ def test_the_learner_may_not_subscribe_to_traces(fleet: Fleet) -> None:
     assert any("permissions violation" in said.lower() for said in run(go()))
 
 
-def test_nobody_is_there_is_still_told(fleet: Fleet) -> None:
+def test_watcher_does_not_suppress_no_responders(fleet: Fleet) -> None:
     """The watcher's imports do not count as interest: a request still gets "no responders"."""
 
     async def go() -> None:
@@ -121,7 +121,7 @@ def test_nobody_is_there_is_still_told(fleet: Fleet) -> None:
     run(go())
 
 
-def test_connections_come_back_after_a_restart(fleet: Fleet, wait_for: WaitFor) -> None:
+def test_system_and_watcher_reconnect_after_a_restart(fleet: Fleet, wait_for: WaitFor) -> None:
     got: list[str] = []
 
     async def watch() -> Any:
@@ -155,20 +155,20 @@ async def _same(fleet: Fleet) -> Any:
     return await fleet.watcher_client()
 
 
-def test_ask_at_once_makes_one_connection(fleet: Fleet) -> None:
+def test_concurrent_requests_share_one_connection(fleet: Fleet) -> None:
     async def go() -> list[Any]:
         return await asyncio.gather(*(fleet.query("n1", "varz") for _ in range(5)))
 
     assert [varz["connections"] for varz in run(go())] == [1] * 5
 
 
-def test_no_server_up(fleet: Fleet) -> None:
+def test_watcher_raises_when_no_server_is_up(fleet: Fleet) -> None:
     run(fleet.servers["n1"].kill())
     with pytest.raises(ServerError, match="No server"):
         run(fleet.watcher_client())
 
 
-def test_first_connection_to_a_frozen_server(fleet: Fleet) -> None:
+def test_first_connection_to_a_frozen_server_raises(fleet: Fleet) -> None:
     run(fleet.servers["n1"].freeze())
     with pytest.raises(ServerError, match="answers"):
         run(fleet.system_client())
@@ -218,12 +218,12 @@ def test_store_outlives_the_lab(tmp_path: Path) -> None:
     assert first.url() != second.url()
 
 
-def test_descriptions_compare() -> None:
+def test_topologies_compare_by_value() -> None:
     assert single(mappings={"a": "b"}) == single(mappings={"a": "b"})
     assert single() != single(http=True)
 
 
-def test_mappings_from_the_start() -> None:
+def test_initial_mappings_are_applied() -> None:
     fleet = run(Fleet.start(single(mappings={"in": "out"})))
 
     async def go() -> str:
@@ -240,7 +240,7 @@ def test_mappings_from_the_start() -> None:
         run(fleet.stop())
 
 
-def test_listening_can_end(fleet: Fleet) -> None:
+def test_removed_listener_is_not_called(fleet: Fleet) -> None:
     heard: list[str] = []
     stop = fleet.listen(lambda change: heard.append(change.state))
     run(fleet.servers["n1"].freeze())

@@ -49,7 +49,7 @@ def orders(shared: Lab) -> None:
 
 
 @pytest.mark.usefixtures("orders")
-class TestRefusals:
+class TestApiErrors:
     @cases(
         "subject, body, code, facts",
         [
@@ -114,7 +114,7 @@ class TestRefusals:
             ),
         ],
     )
-    def test_a_refusal(
+    def test_error_has_its_code_and_an_explanation(
         self, call: Any, subject: str, body: dict[str, Any], code: int, facts, snapshot
     ) -> None:
         with pytest.raises(JetStreamError) as caught:
@@ -125,7 +125,7 @@ class TestRefusals:
         assert str(caught.value) == f"{caught.value.what}\n{caught.value.hint}"
         assert "{" not in str(caught.value)
 
-    def test_what_is_asked_for_the_sentence_is_not_shown(self, lab: Lab) -> None:
+    def test_lookups_for_the_error_text_are_not_traced(self, lab: Lab) -> None:
         heard: list[str] = []
 
         async def go() -> None:
@@ -137,7 +137,7 @@ class TestRefusals:
         assert heard == ["$JS.API.STREAM.INFO.ORDRS"]
 
 
-def test_pages(lab: Lab, call: Any) -> None:
+def test_pages_returns_the_items_of_every_page(lab: Lab, call: Any) -> None:
     async def go() -> list[str]:
         api = Api(await lab.client("you"))
         for n in range(300):
@@ -155,12 +155,12 @@ def test_pages(lab: Lab, call: Any) -> None:
     assert sorted(lab.do(go())) == sorted(f"P{n}" for n in range(300))
 
 
-def test_no_jetstream_behind_that_prefix(call: Any, snapshot) -> None:
+def test_unknown_api_prefix_raises_no_responders(call: Any, snapshot) -> None:
     with raises(NoResponders, snapshot, "$JS.NOPE.API.INFO"):
         call("INFO", prefix="$JS.NOPE.API")
 
 
-def test_what_is_no_jetstream(lab: Lab, call: Any, snapshot) -> None:
+def test_non_jetstream_reply_raises_client_error(lab: Lab, call: Any, snapshot) -> None:
     async def answer() -> Any:
         client = await lab.client("other")
 
@@ -180,7 +180,7 @@ def test_what_is_no_jetstream(lab: Lab, call: Any, snapshot) -> None:
     lab.do(done(sub))
 
 
-def test_a_frozen_server(lab: Lab, call: Any, snapshot) -> None:
+def test_request_to_a_frozen_server_reports_it_as_frozen(lab: Lab, call: Any, snapshot) -> None:
     lab.server("n1").freeze()
     try:
         with raises((Timeout, ServerError), snapshot, "frozen"):
@@ -203,17 +203,17 @@ def test_every_meaning_is_a_sentence() -> None:
             assert len(what) < 160
 
 
-def test_a_code_that_is_not_explained(snapshot) -> None:
+def test_unknown_code_keeps_the_servers_description(snapshot) -> None:
     assert_message(explain(19999, "STREAM.CREATE.S", {}, "something odd."), snapshot, "something odd", 19999)
     assert look_up(19999) is None
 
 
-def test_a_line_in_a_hint_can_be_typed_anywhere() -> None:
+def test_command_in_a_hint_is_shell_quoted() -> None:
     _, hint = explain(10065, "STREAM.CREATE.S", {"subjects": ["orders.>"]}, "")
     assert hint.endswith("%js stream find --subject 'orders.>'")
 
 
-def test_foreign_words_stay_as_they_are() -> None:
+def test_braces_in_user_input_are_not_formatted() -> None:
     what, _ = explain(10065, "STREAM.CREATE.S", {"subjects": ["{stream}"]}, "")
     assert "{stream}" in what
 
@@ -232,5 +232,5 @@ def test_foreign_words_stay_as_they_are() -> None:
         ("orders.new.eu", ("", "")),
     ],
 )
-def test_names_in_a_subject(subject: str, want: tuple[str, str]) -> None:
+def test_stream_and_consumer_are_parsed_from_the_subject(subject: str, want: tuple[str, str]) -> None:
     assert parse_api_subject(subject) == want

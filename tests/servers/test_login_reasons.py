@@ -36,7 +36,7 @@ def bearer_jwt(**fields):
         (USERS | {"no_auth_user": "ann"}, {}, "ann", None),
     ],
 )
-def test_a_configured_login(settings, sent, user, reason):
+def test_login_is_checked_against_configured_credentials(settings, sent, user, reason):
     verdict = configured.judge(Attempt({}, sent), settings)
     assert verdict.user == user
     assert (verdict.reason and verdict.reason.label) == reason
@@ -51,11 +51,11 @@ def test_a_configured_login(settings, sent, user, reason):
         ({}, "none"),
     ],
 )
-def test_the_method_of_a_configured_user(entry, method):
+def test_auth_method_of_a_configured_user(entry, method):
     assert configured.method(entry) == method
 
 
-def test_a_jwt_is_judged_by_itself_where_the_operator_is_unknown():
+def test_jwt_is_checked_alone_if_the_operator_is_unknown():
     def reason(token):
         error = review(Attempt({"client_ip": "127.0.0.1"}, {"jwt": token}, answer=VIOLATION))
         return error and error.reason
@@ -75,13 +75,13 @@ def test_a_jwt_is_not_blamed_without_a_refusal_of_the_login(info, answer):
     assert review(Attempt(info, {"jwt": bearer_jwt(exp=1)}, answer=answer)) is None
 
 
-def test_the_connection_limit_of_a_signed_account_is_raised_by_a_push():
+def test_jwt_connection_limit_hint_suggests_account_edit():
     answer = "maximum account active connections exceeded"
     error = review(Attempt({}, {"jwt": bearer_jwt()}, answer=answer))
     assert error.reason == "connection limit" and mentions(error.hint, "auth account edit", "--connections")
 
 
-def test_a_mapped_certificate_of_a_user_with_another_connection_type(tmp_path):
+def test_mapped_certificate_with_wrong_connection_type(tmp_path):
     trustme.CA().issue_cert("till.example").cert_chain_pems[0].write_to_path(tmp_path / "till.pem")
     settings = {"accounts": {"A": {"users": [{"user": "till.example", "allowed_connection_types": "MQTT"}]}}}
     verdict = mapped.judge(Attempt({}, {}, certificate=str(tmp_path / "till.pem")), settings)
@@ -92,6 +92,6 @@ def test_a_mapped_certificate_of_a_user_with_another_connection_type(tmp_path):
     ("answer", "reason"),
     [("", None), ("User Authentication Expired", "expired"), (VIOLATION, "grant dropped")],
 )
-def test_a_granted_login_that_the_server_ends(answer, reason):
+def test_reason_for_a_granted_login_that_the_server_closes(answer, reason):
     verdict = Decision("id", 1, "phone", "granted", user="ann", account="A").verdict(answer)
     assert (verdict.user, verdict.reason and verdict.reason.label) == ("ann", reason)

@@ -39,7 +39,9 @@ def meta_size(fleet: Fleet) -> int:
     return max(int(one.get("cluster_size", 0)) for one in said)
 
 
-def test_from_one_to_four_and_back(alive: Callable[[int], bool], wait_for: WaitFor) -> None:
+def test_adding_and_removing_servers_keeps_stream_data(
+    alive: Callable[[int], bool], wait_for: WaitFor
+) -> None:
     fleet = run(Fleet.start(cluster(1)))
     states: list[tuple[str, str]] = []
     wires: list[tuple[str, str, str]] = []
@@ -94,7 +96,7 @@ def _has(fleet: Fleet, name: str, stream: str) -> bool:
     )
 
 
-def test_a_server_alone_cannot_be_joined(fleet: Fleet) -> None:
+def test_standalone_server_rejects_add_and_remove(fleet: Fleet) -> None:
     with pytest.raises(LabError, match="started alone") as refused:
         run(fleet.add())
     assert refused.value.hint.endswith("%natslab up --cluster")
@@ -103,7 +105,7 @@ def test_a_server_alone_cannot_be_joined(fleet: Fleet) -> None:
     assert fleet.topology == single()
 
 
-def test_the_first_one_is_asked_itself_also_after_others_joined(wait_for: WaitFor) -> None:
+def test_first_server_gets_a_pinned_system_connection(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(cluster(1)))
     try:
         run(fleet.query("n1", "varz"))
@@ -120,7 +122,7 @@ def test_the_first_one_is_asked_itself_also_after_others_joined(wait_for: WaitFo
         run(fleet.stop())
 
 
-def test_two_become_one_that_works() -> None:
+def test_jetstream_works_after_shrinking_to_one_server() -> None:
     fleet = run(Fleet.start(cluster(2)))
     try:
         run(fleet.wait_ready())
@@ -145,7 +147,7 @@ def test_two_become_one_that_works() -> None:
         run(fleet.stop())
 
 
-def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_for: WaitFor) -> None:
+def test_server_joins_the_majority_during_a_partition(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(cluster(3)))
 
     async def cut_off() -> None:
@@ -168,7 +170,7 @@ def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_fo
 
 
 @pytest.mark.parametrize("description", [cluster(1, wires=False), cluster(3, wires=False)], ids=["1", "3"])
-def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
+def test_servers_can_be_added_without_a_proxy(description: Topology, wait_for: WaitFor) -> None:
     """Servers connect directly, and reconnect after each of them restarts."""
     fleet = run(Fleet.start(description))
     try:
@@ -217,7 +219,7 @@ def test_without_a_majority_nothing_is_removed_or_added() -> None:
         run(fleet.stop())
 
 
-def test_one_that_does_not_start_leaves_all_as_it_was(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_add_leaves_the_cluster_unchanged(monkeypatch: pytest.MonkeyPatch) -> None:
     fleet = run(Fleet.start(cluster(2)))
     try:
         run(fleet.wait_ready())
@@ -232,7 +234,7 @@ def test_one_that_does_not_start_leaves_all_as_it_was(monkeypatch: pytest.Monkey
         run(fleet.stop())
 
 
-def test_one_leafnode_more(wait_for: WaitFor) -> None:
+def test_leafnodes_can_be_added_and_removed(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(leafnodes("hub", ("edge1",))))
     try:
         run(fleet.wait_ready())

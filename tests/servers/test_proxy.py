@@ -112,7 +112,7 @@ def test_bytes_pass_both_ways_and_are_counted() -> None:
     go(test)
 
 
-def test_counts_stay_when_a_connection_ends() -> None:
+def test_counts_survive_a_reconnect() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.cross(b"RMSG A s 2\r\nhi\r\n")
@@ -126,7 +126,7 @@ def test_counts_stay_when_a_connection_ends() -> None:
     go(test)
 
 
-def test_cut_resets_and_refuses() -> None:
+def test_cut_resets_connections_and_refuses_new_ones() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.cross(b"x")
@@ -151,7 +151,7 @@ def test_cut_resets_and_refuses() -> None:
     go(test)
 
 
-def test_hold_keeps_sockets_and_bytes() -> None:
+def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.cross(b"before")
@@ -169,7 +169,7 @@ def test_hold_keeps_sockets_and_bytes() -> None:
     go(test)
 
 
-def test_what_is_held_comes_before_the_end() -> None:
+def test_held_bytes_are_delivered_before_eof() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.link.hold()
@@ -197,7 +197,7 @@ def test_a_held_connection_can_be_cut() -> None:
     go(test)
 
 
-def test_delay_is_real_and_keeps_the_order() -> None:
+def test_delay_adds_latency_and_keeps_the_order() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.link.delay_by(0.15)
@@ -226,7 +226,7 @@ def test_delay_is_real_and_keeps_the_order() -> None:
     go(test)
 
 
-def test_what_was_delayed_comes_at_once_when_healed() -> None:
+def test_heal_releases_delayed_bytes_immediately() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.link.delay_by(30)
@@ -238,7 +238,7 @@ def test_what_was_delayed_comes_at_once_when_healed() -> None:
     go(test)
 
 
-def test_a_slow_reader_makes_the_writer_wait() -> None:
+def test_slow_reader_applies_backpressure() -> None:
     async def test() -> None:
         async with pair() as p:
             p.b[0]._transport.pause_reading()  # type: ignore[attr-defined]
@@ -250,7 +250,7 @@ def test_a_slow_reader_makes_the_writer_wait() -> None:
     go(test)
 
 
-def test_held_bytes_have_an_end() -> None:
+def test_hold_buffer_is_bounded() -> None:
     async def test() -> None:
         async with pair() as p:
             await p.link.hold()
@@ -264,7 +264,7 @@ def test_held_bytes_have_an_end() -> None:
     go(test)
 
 
-def test_nobody_there_ends_the_call() -> None:
+def test_connection_is_reset_if_the_target_is_down() -> None:
     async def test() -> None:
         async with pair() as p:
             reader, _ = await asyncio.open_connection("127.0.0.1", p.link.port("b"))
@@ -284,7 +284,7 @@ def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
     go(test)
 
 
-def test_healing_what_is_whole() -> None:
+def test_healing_a_healthy_link_raises() -> None:
     async def test() -> None:
         async with pair() as p:
             with pytest.raises(LabError, match="whole already"):
@@ -295,7 +295,7 @@ def test_healing_what_is_whole() -> None:
 
 # --- messages -----------------------------------------------------------------------------------
 
-ODD = [
+PROTOCOL_SAMPLES = [
     b"INFO {\"a\": 1}\r\n",
     b"RMSG A s 0\r\n\r\n",
     b"PING\r\n",
@@ -307,7 +307,7 @@ ODD = [
     b"RS+ A foo.* bar 1\r\n",
     b"PONG\r\n",
 ]  # fmt: skip
-WHAT = [
+EXPECTED = [
     ("RMSG", "A", "s", "", b"", b""),
     ("RMSG", "SYS", "$NRG.V.x", "_INBOX.1", b"", b"RMSG A s 5\r\n"),
     ("HMSG", "A", "far.away", "back", b"NATS/1.0\r\nK: v\r\n\r\n", b"one\r\n"),
@@ -334,54 +334,54 @@ def framed(
     return framer.messages, frames
 
 
-def said(frames: list[Frame]) -> list[tuple[str, str, str, str, bytes, bytes]]:
+def frame_fields(frames: list[Frame]) -> list[tuple[str, str, str, str, bytes, bytes]]:
     return [(f.verb, f.account, f.subject, f.reply, f.header, f.payload) for f in frames]
 
 
-def test_messages_are_cut_by_their_sizes() -> None:
-    count, frames = framed([b"".join(ODD)])
-    assert count == len(WHAT) and said(frames) == WHAT
+def test_messages_are_framed_by_their_sizes() -> None:
+    count, frames = framed([b"".join(PROTOCOL_SAMPLES)])
+    assert count == len(EXPECTED) and frame_fields(frames) == EXPECTED
     assert [frame.size for frame in frames] == [0, 12, 23, 2, 2, 4]
 
 
-def test_split_at_every_byte() -> None:
-    data = b"".join(ODD)
+def test_framing_works_with_a_split_at_any_byte() -> None:
+    data = b"".join(PROTOCOL_SAMPLES)
     for at in range(len(data)):
         count, frames = framed([data[:at], data[at:]])
-        assert (count, said(frames)) == (len(WHAT), WHAT), at
+        assert (count, frame_fields(frames)) == (len(EXPECTED), EXPECTED), at
     count, frames = framed([data[at : at + 1] for at in range(len(data))])
-    assert (count, said(frames)) == (len(WHAT), WHAT)
+    assert (count, frame_fields(frames)) == (len(EXPECTED), EXPECTED)
 
 
-def test_counted_alike_when_nobody_listens() -> None:
-    data = b"".join(ODD)
+def test_messages_are_counted_without_listeners() -> None:
+    data = b"".join(PROTOCOL_SAMPLES)
     for step in (1, 2, 3, 7, len(data)):
         chunks = [data[at : at + step] for at in range(0, len(data), step)]
-        assert framed(chunks, lambda at: ()) == (len(WHAT), []), step
+        assert framed(chunks, lambda at: ()) == (len(EXPECTED), []), step
 
 
-def test_listening_may_begin_and_end_anywhere() -> None:
-    data = b"".join(ODD)
+def test_listening_can_start_and_stop_at_any_byte() -> None:
+    data = b"".join(PROTOCOL_SAMPLES)
     chunks = [data[at : at + 1] for at in range(len(data))]
     for begin in range(len(data)):
         count, frames = framed(chunks, lambda at, begin=begin: (b"",) if at >= begin else ())  # type: ignore[misc]
-        assert count == len(WHAT)
-        assert said(frames) == WHAT[len(WHAT) - len(frames) :], begin
+        assert count == len(EXPECTED)
+        assert frame_fields(frames) == EXPECTED[len(EXPECTED) - len(frames) :], begin
         count, frames = framed(chunks, lambda at, begin=begin: (b"",) if at < begin else ())  # type: ignore[misc]
-        assert count == len(WHAT) and said(frames) == WHAT[: len(frames)], begin
+        assert count == len(EXPECTED) and frame_fields(frames) == EXPECTED[: len(frames)], begin
 
 
-def test_messages_of_one_account() -> None:
-    data = b"".join(ODD)
+def test_frames_can_be_filtered_by_account() -> None:
+    data = b"".join(PROTOCOL_SAMPLES)
     for step in (1, 5, len(data)):
         chunks = [data[at : at + step] for at in range(0, len(data), step)]
         count, frames = framed(chunks, lambda at: (account_prefix("SYS"),))
-        assert count == len(WHAT) and said(frames) == [WHAT[1]]
+        assert count == len(EXPECTED) and frame_fields(frames) == [EXPECTED[1]]
 
 
 @given(st.lists(st.binary(max_size=300), max_size=20), st.data())
 @settings(max_examples=60, deadline=None)
-def test_any_payload(payloads: list[bytes], data: st.DataObject) -> None:
+def test_framing_handles_any_payload(payloads: list[bytes], data: st.DataObject) -> None:
     stream = b"".join(b"RMSG A s %d\r\n%b\r\n" % (len(body), body) for body in payloads)
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)), max_size=10)))
     chunks = [stream[a:b] for a, b in zip([0, *cuts], [*cuts, len(stream)], strict=True)]
@@ -391,7 +391,7 @@ def test_any_payload(payloads: list[bytes], data: st.DataObject) -> None:
 
 @given(st.lists(st.tuples(st.binary(max_size=99), st.binary(max_size=300)), max_size=20), st.data())
 @settings(max_examples=60, deadline=None)
-def test_parcels_come_as_they_were_sent(sent: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
+def test_ipc_frames_round_trip_in_any_chunks(sent: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
     stream = b"".join(encode_message(AB, n, n / 2, *one, n) for n, one in enumerate(sent)) + encode_control(
         op="end"
     )
@@ -404,7 +404,7 @@ def test_parcels_come_as_they_were_sent(sent: list[tuple[bytes, bytes]], data: s
     assert got[-1] == (CONTROL, 0, 0.0, b'{"op": "end"}', b"", 0)
 
 
-def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:
+def test_failing_listener_does_not_affect_others() -> None:
     async def test() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)
         async with pair() as p:
@@ -432,14 +432,14 @@ def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:
 @pytest.mark.parametrize(
     "line", [b"RMSG", b"RMSG 0", b"RMSG A 0", b"HMSG A s 0", b"HMSG A s x 0", b"LMSG A 0"]
 )
-def test_a_line_that_lacks_words_is_no_message(line: bytes) -> None:
+def test_control_line_with_missing_fields_is_rejected(line: bytes) -> None:
     link: Any = FakeLink()
     with pytest.raises(ValueError, match=r"lacks words|invalid literal"):
         Frame(link, "a", "b", line, b"", 0.0)
 
 
 @pytest.mark.parametrize("strange", [b"RMSG A s what\r\n", b"RMSG A s -99999\r\n", b"RMSG A s\r\n"])
-def test_what_is_not_understood_passes_all_the_same(strange: bytes) -> None:
+def test_unparsable_bytes_are_still_forwarded(strange: bytes) -> None:
     async def test() -> None:
         async with pair() as p:
             heard: list[Frame] = []
@@ -459,7 +459,7 @@ def test_what_is_not_understood_passes_all_the_same(strange: bytes) -> None:
     go(test)
 
 
-def test_nothing_is_lost_when_natslab_reads_late() -> None:
+def test_no_frame_is_lost_when_natslab_reads_late() -> None:
     """The proxy applies backpressure to the servers, so that every message can be recorded."""
 
     async def test() -> None:
@@ -490,7 +490,7 @@ def test_nothing_is_lost_when_natslab_reads_late() -> None:
     go(test)
 
 
-def test_another_process_takes_over(alive: Callable[[int], bool]) -> None:
+def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
             heard: list[Frame] = []
@@ -523,7 +523,7 @@ def test_another_process_takes_over(alive: Callable[[int], bool]) -> None:
     go(test)
 
 
-def test_a_closed_carrier_leaves_no_process(alive: Callable[[int], bool]) -> None:
+def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
             pid = p.carrier.pid
@@ -537,7 +537,7 @@ def test_a_closed_carrier_leaves_no_process(alive: Callable[[int], bool]) -> Non
     go(test)
 
 
-def test_bytes_pass_whatever_natslab_computes() -> None:
+def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
     busy, done = threading.Event(), threading.Event()
 
     def compute() -> None:

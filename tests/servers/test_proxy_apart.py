@@ -37,18 +37,18 @@ async def _both(fleet: Fleet, a: str, b: str) -> tuple[Any, Any]:
     return await nats.connect(**fleet.login(name=a)), await nats.connect(**fleet.login(name=b))
 
 
-def test_the_ports_are_those_that_the_servers_say(hub: Fleet) -> None:
+def test_leafnode_port_matches_the_servers_report(hub: Fleet) -> None:
     """The port is read from the log, because the ports file does not list it."""
     assert hub.servers["hub"].inner == {"leafnode": run(hub.query("hub", "varz"))["leaf"]["port"]}
     assert hub.servers["edge1"].inner == {}
 
 
-def test_clients_go_to_the_hub(hub: Fleet) -> None:
+def test_clients_connect_to_the_hub_by_default(hub: Fleet) -> None:
     assert len(hub.login()["servers"]) == 1
     assert hub.login()["servers"] == hub.login(name="hub")["servers"]
 
 
-def test_a_message_crosses_to_the_hub(hub: Fleet) -> None:
+def test_link_listener_receives_a_leafnode_message(hub: Fleet) -> None:
     heard: list[Frame] = []
 
     async def go() -> bytes:
@@ -71,7 +71,7 @@ def test_a_message_crosses_to_the_hub(hub: Fleet) -> None:
     assert frame.header.startswith(b"NATS/1.0")
 
 
-def test_each_has_its_own_jetstream(hub: Fleet) -> None:
+def test_hub_and_leafnode_have_separate_jetstream_domains(hub: Fleet) -> None:
     async def go() -> tuple[list[str], list[str], list[str]]:
         edge, main = await _both(hub, "edge1", "hub")
         await edge.jetstream().add_stream(name="EDGE", subjects=["edge.only"])
@@ -86,7 +86,7 @@ def test_each_has_its_own_jetstream(hub: Fleet) -> None:
     assert run(go()) == (["HUB"], ["EDGE"], ["HUB"])
 
 
-def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
+def test_traced_messages_cross_a_leafnode_both_ways(hub: Fleet) -> None:
     """A server drops a message if it may not publish its trace, so traces must be allowed across the link."""
     seen: list[tuple[str, str]] = []
 
@@ -118,7 +118,7 @@ def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
     )
 
 
-def test_what_was_stored_while_cut_comes_after(hub: Fleet, wait_for: WaitFor) -> None:
+def test_source_catches_up_after_the_leafnode_heals(hub: Fleet, wait_for: WaitFor) -> None:
     link = hub.link("edge1", "hub")
 
     async def go(do: Callable[[Any, Any], Coroutine[Any, Any, Any]]) -> Any:
@@ -157,7 +157,7 @@ def test_what_was_stored_while_cut_comes_after(hub: Fleet, wait_for: WaitFor) ->
     wait_for(lambda: run(go(count)) == 11)
 
 
-def test_two_clusters(wait_for: WaitFor) -> None:
+def test_gateway_link_can_be_cut_and_healed(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(supercluster({"EAST": 1, "WEST": 1})))
     link = fleet.link("EAST-n1", "WEST-n1")
 
@@ -199,7 +199,7 @@ def test_two_clusters(wait_for: WaitFor) -> None:
         run(fleet.stop())
 
 
-def test_a_hub_that_is_a_cluster(wait_for: WaitFor) -> None:
+def test_leafnode_message_is_routed_within_a_hub_cluster(wait_for: WaitFor) -> None:
     fleet = run(Fleet.start(leafnodes("main", ("edge1",), servers=2)))
     heard: list[Frame] = []
     try:

@@ -27,7 +27,7 @@ def sampled(messages, apart=0.0001):
     return out
 
 
-def test_a_run_is_its_last_message_and_a_count():
+def test_burst_is_reduced_to_its_last_message_and_a_count():
     out = sampled([one for i in range(100) for one in (append(i), answer(i))])
     assert out[2 * MAX_PER_WINDOW :] == [
         (append(99)[1], 100 - MAX_PER_WINDOW),
@@ -35,7 +35,7 @@ def test_a_run_is_its_last_message_and_a_count():
     ]
 
 
-def test_calm_traffic_passes_singly():
+def test_slow_traffic_is_not_sampled():
     assert len(sampled([append(i) for i in range(100)], apart=0.01)) == 100
 
 
@@ -49,7 +49,7 @@ def test_calm_traffic_passes_singly():
     ],
     ids=["new term", "heartbeat", "add peer", "refusal"],
 )
-def test_what_differs_is_not_hidden_in_a_run(usual, odd):
+def test_unusual_message_in_a_burst_is_kept(usual, odd):
     out = sampled([*map(usual, range(50)), odd, *map(usual, range(51, 100))])
     assert (odd[1], 1) in out
     assert sum(count for _, count in out) == 100

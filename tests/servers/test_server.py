@@ -61,7 +61,7 @@ def with_mappings(config, mappings):
     return config.with_account(dataclasses.replace(config.account(LEARNER), mappings=mappings))
 
 
-def test_start(fleet: Fleet) -> None:
+def test_started_server_matches_its_varz(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     assert server.state == "up" and server.pid and server.version.startswith("2.")
     varz = run(fleet.query("n1", "varz"))
@@ -117,7 +117,7 @@ def test_freeze_and_thaw(fleet: Fleet) -> None:
 
 
 @pytest.mark.parametrize("end", ["stop", "kill", "restart"])
-def test_a_frozen_server_can_be_ended(fleet: Fleet, end: str, monkeypatch) -> None:
+def test_frozen_server_can_be_stopped_killed_or_restarted(fleet: Fleet, end: str, monkeypatch) -> None:
     monkeypatch.setattr("natslab.servers.process.server._STOP_TIMEOUT", 600)  # so that no fallback kills it
     server = fleet.servers["n1"]
     run(server.freeze())
@@ -140,7 +140,7 @@ def test_a_frozen_server_can_be_ended(fleet: Fleet, end: str, monkeypatch) -> No
         ("freeze", "lame_duck", "is frozen"),
     ],
 )
-def test_what_makes_no_sense(fleet: Fleet, first: str | None, then: str, says: str) -> None:
+def test_invalid_state_transition_raises(fleet: Fleet, first: str | None, then: str, says: str) -> None:
     server = fleet.servers["n1"]
     if first:
         run(getattr(server, first)())
@@ -151,7 +151,7 @@ def test_what_makes_no_sense(fleet: Fleet, first: str | None, then: str, says: s
     assert server.state == was
 
 
-def test_reload_when_down(fleet: Fleet) -> None:
+def test_reload_and_monitoring_raise_when_down(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     run(server.kill())
     with pytest.raises(ServerError, match="is down"):
@@ -182,7 +182,7 @@ def test_frozen_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None
     wait_for(lambda: server.state == "up")
 
 
-def test_lame_duck(fleet: Fleet, wait_for: WaitFor) -> None:
+def test_lame_duck_notifies_clients_and_then_stops(fleet: Fleet, wait_for: WaitFor) -> None:
     server = fleet.servers["n1"]
     heard = states(fleet)
 
@@ -211,7 +211,7 @@ async def _set(event: asyncio.Event) -> None:
     event.set()
 
 
-def test_reload_is_live(fleet: Fleet) -> None:
+def test_reload_applies_mappings_without_a_restart(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     pid = server.pid
 
@@ -235,7 +235,7 @@ def test_reload_is_live(fleet: Fleet) -> None:
     assert not watcher.is_closed
 
 
-def test_reload_of_text_with_masks(fleet: Fleet) -> None:
+def test_reload_accepts_text_with_masked_passwords(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     shown = server.conf()
     for password in vars(fleet._passwords).values():
@@ -248,7 +248,7 @@ def test_reload_of_text_with_masks(fleet: Fleet) -> None:
     assert run(fleet.query("n1", "varz"))["max_payload"] == 2222
 
 
-def test_masks_of_an_older_text_stand_for_the_same_passwords(fleet: Fleet) -> None:
+def test_masks_in_an_older_text_restore_the_same_passwords(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     first = server.conf()
     more = "accounts {\n  SHOP: { users: [ {user: till, password: till} ] }"
@@ -276,7 +276,7 @@ def test_reload_reads_an_edited_file(fleet: Fleet) -> None:
         ('server_name: "n1"', 'server_name: "other"', "name"),
     ],
 )
-def test_refused_reload_leaves_all_as_it_was(fleet: Fleet, old: str, new: str, reason: str) -> None:
+def test_rejected_reload_changes_nothing(fleet: Fleet, old: str, new: str, reason: str) -> None:
     server = fleet.servers["n1"]
     file = server.folder / "nats-server.conf"
     before, shown, varz = file.read_text(), server.conf(), run(fleet.query("n1", "varz"))
@@ -293,7 +293,7 @@ def test_refused_reload_leaves_all_as_it_was(fleet: Fleet, old: str, new: str, r
     assert server.state == "up"
 
 
-def test_log(fleet: Fleet, wait_for: WaitFor) -> None:
+def test_log_is_filtered_by_text_level_and_time(fleet: Fleet, wait_for: WaitFor) -> None:
     server = fleet.servers["n1"]
     wait_for(lambda: server.log(grep="ready"))  # it logs that after it has begun to listen
     lines = server.log()
@@ -312,7 +312,7 @@ def test_log(fleet: Fleet, wait_for: WaitFor) -> None:
         server.log(level="loud")
 
 
-def test_port_in_use() -> None:
+def test_start_raises_if_the_port_is_in_use() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         with pytest.raises(ServerError, match=f"port {port}") as e:
@@ -320,7 +320,7 @@ def test_port_in_use() -> None:
         assert "\n" not in e.value.what
 
 
-def test_port_taken_while_it_was_down(fleet: Fleet) -> None:
+def test_start_raises_if_the_port_was_taken_while_down(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     run(server.kill())
     with socket.create_server(("127.0.0.1", server.port)), pytest.raises(ServerError, match=str(server.port)):
@@ -330,7 +330,7 @@ def test_port_taken_while_it_was_down(fleet: Fleet) -> None:
     assert server.state == "up"
 
 
-def test_given_port() -> None:
+def test_server_listens_on_the_given_port() -> None:
     port = free_port()
     fleet = run(Fleet.start(single(port=port)))
     try:
@@ -340,13 +340,13 @@ def test_given_port() -> None:
         run(fleet.stop())
 
 
-def test_bad_configuration_says_why(tmp_path: Path) -> None:
+def test_bad_config_error_omits_the_temporary_path(tmp_path: Path) -> None:
     with pytest.raises(ServerError, match="Server n1 did not start") as e:
         run(Fleet.start(single(max_payload=-5, mappings={"a..b": "c"})))
     assert "natslab-" not in e.value.what, e.value.what
 
 
-def test_store_that_is_no_folder(tmp_path: Path) -> None:
+def test_store_path_that_is_a_file_is_rejected(tmp_path: Path) -> None:
     file = tmp_path / "file"
     file.write_text("x")
     for store in (file, file / "in"):
@@ -355,7 +355,7 @@ def test_store_that_is_no_folder(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="needs /dev/full")
-def test_full_disk(fleet: Fleet) -> None:
+def test_reload_on_a_full_disk_keeps_the_old_config(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     file = server.folder / "nats-server.conf"
     before = file.read_text()
@@ -416,7 +416,7 @@ def test_interrupted_fleet_leaves_nothing(tmp_path: Path, wait_for: WaitFor) -> 
         run(fleet.stop())
 
 
-def test_two_commands_at_once(fleet: Fleet) -> None:
+def test_concurrent_restarts_and_kill_are_serialised(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
 
     async def both() -> list[Any]:
@@ -426,7 +426,7 @@ def test_two_commands_at_once(fleet: Fleet) -> None:
     assert server.state == "up"
 
 
-def test_stop_takes_at_most_two_seconds_and_then_no_mercy() -> None:
+def test_stop_kills_the_server_after_two_seconds() -> None:
     """A frozen server simulates one that ignores SIGTERM."""
     fleet = run(Fleet.start(single()))
     server = fleet.servers["n1"]
@@ -505,7 +505,7 @@ def test_no_connection_without_credentials(fleet: Fleet) -> None:
     assert run(tries(user="app", password=fleet.login("app")["password"])) == "let in"
 
 
-def test_a_listener_that_raises_harms_nobody(fleet: Fleet) -> None:
+def test_failing_listener_does_not_affect_others(fleet: Fleet) -> None:
     complaints: list[dict[str, Any]] = []
     loop().asyncio.set_exception_handler(lambda _, context: complaints.append(context))
     try:
@@ -517,7 +517,7 @@ def test_a_listener_that_raises_harms_nobody(fleet: Fleet) -> None:
         loop().asyncio.set_exception_handler(None)
 
 
-def test_unknown_server_and_role(fleet: Fleet) -> None:
+def test_unknown_server_or_user_raises(fleet: Fleet) -> None:
     with pytest.raises(LabError, match="no server 'n9'") as e:
         fleet.url("n9")
     assert "n1" in e.value.hint

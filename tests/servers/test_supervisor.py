@@ -101,14 +101,16 @@ def test_killed_owner_leaves_nothing(
         print(f"{took * 1000:.0f} ms")
 
 
-def test_killed_while_frozen(owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor) -> None:
+def test_killed_owner_leaves_no_frozen_server(
+    owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
+) -> None:
     one = owner()
     os.kill(one.server, signal.SIGSTOP)
     one.process.kill()
     wait_for(lambda: not (alive(one.server) or one.folder.exists()))
 
 
-def test_killed_while_it_starts(alive: Alive, wait_for: WaitFor, tmp_path: Path) -> None:
+def test_owner_killed_during_startup_leaves_nothing(alive: Alive, wait_for: WaitFor, tmp_path: Path) -> None:
     """The owner is killed at several points, starting from the launch of the supervisor."""
     code = "print(1, flush=True)\n" + SLEEP
     env = {**os.environ, "TMPDIR": str(tmp_path)}
@@ -135,7 +137,7 @@ def environment(pid: int) -> str:
         return ""
 
 
-def test_ended_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
+def test_exited_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
     for last in ("", "sys.exit(3)", "raise RuntimeError('x')", "os._exit(0)"):
         code = OWNER + f"say()\n{last}\n"
         done = subprocess.run(
@@ -151,7 +153,7 @@ def test_ended_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
             assert not done.stderr
 
 
-def test_a_fork_does_not_keep_them_alive(
+def test_forked_child_does_not_keep_servers_alive(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
 ) -> None:
     """A worker forked from the kernel survives it; the servers and the proxy do not."""
@@ -213,7 +215,7 @@ def test_a_killed_supervisor_takes_the_servers_with_it(alive: Alive, wait_for: W
     run(again.stop())
 
 
-def test_the_server_holds_nothing_of_ours(fleet: Fleet) -> None:
+def test_server_inherits_no_pipes_or_process_group(fleet: Fleet) -> None:
     pid = fleet.servers["n1"].pid
     if not Path(f"/proc/{pid}/fd").exists():
         pytest.skip("needs /proc")
@@ -282,7 +284,7 @@ def test_store_is_locked_within_one_process(tmp_path: Path) -> None:
     run(run(Fleet.start(single(store=tmp_path))).stop())
 
 
-def test_a_program_that_cannot_run(tmp_path: Path) -> None:
+def test_starting_a_missing_program_raises(tmp_path: Path) -> None:
     async def start() -> None:
         await supervisor().start([str(tmp_path / "gone")], tmp_path / "out", None, lambda *_: None)
 
@@ -290,11 +292,11 @@ def test_a_program_that_cannot_run(tmp_path: Path) -> None:
         run(start())
 
 
-def test_only_our_own_processes_get_signals() -> None:
+def test_only_managed_processes_are_signalled() -> None:
     assert run(supervisor().signal(os.getpid(), signal.SIGKILL)) is False
 
 
-def test_only_our_own_folders_are_removed(tmp_path: Path) -> None:
+def test_only_managed_folders_are_removed(tmp_path: Path) -> None:
     run(supervisor().remove_folder(tmp_path))
     assert tmp_path.is_dir()
     made = run(supervisor().make_folder())
@@ -307,7 +309,7 @@ def test_only_our_own_folders_are_removed(tmp_path: Path) -> None:
     assert (tmp_path / "kept").exists()
 
 
-def test_folders_that_nobody_was_left_to_remove_go_with_the_next_lab(tmp_path: Path) -> None:
+def test_sweep_removes_only_old_unlocked_lab_folders(tmp_path: Path) -> None:
     left, used, new, other = (tmp_path / name for name in ("natslab_a", "natslab_b", "natslab_c", "mine"))
     for folder in (left, used, new, other):
         (folder / "n1").mkdir(parents=True)
@@ -319,7 +321,7 @@ def test_folders_that_nobody_was_left_to_remove_go_with_the_next_lab(tmp_path: P
     os.close(lock)
 
 
-def test_windows_is_told_where_natslab_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_platform_without_fork_gets_a_clear_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(os, "fork")
     with pytest.raises(LabError, match="runs on Linux, macOS or WSL"):
         supervisor()

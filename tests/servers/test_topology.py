@@ -28,7 +28,7 @@ def configs(topology: Topology) -> dict[str, Config]:
     return topology.configs(Passwords.generate(), Path("/nowhere"), None, dial)
 
 
-def test_a_single_server_has_nothing_of_a_cluster() -> None:
+def test_single_server_has_no_cluster_settings() -> None:
     topology = single()
     assert topology.links == ()
     text = configs(topology)["n1"].text()
@@ -36,7 +36,7 @@ def test_a_single_server_has_nothing_of_a_cluster() -> None:
         assert word not in text
 
 
-def test_a_cluster() -> None:
+def test_cluster_names_links_and_routes() -> None:
     topology = cluster(3)
     assert topology.names == ("n1", "n2", "n3")
     assert topology.links == (LinkSpec("n1", "n2"), LinkSpec("n1", "n3"), LinkSpec("n2", "n3"))
@@ -51,7 +51,7 @@ def test_a_cluster() -> None:
         assert "pool_size: -1" in text
 
 
-def test_without_wires_servers_find_each_other_directly() -> None:
+def test_servers_connect_directly_without_a_proxy() -> None:
     topology = cluster(2, wires=False)
     assert topology.links == () and len(topology.pairs) == 1
     first, second = configs(topology).values()
@@ -60,7 +60,7 @@ def test_without_wires_servers_find_each_other_directly() -> None:
     assert "advertise" not in first.text()
 
 
-def test_a_supercluster() -> None:
+def test_supercluster_names_links_and_gateways() -> None:
     topology = supercluster({"EAST": 2, "WEST": 1})
     assert topology.names == ("EAST-n1", "EAST-n2", "WEST-n1")
     assert topology.links == (
@@ -76,7 +76,7 @@ def test_a_supercluster() -> None:
     assert 'advertise: "127.0.0.1:1"' in made["WEST-n1"].text().partition("gateway {")[2]
 
 
-def test_leafnodes() -> None:
+def test_leafnode_links_domains_and_users() -> None:
     topology = leafnodes("hub", ("edge1", "edge2"))
     assert topology.names == ("hub", "edge1", "edge2")
     assert topology.links == (LinkSpec("edge1", "hub", "leafnode"), LinkSpec("edge2", "hub", "leafnode"))
@@ -90,7 +90,7 @@ def test_leafnodes() -> None:
     assert users == {"hub": ["app", "leaf"], "edge1": ["app"], "edge2": ["app"]}
 
 
-def test_leafnodes_of_a_cluster() -> None:
+def test_leafnode_links_to_every_server_of_a_hub_cluster() -> None:
     topology = leafnodes("main", ("edge1",), servers=3)
     assert topology.names == ("n1", "n2", "n3", "edge1")
     assert topology.links[3:] == tuple(LinkSpec("edge1", hub, "leafnode") for hub in ("n1", "n2", "n3"))
@@ -102,14 +102,14 @@ def test_leafnodes_of_a_cluster() -> None:
     }  # fmt: skip
 
 
-def test_where_clients_are_at_home() -> None:
+def test_home_lists_the_default_servers_for_clients() -> None:
     assert single().default_servers == ("n1",)
     assert cluster(2).default_servers == ("n1", "n2")
     assert supercluster({"EAST": 2, "WEST": 1}).default_servers == ("EAST-n1", "EAST-n2")
     assert leafnodes("hub", ("edge1",)).default_servers == ("hub",)
 
 
-def test_one_more_and_one_less() -> None:
+def test_adding_and_removing_a_server() -> None:
     assert cluster(2).with_server("n3", "C1") == cluster(3)
     assert cluster(3).without_server("n3") == cluster(2)
     assert leafnodes().with_server("edge2") == leafnodes("hub", ("edge1", "edge2"))
@@ -118,7 +118,7 @@ def test_one_more_and_one_less() -> None:
     assert grown.hubs == {"e": ("n1", "n2", "n3")}
 
 
-def test_what_is_common_is_everywhere() -> None:
+def test_shared_options_apply_to_every_server() -> None:
     topology = cluster(2, port=4999, max_payload=2048, mappings={"a": "b"}, http=True)
     first, second = configs(topology).values()
     assert first.port == 4999 and second.port == -1
@@ -126,13 +126,13 @@ def test_what_is_common_is_everywhere() -> None:
     assert {one.account("A").mappings["a"][0].subject for one in (first, second)} == {"b"}
 
 
-def test_a_cluster_of_one_has_a_route_to_nowhere() -> None:
+def test_one_server_cluster_has_a_dummy_route() -> None:
     """Without any route JetStream would not start."""
     text = configs(cluster(1))["n1"].text()
     assert '@127.0.0.1:1"]' in text
 
 
-def test_equal_descriptions_are_equal() -> None:
+def test_topologies_compare_by_value() -> None:
     assert cluster(3) == cluster(3)
     assert cluster(3) != cluster(3, wires=False)
     assert supercluster({"A": 1, "B": 1}) != supercluster({"B": 1, "A": 1})
@@ -157,13 +157,13 @@ def test_equal_descriptions_are_equal() -> None:
         lambda: leafnodes("../hub", ("e",)),
     ],
 )
-def test_what_makes_no_sense_is_a_sentence(make: object) -> None:
+def test_invalid_topology_raises_with_a_hint(make: object) -> None:
     with pytest.raises(LabError) as refused:
         make()  # type: ignore[operator]
     assert refused.value.what.endswith(".") and refused.value.hint
 
 
-def test_passwords_of_the_wires_are_masked() -> None:
+def test_route_and_leafnode_passwords_are_masked() -> None:
     from natslab.servers.config import server as server_config
 
     for topology in (cluster(2), supercluster({"A": 1, "B": 1}), leafnodes()):

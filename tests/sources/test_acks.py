@@ -54,7 +54,7 @@ def newest(w: Watched, what: str, consumer: str = "C") -> dict[str, Any]:
 
 
 @BOTH
-def test_every_answer_by_whom(storage: StorageType) -> None:
+def test_each_kind_of_ack_is_recorded_with_its_client(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 5, storage)
@@ -103,7 +103,7 @@ def test_a_sampled_ack_has_the_delay_that_the_server_measured(monkeypatch) -> No
     run(go())
 
 
-def test_who_listens_to_everything_takes_no_delivery() -> None:
+def test_wildcard_subscriber_is_not_credited_with_a_delivery() -> None:
     async def go() -> list[Deliver]:
         async with watching() as w:
             listener = await w.connect("zoe")
@@ -120,7 +120,7 @@ def test_who_listens_to_everything_takes_no_delivery() -> None:
 
 
 @BOTH
-def test_waits_that_end(storage: StorageType) -> None:
+def test_ack_wait_expires_by_backoff_until_max_deliver(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 2, storage, backoff=[0.3, 1.5, 0.3], max_deliver=3, ack_wait=30)
@@ -158,7 +158,7 @@ def test_waits_that_end(storage: StorageType) -> None:
     run(go())
 
 
-def test_a_redelivery_that_comes_at_once_is_told_after_the_end_of_the_wait(monkeypatch) -> None:
+def test_immediate_redelivery_is_recorded_after_the_expiry(monkeypatch) -> None:
     # Only the redelivery can reveal the end of the wait, however late the first delivery was read.
     monkeypatch.setattr("natslab.sources.acks.GRACE", 10)
 
@@ -177,7 +177,7 @@ def test_a_redelivery_that_comes_at_once_is_told_after_the_end_of_the_wait(monke
     run(go())
 
 
-def test_what_others_do() -> None:
+def test_deliveries_to_an_external_client_are_inferred() -> None:
     """Its acks are observed; its deliveries are inferred from them or from the state file."""
 
     async def go() -> None:
@@ -203,7 +203,7 @@ def test_what_others_do() -> None:
     run(go())
 
 
-def test_a_frozen_server_lets_nothing_expire() -> None:
+def test_ack_wait_does_not_expire_while_the_server_is_frozen() -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 1, ack_wait=2)
@@ -223,7 +223,7 @@ def test_a_frozen_server_lets_nothing_expire() -> None:
 
 
 @pytest.mark.parametrize("how", ["kill", "restart"])
-def test_a_server_that_begins_anew(how: str) -> None:
+def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
     """A restarted server counts the ack wait from when the message was stored (measured)."""
 
     async def go() -> None:
@@ -254,7 +254,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
     run(go())
 
 
-def test_another_consumer_of_the_same_name() -> None:
+def test_recreated_consumer_forgets_old_deliveries() -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 2, ack_wait=2)
@@ -273,7 +273,7 @@ def test_another_consumer_of_the_same_name() -> None:
     run(go())
 
 
-def test_acks_for_all_before_and_for_none() -> None:
+def test_expiry_with_ack_policy_all_and_none() -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 4, ack_policy="all", ack_wait=1.5)
@@ -291,7 +291,7 @@ def test_acks_for_all_before_and_for_none() -> None:
     run(go())
 
 
-def test_causes_come_before_effects() -> None:
+def test_store_delivery_and_ack_are_recorded_in_order() -> None:
     async def go() -> None:
         async with watching() as w:
             sub = await start(w, 0)
@@ -312,7 +312,7 @@ def test_causes_come_before_effects() -> None:
 
 
 @pytest.mark.soak
-def test_a_consumer_that_is_too_fast() -> None:
+def test_fast_consumer_is_summarised_and_slow_one_is_not() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -352,7 +352,7 @@ def test_a_consumer_that_is_too_fast() -> None:
     run(go())
 
 
-def test_bodies_of_acks() -> None:
+def test_ack_payload_parsing() -> None:
     assert (
         parse_ack_body(b"")
         == parse_ack_body(b"+ACK")
@@ -372,7 +372,7 @@ def test_bodies_of_acks() -> None:
     assert parse_ack_body(b"hello") is None
 
 
-def test_reply_subjects() -> None:
+def test_ack_reply_subject_parsing() -> None:
     short = parse("$JS.ACK.S.C.2.3.4.1700000000000000000.5")
     assert short == ("S", "C", 2, 3, 4, 1.7e9, 5)
     assert parse("$JS.ACK._.HASH.S.C.2.3.4.1700000000000000000.5") == short
@@ -381,7 +381,7 @@ def test_reply_subjects() -> None:
         assert parse(other) is None
 
 
-def test_state_files() -> None:
+def test_consumer_state_file_decoding() -> None:
     assert decode(bytes([22, 2, 0, 0, 3, 3, 0, 0])) == ConsumerState((0, 0), (3, 3), {}, {})
     whole = bytes([22, 2, 1, 1, 5, 4, 1, 20, 2, 3, 4, 1, 2, 7])
     assert decode(whole) == ConsumerState((1, 1), (5, 4), {3: (4, 8)}, {3: 7})
@@ -393,7 +393,7 @@ def test_state_files() -> None:
 
 
 @pytest.mark.parametrize("pattern", ["_INBOX.>", "_INBOX.*", "*.*"])
-def test_a_listener_on_inboxes_is_not_a_receiver(pattern: str) -> None:
+def test_inbox_wildcard_subscriber_is_not_the_receiver(pattern: str) -> None:
     async def go() -> None:
         async with watching() as w:
             pulls = await start(w, 1)
@@ -410,7 +410,7 @@ def test_a_listener_on_inboxes_is_not_a_receiver(pattern: str) -> None:
 
 
 @pytest.mark.parametrize("pattern", ["mine.*", "mine.>"])
-def test_a_pull_by_hand_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
+def test_raw_pull_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
     async def go() -> None:
         async with watching() as w:
             await start(w, 1)

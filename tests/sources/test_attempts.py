@@ -42,7 +42,7 @@ def test_without_acks_nothing_is_due():
         ("expired wpi", [1, 2, 3], [2]),
     ],
 )
-def test_an_answer_ends_or_restarts_the_wait(verbs, still_open, due_at_15):
+def test_ack_verbs_end_or_restart_the_wait(verbs, still_open, due_at_15):
     attempts = delivered(1, 2, 3)
     for verb in verbs.split():
         attempts.apply_ack(2, verb, 5.0)
@@ -57,7 +57,7 @@ def test_with_ack_policy_all_earlier_attempts_end_too(verb, still_open):
     assert list(attempts.open) == still_open
 
 
-def test_a_lost_ack_reopens_its_attempt_and_only_the_newest_are_remembered(monkeypatch):
+def test_lost_ack_reopens_only_a_remembered_attempt(monkeypatch):
     monkeypatch.setattr("natslab.sources.attempts.MAX_REMEMBERED", 2)
     attempts = delivered(1, 2, 3)
     attempts.apply_ack(3, "ack", 1.0, below=True)
@@ -71,7 +71,7 @@ def test_a_restarted_server_counts_from_when_the_message_was_stored():
     assert [due(attempts, now) for now in (1.9, 2, 10)] == [[], [1], [2]]
 
 
-def test_a_state_file_is_read_once_it_is_whole(tmp_path):
+def test_state_file_is_read_only_when_complete(tmp_path):
     file, whole = StateFile(tmp_path), bytes([22, 2, 0, 0, 3, 3, 0, 0])
     assert file.read_if_changed() is None
     for content in (whole[:-1], whole + b"\0"):
@@ -87,7 +87,7 @@ def test_a_state_file_is_read_once_it_is_whole(tmp_path):
 
 
 @pytest.mark.parametrize(("policy", "expired"), [("all", [4]), ("explicit", [1, 2, 4])])
-def test_an_ack_before_the_first_report_of_the_consumer(policy, expired) -> None:
+def test_ack_before_the_first_consumer_report_is_applied(policy, expired) -> None:
     attempts = AttemptTracker()
     for seq in (1, 2, 3, 4):
         attempts.add_delivery(seq, seq, 1, 0.0, "a")

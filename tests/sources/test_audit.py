@@ -6,7 +6,7 @@ from natslab.tape.event import Snap
 
 
 @pytest.mark.lab(servers=3, fresh=True)
-def test_a_request_comes_without_the_headers_that_name_its_user(lab, go, wait_for):
+def test_audited_request_omits_the_client_info_headers(lab, go, wait_for):
     def purges():
         snaps = [event.data for event in lab.tape.between(0, lab.tape.head) if isinstance(event, Snap)]
         return [data["request"] for data in snaps if ".PURGE." in str(data.get("subject"))]

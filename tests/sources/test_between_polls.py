@@ -39,7 +39,7 @@ def test_stored_messages_and_a_deleted_stream_need_no_poll():
     run(go())
 
 
-def test_a_message_is_read_from_its_file_before_its_delivery_is_listed():
+def test_message_is_read_from_file_before_its_delivery_event():
     async def go():
         async with watching() as w, another_program(w) as js:
             sub = await start(w, 0)
@@ -54,7 +54,7 @@ def test_a_message_is_read_from_its_file_before_its_delivery_is_listed():
     run(go())
 
 
-def test_a_flood_says_which_messages_it_replaced(monkeypatch):
+def test_burst_records_which_messages_it_replaced(monkeypatch):
     monkeypatch.setattr(streams, "MAX_STORE_RATE", 1)
 
     async def go():
@@ -69,7 +69,7 @@ def test_a_flood_says_which_messages_it_replaced(monkeypatch):
     run(go())
 
 
-def test_a_message_deleted_from_memory_is_dropped_by_its_audit():
+def test_audit_reveals_a_deletion_from_a_memory_stream():
     async def go():
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -83,7 +83,7 @@ def test_a_message_deleted_from_memory_is_dropped_by_its_audit():
     run(go())
 
 
-def test_unchanged_counters_are_repeated_after_an_answer():
+def test_unchanged_counters_are_repeated_after_an_ack():
     """A view can only trust counters that are newer than the events it has seen."""
 
     async def go():
@@ -97,7 +97,7 @@ def test_unchanged_counters_are_repeated_after_an_answer():
     run(go())
 
 
-def test_long_lists_in_a_state_file_are_cut(monkeypatch):
+def test_long_lists_in_a_state_file_are_truncated(monkeypatch):
     monkeypatch.setattr(acks, "MAX_ENTRIES", 2)
 
     async def go():
@@ -113,7 +113,7 @@ def test_long_lists_in_a_state_file_are_cut(monkeypatch):
     run(go())
 
 
-def test_only_so_many_deliveries_to_other_programs_are_inferred_at_once(monkeypatch):
+def test_inferred_deliveries_are_rate_limited(monkeypatch):
     monkeypatch.setattr(acks, "MAX_INFERRED", 1)
     monkeypatch.setattr(acks, "POLL_INTERVAL", 3600)
 

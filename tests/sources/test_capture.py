@@ -6,7 +6,7 @@ from natslab.loop import run
 from tests.kit.watching import watching
 
 
-def test_what_goes_into_a_stream_made_just_now_carries_no_trace() -> None:
+def test_message_stored_in_a_new_stream_has_no_trace_header() -> None:
     async def go() -> None:
         async with watching() as w:
             client = await w.connect("maker")

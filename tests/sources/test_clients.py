@@ -12,7 +12,7 @@ from natslab.tape.event import Conn, Drop, End, Event, Many, Pub, Recv, Server, 
 from tests.kit.watching import watching
 
 
-def test_a_request_on_the_tape() -> None:
+def test_request_and_reply_are_recorded() -> None:
     async def go() -> list[Event]:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -62,7 +62,7 @@ def test_a_request_on_the_tape() -> None:
     assert [e.n for e in events] == list(range(1, len(events) + 1))
 
 
-def test_the_tape_follows_by_itself_and_at_once_on_flush() -> None:
+def test_events_are_appended_periodically_and_on_flush() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -78,7 +78,7 @@ def test_the_tape_follows_by_itself_and_at_once_on_flush() -> None:
     run(go())
 
 
-def test_a_fast_publisher_on_the_tape() -> None:
+def test_fast_publisher_is_counted_exactly() -> None:
     async def go() -> None:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -104,7 +104,7 @@ def test_a_fast_publisher_on_the_tape() -> None:
     run(go())
 
 
-def test_what_a_slow_handler_drops() -> None:
+def test_slow_consumer_drops_are_recorded() -> None:
     async def go() -> None:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -126,7 +126,7 @@ def test_what_a_slow_handler_drops() -> None:
     run(go())
 
 
-def test_losing_and_finding_the_server_again() -> None:
+def test_disconnect_and_reconnect_are_recorded() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -147,7 +147,7 @@ def test_losing_and_finding_the_server_again() -> None:
     run(go())
 
 
-def test_stopped_sources_append_nothing_and_lose_nothing() -> None:
+def test_stopped_source_defers_events_until_restarted() -> None:
     async def go() -> None:
         async with watching(sources=False) as w:
             source = ClientSource(w.fleet, w.hub, w.tape)
@@ -168,7 +168,7 @@ def test_stopped_sources_append_nothing_and_lose_nothing() -> None:
 
 
 @pytest.mark.parametrize("flag", ["true", "1", "On"])
-def test_a_dry_run(flag: str) -> None:
+def test_trace_only_publish_is_recorded_as_a_dry_run(flag: str) -> None:
     async def go() -> None:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -183,7 +183,7 @@ def test_a_dry_run(flag: str) -> None:
     run(go())
 
 
-def test_an_answer_that_says_it_failed() -> None:
+def test_service_error_reply_ends_the_request_as_an_error() -> None:
     async def go() -> None:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -203,7 +203,7 @@ def test_an_answer_that_says_it_failed() -> None:
     run(go())
 
 
-def test_a_publish_that_no_stream_answers() -> None:
+def test_unacknowledged_js_publish_ends_as_a_failed_request() -> None:
     """A PubAck is recorded as `Store`; a missing one is recorded as the `End` of a request."""
 
     async def go() -> None:
@@ -232,7 +232,7 @@ def test_a_publish_that_no_stream_answers() -> None:
 
 
 @pytest.mark.parametrize("at_once", [False, True])
-def test_a_publish_that_a_full_stream_refuses(at_once: bool) -> None:
+def test_publish_rejected_by_a_full_stream_is_recorded(at_once: bool) -> None:
     async def go() -> list[Store]:
         async with watching() as w:
             a = await w.connect("a")

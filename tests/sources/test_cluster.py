@@ -41,7 +41,7 @@ def answer_some(go: Group, consumer: str = "c") -> None:
     go(f"natslab term {{S}} {consumer} {got.seqs[0]}")
 
 
-def test_leaders_come_and_go(go: Group) -> None:
+def test_views_match_the_leaders_after_step_downs(go: Group) -> None:
     go.make("c", "d")
     go.fill_with(6)
     answer_some(go)
@@ -64,7 +64,7 @@ def test_leaders_come_and_go(go: Group) -> None:
     assert (stream.messages, sorted(stream.servers)) == (12, ["n1", "n2", "n3"])
 
 
-def test_an_ack_that_is_lost_on_its_way(go: Group) -> None:
+def test_ack_lost_in_a_partition_stays_pending(go: Group) -> None:
     """The ack is observed at the client's server but never reaches the leader, which keeps waiting."""
     lab, stream = go.lab, go.stream
     go.make("c", replicas=1)
@@ -92,7 +92,7 @@ def acked(lab: Lab, stream: str, seq: int) -> None:
     assert [e for e in events(lab) if isinstance(e, Ack) and (e.stream, e.seq) == (stream, seq)]
 
 
-def test_another_leader_tells_what_it_waits_for(go: Group) -> None:
+def test_new_consumer_leader_reports_its_pending_acks(go: Group) -> None:
     """Even if they are unchanged: it may not know of an ack that was sent to the old leader."""
     go.make("c")
     go.fill_with(3)
@@ -109,7 +109,7 @@ def test_another_leader_tells_what_it_waits_for(go: Group) -> None:
     soon(go.lab, told)
 
 
-def test_the_leaders_server_dies(go: Group) -> None:
+def test_views_recover_after_the_leader_is_killed(go: Group) -> None:
     go.make("c")
     go.fill_with(5)
     answer_some(go)
@@ -129,7 +129,7 @@ def test_the_leaders_server_dies(go: Group) -> None:
     told_once(go.lab, go.stream)
 
 
-def test_a_server_is_cut_off(go: Group) -> None:
+def test_both_sides_of_a_partition_are_observed(go: Group) -> None:
     """The majority continues, and traffic on the isolated server is still traced there."""
     go.make("c")
     go.fill_with(3)
@@ -168,7 +168,7 @@ def test_a_server_is_cut_off(go: Group) -> None:
     told_once(go.lab, go.stream)
 
 
-def test_the_newest_of_each_subject(go: Group) -> None:
+def test_last_per_subject_consumer_keeps_its_pending_ack(go: Group) -> None:
     """With replicas, such a consumer's state file omits the pending acks of its initial messages."""
     go.make()
     go.fill_with(1)
@@ -186,7 +186,7 @@ def test_the_newest_of_each_subject(go: Group) -> None:
 
 
 @pytest.mark.soak
-def test_an_old_leader_that_is_cut_off_speaks_of_itself_only(go: Group) -> None:
+def test_isolated_leader_is_shown_as_stood_down(go: Group) -> None:
     """It reports a lost quorum after about 20 s (measured), long after the others elected a new leader."""
     go.make()
     go.fill_with(3)
@@ -207,7 +207,7 @@ def test_an_old_leader_that_is_cut_off_speaks_of_itself_only(go: Group) -> None:
     assert (told.verb, told.places, told.about) == ("stood down", [old], new)
 
 
-def test_a_stream_with_one_replica_goes_with_its_server(go: Group, wait_for: WaitFor) -> None:
+def test_r1_stream_is_shown_as_down_with_its_server(go: Group, wait_for: WaitFor) -> None:
     go.make("c", replicas=1)
     go.fill_with(4)
     answer_some(go)
@@ -231,7 +231,7 @@ def test_a_stream_with_one_replica_goes_with_its_server(go: Group, wait_for: Wai
     told_once(go.lab, go.stream)
 
 
-def test_nobody_leads(snapshot) -> None:
+def test_stream_and_acks_views_report_a_missing_leader(snapshot) -> None:
     """They do so until a new leader is elected. The events are synthetic."""
     one = {"name": "S", "config": {"name": "S", "num_replicas": 3}, "state": {"messages": 2, "last_seq": 2}}
     said = [
@@ -263,7 +263,7 @@ def moved(said: list[Any], place: str) -> list[Any]:
     return [msgspec.structs.replace(e, place=place) for e in said if e.place]
 
 
-def test_what_leaves_a_stream_leaves_it_once(go: Group) -> None:
+def test_each_removed_message_is_recorded_once(go: Group) -> None:
     """Messages are acked out of a work queue, deleted and purged, before and after a leader change."""
     go.make("c", retention="workqueue")
     go.fill_with(8)
@@ -295,7 +295,7 @@ def test_what_leaves_a_stream_leaves_it_once(go: Group) -> None:
     assert [(a["client"], a["request"]) for a in said] == [("tester", {"seq": 5}), ("stranger", None)]
 
 
-def test_a_stream_in_memory(go: Group) -> None:
+def test_views_of_a_memory_stream_survive_step_downs(go: Group) -> None:
     """It has no files, so its state comes from clients, acks and counters."""
     go.make("c", storage="memory")
     go.fill_with(4)
@@ -310,7 +310,7 @@ def test_a_stream_in_memory(go: Group) -> None:
     assert stored == list(range(1, 9))
 
 
-def test_a_message_on_its_way_through_two_servers(go: Group) -> None:
+def test_trace_follows_a_message_across_a_route(go: Group) -> None:
     lab = go.lab
 
     async def send() -> None:
@@ -335,7 +335,7 @@ def test_a_message_on_its_way_through_two_servers(go: Group) -> None:
     assert [e.count for e in events(lab) if isinstance(e, End) and e.id == id] == [1]
 
 
-def test_a_queue_group_on_every_server(go: Group) -> None:
+def test_queue_view_shows_members_on_every_server(go: Group) -> None:
     lab = go.lab
 
     async def share() -> int:
@@ -367,7 +367,7 @@ def test_a_queue_group_on_every_server(go: Group) -> None:
     assert sum(served.values()) >= 60 and all(served.values())
 
 
-def test_buckets_and_mirrors(go: Group) -> None:
+def test_kv_and_mirror_views_survive_step_downs(go: Group) -> None:
     go.make()
     copy = f"{go.stream}COPY"
     ask(go.lab, f"STREAM.CREATE.{copy}", {"name": copy, "num_replicas": 3, "mirror": {"name": go.stream}})
@@ -400,7 +400,7 @@ def test_buckets_and_mirrors(go: Group) -> None:
         remove(go.lab, name)
 
 
-def test_what_they_say_of_their_connections(lab: Lab, wait_for: WaitFor) -> None:
+def test_routez_snapshots_follow_cut_and_heal(lab: Lab, wait_for: WaitFor) -> None:
     def newest(server: str) -> list[str]:
         said = [e for e in events(lab) if isinstance(e, Snap) and (e.what, e.place) == ("routez", server)]
         links = said[-1].data["links"] if said else []
@@ -440,7 +440,7 @@ def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_fo
         stop()
 
 
-def test_a_delivery_is_told_where_the_client_is(go: Group) -> None:
+def test_delivery_is_placed_at_the_clients_server(go: Group) -> None:
     go.make("c")
     go.fill_with(1)
     got = go("con next {S} c --ack")
@@ -450,7 +450,7 @@ def test_a_delivery_is_told_where_the_client_is(go: Group) -> None:
     assert told.place == go.lab.hub.clients[told.client].server
 
 
-def test_a_server_comes_and_another_goes(go: Group) -> None:
+def test_views_follow_added_and_removed_servers(go: Group) -> None:
     """Keep this test last: it changes the shared lab's servers."""
     go.make("c")
     go.fill_with(3)

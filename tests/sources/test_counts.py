@@ -29,7 +29,7 @@ BURST = 20_000
 DEEP: dict[str, Any] = {"pending_msgs_limit": -1, "pending_bytes_limit": -1}
 
 
-class Wall:
+class LiveViews:
     """Keeps every view open, folding and drawing during the burst."""
 
     def __init__(self, lab: natslab.Lab) -> None:
@@ -44,8 +44,8 @@ class Wall:
 
 
 @pytest.fixture
-def wall(lab: natslab.Lab) -> Iterator[Wall]:
-    opened = Wall(lab)
+def wall(lab: natslab.Lab) -> Iterator[LiveViews]:
+    opened = LiveViews(lab)
     yield opened
     opened.close()
 
@@ -82,14 +82,14 @@ async def send(feeder: Client, count: int, before_last: Awaitable[None] | None =
     return size + sum(map(len, part)) + 33 * (count // 4)
 
 
-class Taker:
+class CountingSubscriber:
     """A subscription that counts what reaches its handler."""
 
     def __init__(self) -> None:
         self.count = self.size = 0
         self.sub: Any = None
 
-    async def subscribe(self, client: Client, queue: str = "") -> Taker:
+    async def subscribe(self, client: Client, queue: str = "") -> CountingSubscriber:
         self.sub = await client.subscribe("burst.>", queue, cb=self._take, **DEEP)
         await client.sync()
         return self
@@ -99,7 +99,7 @@ class Taker:
         self.size += len(msg.data)
 
 
-def server_says(lab: natslab.Lab, name: str) -> tuple[int, int, int, int]:
+def server_counters(lab: natslab.Lab, name: str) -> tuple[int, int, int, int]:
     """Return the server's in_msgs, in_bytes, out_msgs and out_bytes for a connection."""
     connections = lab.server("n1").report("connz", acc="A", limit=1000)["connections"]
     one = next(c for c in connections if c.get("name") == name)
@@ -107,13 +107,16 @@ def server_says(lab: natslab.Lab, name: str) -> tuple[int, int, int, int]:
 
 
 @pytest.mark.parametrize("trace", [True, False])
-def test_a_burst_is_counted_exactly(lab: natslab.Lab, wall: Wall, trace: bool) -> None:
+def test_a_burst_is_counted_exactly(lab: natslab.Lab, wall: LiveViews, trace: bool) -> None:
     lab.hub.trace = trace
 
-    async def go() -> tuple[int, Taker, list[Taker]]:
+    async def go() -> tuple[int, CountingSubscriber, list[CountingSubscriber]]:
         feeder, reader = await lab.connect("feeder"), await lab.connect("reader")
         workers = [await lab.connect(f"w{i}") for i in (1, 2)]
-        all_, shares = await Taker().subscribe(reader), [await Taker().subscribe(w, "w") for w in workers]
+        all_, shares = (
+            await CountingSubscriber().subscribe(reader),
+            [await CountingSubscriber().subscribe(w, "w") for w in workers],
+        )
         size = await send(feeder, BURST)
         await until(lambda: all_.count == BURST and sum(s.count for s in shares) == BURST)
         # The server counts a connection only while it is open.
@@ -122,8 +125,8 @@ def test_a_burst_is_counted_exactly(lab: natslab.Lab, wall: Wall, trace: bool) -
             await client.close()
         return size, all_, shares
 
-    def look(size: int, all_: Taker, shares: list[Taker]) -> None:
-        came_in, bytes_in, *_ = server_says(lab, "feeder")
+    def look(size: int, all_: CountingSubscriber, shares: list[CountingSubscriber]) -> None:
+        came_in, bytes_in, *_ = server_counters(lab, "feeder")
         assert came_in == BURST
         # Trace headers are the only extra bytes.
         assert bytes_in == size if not trace else bytes_in >= size
@@ -145,12 +148,12 @@ def test_a_burst_is_counted_exactly(lab: natslab.Lab, wall: Wall, trace: bool) -
         assert on_tape(lab, f"w{i}", "recv") == (share.count, share.size)
 
 
-def test_frames_stay_small_and_few(lab: natslab.Lab, wall: Wall) -> None:
+def test_frames_stay_small_and_few(lab: natslab.Lab, wall: LiveViews) -> None:
     began = time.monotonic()
 
     async def go() -> None:
         feeder, reader = await lab.connect("feeder"), await lab.connect("reader")
-        taker = await Taker().subscribe(reader)
+        taker = await CountingSubscriber().subscribe(reader)
         await send(feeder, BURST)
         await until(lambda: taker.count == BURST)
         for client in (feeder, reader):
@@ -169,10 +172,13 @@ def test_frames_stay_small_and_few(lab: natslab.Lab, wall: Wall) -> None:
 
 
 @pytest.mark.parametrize("how", ["close", "drain", "unsubscribe", "auto"])
-def test_a_subscriber_that_leaves_in_the_middle(lab: natslab.Lab, wall: Wall, how: str) -> None:
-    async def go() -> tuple[int, Taker, Taker]:
+def test_subscriber_leaving_mid_burst_is_counted_exactly(lab: natslab.Lab, wall: LiveViews, how: str) -> None:
+    async def go() -> tuple[int, CountingSubscriber, CountingSubscriber]:
         feeder, leaver, stayer = [await lab.connect(n) for n in ("feeder", "leaver", "stayer")]
-        leaving, staying = await Taker().subscribe(leaver), await Taker().subscribe(stayer)
+        leaving, staying = (
+            await CountingSubscriber().subscribe(leaver),
+            await CountingSubscriber().subscribe(stayer),
+        )
         if how == "auto":
             await leaving.sub.unsubscribe(BURST // 3)
             await leaver.sync()
@@ -211,10 +217,10 @@ def test_a_subscriber_that_leaves_in_the_middle(lab: natslab.Lab, wall: Wall, ho
     assert lab.view("routing").state.received["leaver"] == count
 
 
-def test_a_publisher_that_closes_at_once(lab: natslab.Lab, wall: Wall) -> None:
-    async def go() -> tuple[int, Taker]:
+def test_publisher_closing_immediately_is_counted_exactly(lab: natslab.Lab, wall: LiveViews) -> None:
+    async def go() -> tuple[int, CountingSubscriber]:
         feeder, reader = await lab.connect("feeder"), await lab.connect("reader")
-        taker = await Taker().subscribe(reader)
+        taker = await CountingSubscriber().subscribe(reader)
         for _ in range(5_000):
             await feeder.publish("burst.short", b"0123456789")
         await feeder.publish_many("burst.short", b"0123456789", 5_000)
@@ -230,7 +236,7 @@ def test_a_publisher_that_closes_at_once(lab: natslab.Lab, wall: Wall) -> None:
     assert lab.view("routing").state.published == count
 
 
-def test_after_a_rush_that_was_seen_messages_are_told_singly_again(lab: natslab.Lab) -> None:
+def test_single_events_resume_after_a_burst(lab: natslab.Lab) -> None:
     async def rush(count: int) -> None:
         client = await lab.client("feeder")
         for _ in range(count):
@@ -245,7 +251,7 @@ def test_after_a_rush_that_was_seen_messages_are_told_singly_again(lab: natslab.
     assert [e.traced for e in told] == [True] * 3
 
 
-def test_who_comes_after_a_rush_comes_after_it_on_the_tape(lab: natslab.Lab) -> None:
+def test_subscription_after_a_burst_is_recorded_after_it(lab: natslab.Lab) -> None:
     async def go() -> None:
         client = await lab.client("feeder")
         for _ in range(3_000):

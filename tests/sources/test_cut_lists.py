@@ -14,7 +14,9 @@ from natslab.tape.tape import Tape
 
 
 @pytest.mark.parametrize(("pending", "again"), [(30, 20), (5, 20), (30, 5), (5, 5)])
-def test_both_counts_are_exact(monkeypatch: pytest.MonkeyPatch, pending: int, again: int) -> None:
+def test_truncated_pending_and_redelivered_counts_are_exact(
+    monkeypatch: pytest.MonkeyPatch, pending: int, again: int
+) -> None:
     monkeypatch.setattr(acks, "MAX_ENTRIES", 10)
     tape = Tape()
     fleet = SimpleNamespace(watcher=None)

@@ -147,7 +147,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     return told
 
 
-def test_the_same_with_and_without() -> None:
+def test_sources_do_not_change_client_behaviour() -> None:
     async def once(sources: bool) -> dict[str, Any]:
         async with watching(sources=sources, max_payload=1024) as w:
             return await outcomes(w)
@@ -159,7 +159,7 @@ def test_the_same_with_and_without() -> None:
 
 
 @BOTH
-def test_the_queue_stays_a_fair_draw(sources: bool) -> None:
+def test_queue_group_distribution_stays_fair(sources: bool) -> None:
     """1 000 messages to four members: each gets 250 +- 5 sigma (sigma 13.7)."""
 
     async def go() -> None:
@@ -271,7 +271,7 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     return told
 
 
-def test_the_same_with_and_without_on_three_servers() -> None:
+def test_sources_do_not_change_client_behaviour_in_a_cluster() -> None:
     async def once(sources: bool) -> dict[str, Any]:
         async with watching(sources=sources, topology=cluster(3)) as w:
             return await outcomes_of_three(w)

@@ -48,14 +48,14 @@ def everywhere(leader: str, **options: Any) -> dict[str, JszReply]:
     return answers(**{name: [stream(name, leader, **options)] for name in ALL})
 
 
-def test_the_leader_is_believed() -> None:
+def test_the_leaders_report_is_used() -> None:
     m = ReportMerger()
     report = m.merge(answers(n1=[stream("n1", last=9)], n2=[stream("n2", last=7)], n3=[]))
     assert places(report) == {"S": "n1"} and report.present[0].info["state"]["last_seq"] == 9
     assert m.leader(("S",)) == "n1" and m.peers(("S",)) == set(ALL) and m.unreported() == []
 
 
-def test_of_two_that_lead_the_later_one() -> None:
+def test_most_recently_elected_leader_wins() -> None:
     """An isolated leader does not know that it was replaced."""
     m = ReportMerger()
     m.merge(everywhere("n1"))
@@ -68,7 +68,7 @@ def test_of_two_that_lead_the_later_one() -> None:
     assert places(m.merge(answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n1")]))) == {"S": "n1"}
 
 
-def test_nobody_leads() -> None:
+def test_leaderless_stream_is_not_reported() -> None:
     m = ReportMerger()
     assert m.merge(answers(n1=[stream("n1", "")], n2=[stream("n2", "")])) == MergedReport([], [])
     m.merge(everywhere("n1"))
@@ -76,7 +76,7 @@ def test_nobody_leads() -> None:
     assert m.unreported() == [("S",)]
 
 
-def test_a_server_that_is_down_takes_nothing_with_it() -> None:
+def test_stream_on_a_down_server_is_not_reported_gone() -> None:
     m = ReportMerger()
     m.merge(answers(n1=[], n2=[stream("n2", "n2", peers=("n2",))], n3=[]))
     for _ in range(5):
@@ -90,7 +90,7 @@ def test_a_server_that_is_down_takes_nothing_with_it() -> None:
     assert m.merge(answers(n2=[])).gone == [("S",)]
 
 
-def test_a_server_that_has_just_started_does_not_lead_alone() -> None:
+def test_leader_claim_of_a_starting_server_is_ignored() -> None:
     """A starting server briefly claims to be the sole leader of a three-replica stream (measured)."""
     m = ReportMerger()
     m.merge(everywhere("n1"))
@@ -106,7 +106,7 @@ def test_a_server_that_has_just_started_does_not_lead_alone() -> None:
     assert places(ReportMerger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {"S/C": "n3"}
 
 
-def test_what_is_deleted_is_gone_although_one_does_not_know_it() -> None:
+def test_deleted_stream_is_gone_despite_a_stale_leader() -> None:
     m = ReportMerger()
     m.merge(everywhere("n1"), NOW)
     assert m.merge(everywhere("n2", since=20), NOW + 1).gone == []
@@ -119,13 +119,13 @@ def test_what_is_deleted_is_gone_although_one_does_not_know_it() -> None:
     assert places(report) == {"S": "n2"} and report.present[0].created == T.format(25)
 
 
-def test_all_that_had_it_have_it_no_more() -> None:
+def test_stream_is_gone_once_no_server_reports_it() -> None:
     m = ReportMerger()
     m.merge(answers(n1=[stream("n1")], n2=[], n3=[]))
     assert m.merge(answers(n1=[], n2=[], n3=[])).gone == [("S",)]
 
 
-def test_a_new_one_of_the_same_name() -> None:
+def test_recreated_stream_replaces_the_old_one() -> None:
     m = ReportMerger()
     m.merge(everywhere("n1"))
     mixed = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", made=30, since=30)])
@@ -133,7 +133,7 @@ def test_a_new_one_of_the_same_name() -> None:
     assert m.merge(answers(n1=[stream("n1", "n1")])) == MergedReport([], [])
 
 
-def test_replicas_come_and_go() -> None:
+def test_stream_survives_scaling_up_and_down() -> None:
     m = ReportMerger()
     one = stream("n1", "n1", peers=("n1",))
     assert m.merge(answers(n1=[one], n2=[], n3=[])).gone == []
@@ -146,7 +146,7 @@ def test_replicas_come_and_go() -> None:
     assert places(m.merge(old)) == {"S": "n3"}
 
 
-def test_one_replica_becomes_three() -> None:
+def test_leader_is_found_after_scaling_from_r1_to_r3() -> None:
     for leader in ("n1", "n2"):
         m = ReportMerger()
         alone = answers(n1=[stream("n1", peers=("n1",))], n2=[], n3=[])
@@ -158,7 +158,7 @@ def test_one_replica_becomes_three() -> None:
         assert places(m.merge(answers(n2=[stream("n2", "n2", since=40)]), NOW)) == {"S": "n2"}
 
 
-def test_consumers_have_leaders_of_their_own() -> None:
+def test_consumers_have_their_own_leaders() -> None:
     def c(at: str, leader: str, **options: Any) -> dict[str, Any]:
         return stream(at, leader, name="C", **options)
 
@@ -177,7 +177,7 @@ def test_consumers_have_leaders_of_their_own() -> None:
     assert set(m.merge(answers(n1=[], n3=[]), NOW + DELETION_GRACE).gone) == {("S",), ("S", "C"), ("S", "E")}
 
 
-def test_a_server_alone_needs_no_leader() -> None:
+def test_standalone_server_needs_no_leader() -> None:
     m = ReportMerger()
     said = {"name": "S", "created": T.format(1), "state": {}}
     assert places(m.merge({"n1": JszReply([said])})) == {"S": "n1"}
@@ -198,7 +198,7 @@ class _Msg:
         self.subject, self.data = subject, data
 
 
-def test_what_several_hear_is_told_once() -> None:
+def test_message_received_on_several_servers_is_emitted_once() -> None:
     """This holds whichever server is first, and however often the same message is published."""
 
     async def go() -> None:
@@ -227,7 +227,7 @@ def test_what_several_hear_is_told_once() -> None:
     run(go())
 
 
-def test_streams_of_two_domains_may_have_one_name() -> None:
+def test_streams_in_two_domains_may_share_a_name() -> None:
     d = DomainMerger({"hub": "hub", "edge1": "edge1"}.__getitem__)
     one = {"name": "S", "created": T.format(1), "state": {}}
     two = {"name": "S", "created": T.format(2), "consumer_detail": [{"name": "C", "created": T.format(3)}]}

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.lab(start=Lab.leafnodes)
 WaitFor = Callable[..., float]
 
 
-def test_two_streams_of_one_name(lab: Lab) -> None:
+def test_same_named_streams_in_two_domains_are_kept_apart(lab: Lab) -> None:
     async def make(server: str, subject: str, count: int) -> None:
         client = await lab.hub.connect(f"at {server}", lab.fleet.login(name=server))
         api = Api(client, timeout=5)
@@ -50,7 +50,7 @@ def test_two_streams_of_one_name(lab: Lab) -> None:
     assert stored == [("ORDERS", n) for n in (1, 2, 3)] + [("ORDERS@edge1", n) for n in (1, 2, 3, 4, 5)]
 
 
-def test_what_they_say_of_their_connection(lab: Lab, wait_for: WaitFor) -> None:
+def test_leafz_snapshots_and_traces_follow_the_link(lab: Lab, wait_for: WaitFor) -> None:
     async def listen() -> Any:
         client = await lab.hub.connect("listener", lab.fleet.login(name="edge1"))
         await client.subscribe("news.*")

@@ -15,7 +15,7 @@ def newest(w: Watched, what: str) -> dict[str, Any]:
     return w.all(Snap, what=what)[-1].data
 
 
-def test_a_strangers_life() -> None:
+def test_external_client_lifecycle_is_recorded() -> None:
     async def go() -> None:
         async with watching() as w:
             own = await w.connect("app")
@@ -57,7 +57,7 @@ def test_a_strangers_life() -> None:
     run(go())
 
 
-def test_own_clients_are_never_taken_for_strangers() -> None:
+def test_managed_clients_are_never_reported_as_external() -> None:
     """Clients connect and close while the monitor polls as fast as it can."""
 
     async def go() -> None:
@@ -81,7 +81,7 @@ def test_own_clients_are_never_taken_for_strangers() -> None:
     run(go())
 
 
-def test_the_servers_own_counts() -> None:
+def test_connz_counters_match_the_tape() -> None:
     async def go() -> None:
         async with watching() as w:
             a, b = await w.connect("a"), await w.connect("b")
@@ -105,7 +105,7 @@ def test_the_servers_own_counts() -> None:
     run(go())
 
 
-def test_mappings_and_streams() -> None:
+def test_mappings_and_streams_are_reported() -> None:
     async def go() -> None:
         async with watching(mappings={"old.*": "new.{{wildcard(1)}}"}) as w:
             assert newest(w, "accountz") == {
@@ -133,7 +133,7 @@ def test_mappings_and_streams() -> None:
     run(go())
 
 
-def test_nothing_new_appends_nothing() -> None:
+def test_poll_without_changes_appends_no_events() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -158,7 +158,7 @@ def test_nothing_new_appends_nothing() -> None:
     run(go())
 
 
-def test_a_server_that_is_down_or_frozen_is_survived(capfd: pytest.CaptureFixture[str]) -> None:
+def test_monitor_survives_a_frozen_or_killed_server(capfd: pytest.CaptureFixture[str]) -> None:
     async def go() -> None:
         async with watching() as w:
             stranger = await nats.connect(**w.fleet.login(), name="s", error_cb=_quiet, allow_reconnect=False)
@@ -199,7 +199,7 @@ async def _quiet(_: Exception) -> None:
     pass
 
 
-def test_an_open_view_makes_it_quicker(monkeypatch) -> None:
+def test_open_view_shortens_the_poll_interval(monkeypatch) -> None:
     monkeypatch.setattr("natslab.sources.monitor.IDLE_INTERVAL", 3600)
 
     async def go() -> None:
@@ -220,7 +220,7 @@ def test_an_open_view_makes_it_quicker(monkeypatch) -> None:
     run(go())
 
 
-def test_a_huge_number_of_subscriptions_is_cut() -> None:
+def test_long_subscription_list_is_truncated() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")

@@ -68,7 +68,7 @@ def test_jetstream_details_are_read_as_far_as_they_fit(
     assert omitted == snapshot
 
 
-def test_totals_and_single_accounts(survey):
+def test_jsz_returns_totals_or_a_single_account(survey):
     (totals,), _ = request(survey, "JSZ", EDGE)
     assert totals["streams"] == 2 and "account_details" not in totals
     (data,), _ = request(survey, "JSZ", JSZ | EDGE | {"account": "SHOP"})

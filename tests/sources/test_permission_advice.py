@@ -33,7 +33,7 @@ def violation(operation, subject, permissions):
         pytest.param("Publish", INBOX, Permissions(NEWS, responses=1), "answer", id="second reply"),
     ],
 )
-def test_the_advice_for_a_violation(operation, subject, permissions, kind, snapshot):
+def test_advice_for_each_kind_of_violation(operation, subject, permissions, kind, snapshot):
     advice = violation(operation, subject, permissions)
     assert (advice.kind if advice.kind in ("inbox", "answer") else "") == kind
     assert [advice.rule, advice.change, advice.avoid, advice.line] == snapshot

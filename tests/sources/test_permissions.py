@@ -34,7 +34,7 @@ def permissions(dice: random.Random) -> Permissions:
 
 
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in range(1, 15))])
-def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> None:
+def test_generated_permissions_match_the_server(seed: int) -> None:
     dice = random.Random(seed)
     cases = [
         (permissions(dice), [right(dice, op) for op in OPERATIONS * 15]) for _ in range(60 if seed else 25)
@@ -55,7 +55,9 @@ def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> 
     run(compare())
 
 
-def test_a_python_client_is_told_the_rule(lab: Lab, caplog: pytest.LogCaptureFixture, snapshot) -> None:
+def test_python_client_error_names_the_violated_rule(
+    lab: Lab, caplog: pytest.LogCaptureFixture, snapshot
+) -> None:
     lab.add_user("deaf", pub_allow="prices", sub_allow="news")
 
     async def ask() -> None:
@@ -132,7 +134,7 @@ def test_the_real_program_needs_each_permission(lab: Lab, go: Any, program: Any,
         assert not lab.do(works(name)), lacking
 
 
-def test_a_responder_needs_no_inbox_of_others(lab: Lab, go: Any) -> None:
+def test_responder_needs_no_inbox_permission(lab: Lab, go: Any) -> None:
     go("reply prices 4 --as pricer --queue all")
     go("pub early x --as pricer")
     go("natslab permissions forget pricer")

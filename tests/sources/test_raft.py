@@ -36,7 +36,7 @@ async def agree(lab: Raftlab, group: str, servers: set[str] = THREE) -> None:
     assert seen == told
 
 
-def answered(events: list[Raft]) -> None:
+def assert_replies_follow_requests(events: list[Raft]) -> None:
     """Assert that every reply follows the request with the same rpc id."""
     asked = set()
     for e in events:
@@ -47,7 +47,7 @@ def answered(events: list[Raft]) -> None:
 
 
 @BOTH
-def test_a_stream_and_five_messages(wires: bool) -> None:
+def test_election_and_replication_are_recorded(wires: bool) -> None:
     async def go() -> None:
         async with rafting(cluster(3, wires=wires)) as lab:
             group = await lab.stream()
@@ -66,7 +66,7 @@ def test_a_stream_and_five_messages(wires: bool) -> None:
             events = lab.all(Raft)
             assert {e.how for e in events} == {"observed" if wires else "inferred"}
             assert all(e.count == 1 and e.source == "raft" and e.place == e.a for e in events)
-            answered(events)
+            assert_replies_follow_requests(events)
             assert not any("secret" in repr(e) for e in events)
 
             # Five messages become five consecutive entries, sent to both followers and then committed.
@@ -95,7 +95,7 @@ def _group(group: str, kind: str, stream: str, peers: list[str], by: str) -> dic
     return {"group": group, "type": kind, "stream": stream, "consumer": "", "peers": peers, "by": by}
 
 
-async def killed(lab: Raftlab, group: str) -> None:
+async def kill_leader(lab: Raftlab, group: str) -> None:
     """Kill the leader, check the election that follows, and restart the old leader as a follower."""
     old = lab.leader(group)
     head, term = lab.tape.head, lab.raft.tracker.groups[group].term
@@ -121,13 +121,13 @@ async def killed(lab: Raftlab, group: str) -> None:
 
 
 @pytest.mark.parametrize("times", [1, pytest.param(20, marks=pytest.mark.soak)])
-def test_a_leader_is_killed(times) -> None:
+def test_killed_leader_is_replaced_after_the_election_timeout(times) -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
             for i in range(times):
                 await lab.publish("S.x", b"%d" % i)
-                await killed(lab, group)
+                await kill_leader(lab, group)
             await agree(lab, group)
             assert len({(e.leader, e.term) for e in lab.all(Leader, group=group)}) == 2 * times + 1
 
@@ -135,7 +135,7 @@ def test_a_leader_is_killed(times) -> None:
 
 
 @BOTH
-def test_a_step_down(wires: bool) -> None:
+def test_step_down_transfers_leadership_without_a_timeout(wires: bool) -> None:
     async def go() -> None:
         async with rafting(cluster(3, wires=wires)) as lab:
             group = await lab.stream()
@@ -154,12 +154,12 @@ def test_a_step_down(wires: bool) -> None:
                 _, new = lab.all(Leader, head, group=group)
                 assert new.t - when < ELECTION_TIMEOUT and new.leader == vote.a
                 await agree(lab, group)
-            answered(lab.all(Raft))
+            assert_replies_follow_requests(lab.all(Raft))
 
     run(go())
 
 
-def test_servers_of_another_version_are_only_asked(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unknown_server_version_falls_back_to_monitoring(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(raft, "is_supported", lambda version: False)
 
     async def go() -> None:
@@ -180,7 +180,7 @@ def test_servers_of_another_version_are_only_asked(monkeypatch: pytest.MonkeyPat
     run(go())
 
 
-def test_what_stays_in_a_held_wire() -> None:
+def test_messages_on_a_held_link_are_marked_as_held() -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
@@ -209,7 +209,7 @@ def test_what_stays_in_a_held_wire() -> None:
     run(go())
 
 
-def test_reports_are_told_when_they_change() -> None:
+def test_raft_reports_are_recorded_only_on_change() -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
@@ -243,7 +243,7 @@ def test_reports_are_told_when_they_change() -> None:
     run(go())
 
 
-def test_a_consumer_is_a_group_too() -> None:
+def test_consumer_raft_group_is_recorded() -> None:
     async def go() -> None:
         async with rafting() as lab:
             await lab.stream()
@@ -263,7 +263,7 @@ def test_a_consumer_is_a_group_too() -> None:
     run(go())
 
 
-def test_a_server_that_joins_catches_up() -> None:
+def test_catchup_of_a_new_peer_is_recorded() -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
@@ -283,12 +283,12 @@ def test_a_server_that_joins_catches_up() -> None:
             missed = next(e for e in lab.all(Raft, head, group=group, what="appended", a=new) if not e.ok)
             catchup = lab.all(Raft, head, group=group, what="catchup", a=lab.leader(group), b=new)
             assert missed.n < catchup[0].n
-            answered(lab.all(Raft))
+            assert_replies_follow_requests(lab.all(Raft))
 
     run(go())
 
 
-def test_at_speed_every_message_is_counted() -> None:
+def test_every_raft_message_is_counted_under_load() -> None:
     """An independent subscriber to `$NRG.>` gets the same count."""
 
     async def go() -> None:
@@ -331,7 +331,7 @@ def test_at_speed_every_message_is_counted() -> None:
     run(go())
 
 
-async def loaded(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
+async def run_under_load(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
     """Load a cluster. Return whether all leaders and terms were unchanged, then what a client observed."""
     async with rafting(cluster(3, wires=wires), watch=watch) as lab:
         js = await lab.js()
@@ -383,21 +383,21 @@ async def _terms(lab: Raftlab) -> dict[str, Any]:
 
 
 @BOTH
-def test_looking_changes_nothing(wires: bool) -> None:
-    alone = run(loaded(False, wires, 1.0))
-    watched = run(loaded(True, wires, 1.0))
+def test_raft_source_does_not_change_client_behaviour(wires: bool) -> None:
+    alone = run(run_under_load(False, wires, 1.0))
+    watched = run(run_under_load(True, wires, 1.0))
     assert alone == watched
     assert alone[0], "nobody lost the lead"
 
 
 @pytest.mark.soak
 @BOTH
-def test_looking_costs_no_election(wires: bool) -> None:
+def test_raft_source_causes_no_election(wires: bool) -> None:
     for watch in (False, True):
-        assert run(loaded(watch, wires, 60.0))[0]
+        assert run(run_under_load(watch, wires, 60.0))[0]
 
 
-def test_who_looks_may_not_speak() -> None:
+def test_observer_cannot_publish_raft_messages() -> None:
     """The connections that receive RAFT messages are not allowed to send them."""
 
     async def go() -> None:
@@ -417,7 +417,7 @@ def test_who_looks_may_not_speak() -> None:
 
 
 @pytest.mark.soak
-def test_a_quorum_is_lost_and_comes_back() -> None:
+def test_quorum_loss_and_recovery_are_recorded() -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
@@ -441,7 +441,7 @@ def test_a_quorum_is_lost_and_comes_back() -> None:
 
 
 @pytest.mark.soak
-def test_a_leader_that_is_cut_off_is_the_leader_no_more() -> None:
+def test_isolated_leader_is_superseded_by_the_later_term() -> None:
     """It still claims to lead for a while, but the later term wins and the group keeps its quorum."""
 
     async def go() -> None:
@@ -472,7 +472,7 @@ def test_a_leader_that_is_cut_off_is_the_leader_no_more() -> None:
 
 
 @pytest.mark.soak
-def test_two_clusters_have_one_meta_group() -> None:
+def test_supercluster_meta_group_messages_are_recorded_once() -> None:
     """They cross gateways and routes, and each is attributed to its real recipient."""
 
     async def go() -> None:
@@ -490,14 +490,14 @@ def test_two_clusters_have_one_meta_group() -> None:
             for other in servers - {leader}:
                 for a, b in ((leader, other), (other, leader)):
                     assert 4 <= len(lab.all(Raft, head, group="_meta_", a=a, b=b)) <= 6
-            answered(lab.all(Raft))
+            assert_replies_follow_requests(lab.all(Raft))
             assert all(e.rpc for e in lab.all(Raft, head, what="appended"))
             assert lab.raft.tracker.unknown == 0
 
     run(go())
 
 
-def test_a_lab_of_three_servers_has_it_on() -> None:
+def test_three_server_lab_records_raft_events() -> None:
     with Lab.up(servers=3) as lab:
         lab.look()
         events = lab.tape.between(0, lab.tape.head)
@@ -507,7 +507,7 @@ def test_a_lab_of_three_servers_has_it_on() -> None:
         assert {"group", "raft"} <= whats
 
 
-def test_a_lab_of_one_server_has_no_raft() -> None:
+def test_single_server_lab_records_no_raft_events() -> None:
     with Lab.up() as lab:
         lab.look()
         events = lab.tape.between(0, lab.tape.head)

@@ -36,11 +36,11 @@ def append(*entries: bytes, count: int | None = None, rest: bytes = b"\0") -> by
     return struct.pack("<8sQQQQH", N1.encode(), 7, 40, 6, 41, n) + b"".join(entries) + rest
 
 
-def test_the_ids_follow_from_the_names() -> None:
+def test_peer_ids_are_derived_from_server_names() -> None:
     assert [peer_id(name) for name in ("n1", "n2", "n3")] == [N1, N2, N3]
 
 
-def test_versions() -> None:
+def test_only_measured_server_versions_are_supported() -> None:
     assert is_supported("2.15.1") and is_supported("2.15.0-RC.1") and is_supported("2.15")
     assert (
         not is_supported("2.14.3")
@@ -50,7 +50,7 @@ def test_versions() -> None:
     )
 
 
-def test_votes() -> None:
+def test_decode_vote_requests_and_responses() -> None:
     asked = struct.pack("<QQQ8s", 3, 2, 11, N1.encode())
     assert decode(f"$NRG.V.{GROUP}", asked) == VoteRequest(3, 2, 11, N1)
     for bits, granted, empty in ((0, False, False), (1, True, False), (2, False, True), (3, True, True)):
@@ -58,7 +58,7 @@ def test_votes() -> None:
         assert decode("$NRG.R.x", answer) == VoteResponse(3, N2, granted, empty)
 
 
-def test_appends() -> None:
+def test_decode_append_entries() -> None:
     heartbeat = decode(AE, append())
     assert heartbeat == Append(N1, 7, 40, 6, 41, 0, (), ()) and heartbeat.last == 41
     peers = struct.pack("<II", 3, 2) + N1.encode() + N3.encode() + struct.pack("<H", 0)
@@ -75,20 +75,20 @@ def test_appends() -> None:
     assert isinstance(new, Append) and new.ops == ("op 200", "type 9", "empty")
 
 
-def test_answers_to_appends() -> None:
+def test_decode_append_responses() -> None:
     for ok in (True, False):
         assert decode("$NRG.R.x", struct.pack("<QQ8sB", 7, 42, N2.encode(), ok)) == AppendResponse(
             7, 42, N2, ok
         )
 
 
-def test_proposals() -> None:
+def test_decode_proposals() -> None:
     assert decode(f"$NRG.P.{GROUP}", b"\x07\x01\x01") == Proposal("delivered")
     assert decode(f"$NRG.RP.{GROUP}", N2.encode()) == Proposal("remove peer")
 
 
 # Captured from 2.15.1: a stream's creation, a message, two concurrent pulls, and a step-down.
-HEARD: list[tuple[str, str, Any]] = [
+CAPTURED: list[tuple[str, str, Any]] = [
     (
         f"$NRG.V.{GROUP}",
         "020000000000000001000000000000000a0000000000000034346a7a6b563944",
@@ -137,8 +137,8 @@ HEARD: list[tuple[str, str, Any]] = [
 ]
 
 
-@pytest.mark.parametrize(("subject", "data", "says"), HEARD)
-def test_what_a_server_sent(subject: str, data: str, says: object) -> None:
+@pytest.mark.parametrize(("subject", "data", "says"), CAPTURED)
+def test_decode_captured_messages(subject: str, data: str, says: object) -> None:
     raw = bytes.fromhex(data)
     assert decode(subject, raw) == says
     assert decode(subject, memoryview(bytearray(raw))) == says
@@ -146,8 +146,8 @@ def test_what_a_server_sent(subject: str, data: str, says: object) -> None:
     assert decode(strip_gateway_prefix("_GR_.hBNVuO.3PNM5X." + subject), raw) == says
 
 
-def test_a_piece_is_nothing() -> None:
-    for subject, data, says in HEARD:
+def test_truncated_message_decodes_to_none() -> None:
+    for subject, data, says in CAPTURED:
         raw = bytes.fromhex(data)
         for end in range(len(raw) if says else 0):
             piece = decode(subject, raw[:end])
@@ -155,7 +155,7 @@ def test_a_piece_is_nothing() -> None:
             assert piece is None or (end == len(raw) - 1 and piece == says), (subject, end)
 
 
-def test_nothing_of_a_payload_is_kept() -> None:
+def test_decoded_message_contains_no_payload() -> None:
     says = decode(AE, append(entry(0, b"\x04" + b"secret" * 20), entry(6, b"secret")))
     assert "secret" not in repr(says)
 
@@ -167,19 +167,21 @@ SUBJECTS = st.sampled_from(
 
 @seeded(200)
 @given(SUBJECTS, st.binary(max_size=200))
-def test_any_bytes(subject: str, data: bytes) -> None:
+def test_decode_never_raises_on_random_bytes(subject: str, data: bytes) -> None:
     decode(subject, data)
     decode(subject, memoryview(data))
 
 
 @seeded(200)
 @given(
-    st.sampled_from([h for h in HEARD if h[2]]),
+    st.sampled_from([h for h in CAPTURED if h[2]]),
     st.integers(0, 200),
     st.integers(0, 255),
     st.binary(max_size=20),
 )
-def test_nearly_right_bytes(heard: tuple[str, str, Any], at: int, byte: int, more: bytes) -> None:
+def test_decode_never_raises_on_corrupted_messages(
+    heard: tuple[str, str, Any], at: int, byte: int, more: bytes
+) -> None:
     raw = bytearray.fromhex(heard[1])
     raw[at % len(raw)] = byte
     decode(heard[0], raw)
@@ -194,7 +196,9 @@ def test_nearly_right_bytes(heard: tuple[str, str, Any], at: int, byte: int, mor
     st.integers(0, 40),
     st.booleans(),
 )
-def test_any_append(term: int, index: int, entries: list[tuple[int, bytes]], lie: int, lying: bool) -> None:
+def test_decode_generated_append_entries(
+    term: int, index: int, entries: list[tuple[int, bytes]], lie: int, lying: bool
+) -> None:
     body = b"".join(entry(kind, data) for kind, data in entries)
     count = lie if lying else len(entries)
     raw = struct.pack("<8sQQQQH", N1.encode(), term, 0, 0, index, count) + body + b"\0"
@@ -205,13 +209,13 @@ def test_any_append(term: int, index: int, entries: list[tuple[int, bytes]], lie
         assert len(says.ops) == min(MAX_OPS, len(entries))
 
 
-def test_a_subject_of_a_gateway() -> None:
+def test_gateway_reply_prefix_is_stripped() -> None:
     assert strip_gateway_prefix("$NRG.R.x") == "$NRG.R.x"
     assert strip_gateway_prefix("_GR_.a.b.$NRG.R.x") == "$NRG.R.x"
     assert strip_gateway_prefix("_GR_.a") == "_GR_.a"
 
 
-def test_what_follows_the_entries_of_an_append_is_one_number_or_nothing():
+def test_append_may_end_with_at_most_one_varint():
     assert isinstance(decode(AE, append(rest=b"")), Append)
     for rest in (b"\x80", b"\x01\x01", b"\x80" * 10 + b"\x01"):
         assert decode(AE, append(rest=rest)) is None
@@ -225,5 +229,5 @@ def test_an_append_needs_a_leader_but_no_readable_list_of_peers():
 @pytest.mark.parametrize(
     ("text", "expected"), [("1m2.5s", 62.5), ("641.6ms", 0.642), ("soon", None), (None, None)]
 )
-def test_durations_in_a_servers_report(text, expected):
+def test_durations_in_reports_are_parsed(text, expected):
     assert parse_seconds(text) == expected

@@ -77,7 +77,7 @@ def short(e: Any) -> str:
     return "quorum lost" if e.lost else "quorum"
 
 
-def test_an_election_and_a_message() -> None:
+def test_election_and_replication_become_events() -> None:
     w = Wire()
     w.vote("n1", "n2", 1)
     w.vote("n1", "n3", 1)
@@ -115,7 +115,7 @@ def test_an_election_and_a_message() -> None:
     assert w.talk.emitted == 10 and w.talk.unknown == 0
 
 
-def test_a_new_leader_once() -> None:
+def test_leader_change_is_emitted_once() -> None:
     w = Wire()
     for _ in range(3):
         for b in ("n2", "n3"):
@@ -132,7 +132,7 @@ def test_a_new_leader_once() -> None:
     assert [s for s in w.said() if s.startswith("leader")] == ["leader n1 4", "leader - 5", "leader n3 6"]
 
 
-def test_a_vote_that_changes_nothing() -> None:
+def test_leader_is_restored_after_an_ignored_vote_request() -> None:
     """A server that lost contact with the leader requests votes; the others keep following the leader."""
     w = Wire()
     w.append("n1", "n2", 4, 7)
@@ -145,7 +145,7 @@ def test_a_vote_that_changes_nothing() -> None:
     assert [s for s in w.said() if s.startswith("leader")] == ["leader n1 4", "leader - 5", "leader n1 4"]
 
 
-def test_what_does_not_arrive_decides_nothing() -> None:
+def test_held_messages_do_not_change_the_leader() -> None:
     w = Wire()
     w.append("n1", "n2", 4, 7)
     w.lost = "held"
@@ -155,7 +155,7 @@ def test_what_does_not_arrive_decides_nothing() -> None:
     assert [e.lost for e in w.events if isinstance(e, Raft)] == ["", "held", "held"]
 
 
-def test_a_leader_sends_what_another_made_before_it() -> None:
+def test_catchup_is_attributed_to_the_current_leader() -> None:
     """A catch-up contains the entry's original leader and term, which may differ from its sender's."""
     for patience in (0.0, 0.05):
         w = Wire(patience)
@@ -168,7 +168,7 @@ def test_a_leader_sends_what_another_made_before_it() -> None:
         assert "leader n1 1" not in w.said()[2:], "who made it does not lead again"
 
 
-def test_requests_without_an_answer() -> None:
+def test_replies_are_paired_despite_unanswered_requests() -> None:
     """A follower that is catching up ignores other appends."""
     w = Wire()
     w.append("n1", "n2", 1, 9, n=1)  # n2 has only 3
@@ -196,7 +196,7 @@ def test_requests_without_an_answer() -> None:
     assert w.talk.unknown == 2
 
 
-def test_copies_for_a_listener_are_passed_over() -> None:
+def test_copies_sent_to_non_members_are_ignored() -> None:
     w = Wire()
     w.sure = False
     w.append("n1", "n2", 1, 0, peers=("n1", "n2", "n3"))
@@ -211,7 +211,7 @@ def test_copies_for_a_listener_are_passed_over() -> None:
     assert w.said()[4:] == ["append n2>n4", "leader n2 2"]
 
 
-def test_an_answer_waits_for_its_request() -> None:
+def test_reply_is_held_until_its_request_arrives() -> None:
     """They are observed on two connections, so the reply may arrive first."""
     w = Wire(patience=0.05)
     w.append("n1", "n3", 1, 0, n=1)  # names the inbox
@@ -227,7 +227,7 @@ def test_an_answer_waits_for_its_request() -> None:
     assert w.said()[4:] == ["appended n2>n1"] and w.events[-1].rpc == ""
 
 
-def test_a_leader_waits_for_its_votes() -> None:
+def test_new_leader_is_held_until_its_votes_arrive() -> None:
     w = Wire(patience=0.05)
     w.vote("n1", "n2", 4)
     w.append("n1", "n3", 4, 7, n=1)
@@ -243,7 +243,7 @@ def test_a_leader_waits_for_its_votes() -> None:
     assert w.said()[6:] == ["vote n2>n3", "leader - 5", "append n2>n3", "leader n2 5"]
 
 
-def test_any_order_of_arrival_is_told_in_order() -> None:
+def test_requests_precede_replies_in_any_arrival_order() -> None:
     """Each of the three connections lags by a random amount."""
     for seed in range(20):
         chance = random.Random(seed)
@@ -275,7 +275,7 @@ def test_any_order_of_arrival_is_told_in_order() -> None:
                 assert any((e.rpc, e.b, e.a) == (r.rpc, r.a, r.b) for r in raft[:i]), (seed, i)
 
 
-def test_at_speed_it_is_merged_and_exact() -> None:
+def test_fast_appends_are_merged_with_exact_counts() -> None:
     w = Wire()
     for i in range(2_000):  # a millisecond each
         w.t = i / 1_000
@@ -303,7 +303,7 @@ def test_at_speed_it_is_merged_and_exact() -> None:
     assert w.talk.emitted == 4_001
 
 
-def test_what_carries_entries_is_not_merged_into_what_carries_none() -> None:
+def test_appends_with_entries_are_not_merged_with_heartbeats() -> None:
     """Otherwise the commit after the last publish of a burst would hide its entry."""
     w = Wire()
     for i in range(100):
@@ -319,7 +319,7 @@ def test_what_carries_entries_is_not_merged_into_what_carries_none() -> None:
     assert last + 1 == max(e.index for e in told if not e.entries) == 100
 
 
-def test_a_slow_pace_is_told_singly_again() -> None:
+def test_single_events_resume_after_a_burst() -> None:
     w = Wire()
     for i in range(100):
         w.append("n1", "n2", 1, i, i, 1)
@@ -354,7 +354,7 @@ def test_heartbeats_of_many_groups_are_merged() -> None:
     assert sum(e.count for e in before) == 26  # emitted before the new entry
 
 
-def test_reports_say_who_leads() -> None:
+def test_leader_is_inferred_from_monitoring_reports() -> None:
     w = Wire()
     w.talk.report_leader(G, "n1", 3, 1.0)
     w.talk.report_leader(G, "n1", 3, 2.0)
@@ -367,7 +367,7 @@ def test_reports_say_who_leads() -> None:
     assert all(e.how == "inferred" for e in w.events)
 
 
-def test_a_quorum_that_is_lost() -> None:
+def test_quorum_loss_and_recovery_are_emitted() -> None:
     w = Wire()
     w.talk.group(G).peers = frozenset(("n1", "n2", "n3"))
     w.append("n1", "n2", 3, 5, commit=5)
@@ -390,14 +390,14 @@ def test_a_quorum_that_is_lost() -> None:
     assert w.said()[-1] == "appended n3>n2"
 
 
-def test_a_group_that_goes() -> None:
+def test_forgetting_a_group_removes_its_state() -> None:
     w = Wire()
     w.append("n1", "n2", 3, 5)
     w.talk.forget(G)
     assert not w.talk.groups and not w.talk._channels
 
 
-def test_who_was_parted_is_answered_no_more() -> None:
+def test_disconnect_discards_unanswered_requests() -> None:
     w = Wire()
     w.append("n1", "n2", 1, 5)
     w.append("n1", "n3", 1, 5)
@@ -413,7 +413,7 @@ def test_who_was_parted_is_answered_no_more() -> None:
     assert w.events[-1].rpc == ""
 
 
-def test_foreign_bytes_are_counted() -> None:
+def test_malformed_messages_emit_no_events() -> None:
     w = Wire()
     for subject in (f"$NRG.AE.{G}", "$NRG.R.x", "$NRG.AE", "$NRG.", "other"):
         w.send("n1", "n2", subject, "", b"\xff" * 42)
@@ -423,7 +423,7 @@ def test_foreign_bytes_are_counted() -> None:
     assert w.events == []
 
 
-def test_a_proposal_is_told_only_on_its_way_to_the_leader():
+def test_proposal_is_emitted_only_when_sent_to_the_leader():
     wire = Wire()
     wire.talk.report_leader(G, "n1", 2, 0.0)
     for receiver in ("n1", "n3"):
@@ -433,7 +433,7 @@ def test_a_proposal_is_told_only_on_its_way_to_the_leader():
     assert (wire.said(), wire.talk.unknown) == (["leader n1 2", "propose n2>n1"], 1)
 
 
-def test_a_leader_of_an_earlier_term_is_believed_once_the_later_term_is_silent():
+def test_earlier_term_is_accepted_once_the_later_is_silent():
     wire = Wire()
     wire.talk.report_leader(G, "n1", 5, 0.0)
     wire.talk.report_leader(G, "n2", 1, 1.0)

@@ -31,7 +31,7 @@ def kinds(blocks: BlockReader) -> list[tuple[int, int]]:
     return [(raw.seq, raw.kind) for raw in blocks.read()]
 
 
-def test_on_where_the_others_were_read_up_to(tmp_path: Path) -> None:
+def test_reading_resumes_at_the_block_of_a_sequence(tmp_path: Path) -> None:
     one = b"".join(record(seq) for seq in (1, 2, 3))
     two = b"".join(record(seq) for seq in (4, 5, 6))
     three = record(2, TOMB) + record(7) + record(8)
@@ -45,19 +45,19 @@ def test_on_where_the_others_were_read_up_to(tmp_path: Path) -> None:
     assert kinds(blocks) == [(9, 0)] and not blocks.repeated
 
 
-def test_from_the_beginning_where_nothing_was_read(tmp_path: Path) -> None:
+def test_reading_after_sequence_zero_starts_at_the_beginning(tmp_path: Path) -> None:
     blocks = stream(tmp_path, record(1) + record(2))
     blocks.seek(0)
     assert kinds(blocks) == [(1, 0), (2, 0)]
 
 
-def test_what_was_erased_shows_where_a_block_begins(tmp_path: Path) -> None:
+def test_erased_record_marks_the_start_of_a_block(tmp_path: Path) -> None:
     blocks = stream(tmp_path, record(1), record(2, ERASED) + record(3), record(4))
     blocks.seek(3)
     assert kinds(blocks) == [(2, ERASED), (3, 0), (4, 0)]
 
 
-def test_nothing_is_there_yet(tmp_path: Path) -> None:
+def test_blocks_created_later_are_read(tmp_path: Path) -> None:
     blocks = stream(tmp_path)
     blocks.seek(7)
     assert kinds(blocks) == [] and not blocks.has_unread()
@@ -104,7 +104,7 @@ def with_headers(block, claimed=None):
     return struct.pack("<IQqH", (22 + len(body)) | 1 << 31, 1, 1, 1) + body
 
 
-def test_only_the_headers_that_a_stream_heeds_are_kept(tmp_path):
+def test_only_jetstream_headers_are_kept(tmp_path):
     (raw,) = stream(tmp_path, with_headers(b"NATS/1.0\r\nNats-TTL: 5s\r\nSecret: x\r\n\r\n")).read()
     assert decode_message(raw) == ("s", b"hi", [("Nats-TTL", "5s")])
 

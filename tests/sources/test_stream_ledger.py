@@ -40,7 +40,7 @@ def why_erased(book, *seqs):
     return reasons(book.settle())
 
 
-def test_what_somebody_deleted_is_told_where_no_file_said_that_it_went() -> None:
+def test_deletion_is_reported_even_without_a_file_record() -> None:
     book = ledger(retention="workqueue")
     book.note_delete(2)
     assert book.reconcile(report(2, 1, 3)) == []  # the file may still record it
@@ -60,7 +60,7 @@ def test_what_somebody_deleted_is_told_where_no_file_said_that_it_went() -> None
         ({"max_msgs": 3, "discard": "new"}, {}),
     ],
 )
-def test_a_new_message_pushes_one_out(config, expected):
+def test_new_message_evicts_according_to_the_limits(config, expected):
     book = ledger("baa", **config)
     new = MessageInfo("a", time.time(), 10)
     assert reasons(book.add_message(4, new)) == expected
@@ -68,7 +68,7 @@ def test_a_new_message_pushes_one_out(config, expected):
     assert (book.messages, book.bytes) == (4 - len(expected), 40 - 10 * len(expected))
 
 
-def test_a_subject_forgets_the_right_message():
+def test_per_subject_limit_evicts_the_oldest_remaining():
     book = ledger("aaa", max_msgs_per_subject=3)
     for seq in (1, 3):
         assert why_erased(book, seq) == {seq: "deleted"}
@@ -83,7 +83,7 @@ def test_old_messages_are_only_counted(monkeypatch):
 
 
 @pytest.mark.parametrize("limit", ["max_msgs", "max_bytes", "max_msgs_per_subject"])
-def test_a_lowered_limit_is_told_apart_from_a_new_message(limit):
+def test_lowered_limit_has_its_own_removal_reason(limit):
     book = ledger()
     book.configure({"discard": "old", limit: 2})
     assert reasons(book.reconcile(report(2, 2, 3))) == {1: f"new {limit}"}
@@ -100,7 +100,7 @@ def test_a_lowered_limit_is_told_apart_from_a_new_message(limit):
         (MessageInfo("a", 0.0), {}, "deleted"),
     ],
 )
-def test_why_an_erased_message_left(known, config, why):
+def test_removal_reason_of_an_erased_message(known, config, why):
     book = StreamLedger(config)
     book.add_message(1, known)
     assert why_erased(book, 1, 9) == {1: why}
@@ -139,7 +139,7 @@ def test_requests_whose_body_was_not_seen_explain_removals():
     assert book.settle() == [Removal(3, 3, 1, "purged", "inferred")]
 
 
-def test_answers_and_deleted_consumers_explain_removals():
+def test_acks_and_deleted_consumers_explain_removals():
     book = ledger("aaaa", retention="interest")
     book.note_ack(1, "a", time.time() - 5, term=True)
     assert why_erased(book, 1) == {1: "terminated"}
@@ -177,7 +177,7 @@ def test_removed_blocks_show_which_messages_left():
     assert reasons(book.reconcile(report(2, 1, 3), 0, lambda: [range(2, 3)])) == {2: ""}
 
 
-def test_counted_messages_leave_once_two_reports_agree():
+def test_counted_messages_are_removed_once_two_reports_agree():
     book = StreamLedger({"max_age": NS})
     book.add_count(100, 100)
     assert book.reconcile(report(60, 1, 100)) == []
@@ -187,7 +187,7 @@ def test_counted_messages_leave_once_two_reports_agree():
     assert book.reconcile(report(50, 41, 100)) == [Removal(0, 0, 10, "max_age", "inferred")]
 
 
-def test_the_counters_win_when_they_count_more():
+def test_ledger_accepts_a_higher_count_from_the_server():
     book = ledger()
     for _ in range(2):
         assert book.reconcile(report(5, 1, 3)) == []

@@ -37,7 +37,7 @@ async def raw(js: Any, subject: str, **body: Any) -> dict[str, Any]:
     return said
 
 
-def present(w: Watched, stream: str = S) -> set[int]:
+def seqs_on_tape(w: Watched, stream: str = S) -> set[int]:
     """Return the sequences that the stream contains according to the tape."""
     there: set[int] = set()
     for e in w.tape.between(0, w.tape.head):
@@ -50,7 +50,7 @@ def present(w: Watched, stream: str = S) -> set[int]:
     return there
 
 
-async def really(w: Watched, js: Any, stream: str = S) -> set[int]:
+async def seqs_on_server(w: Watched, js: Any, stream: str = S) -> set[int]:
     """Return the sequences that the stream contains according to the server."""
     said = await raw(js, f"STREAM.INFO.{stream}", deleted_details=True)
     state = said["state"]
@@ -60,7 +60,7 @@ async def really(w: Watched, js: Any, stream: str = S) -> set[int]:
     return found
 
 
-def whys(w: Watched, stream: str = S) -> dict[int, tuple[str, str]]:
+def drop_reasons(w: Watched, stream: str = S) -> dict[int, tuple[str, str]]:
     told: dict[int, tuple[str, str]] = {}
     for drop in w.all(Drop, stream=stream):
         span = range(drop.seq, max(drop.seq, drop.last) + 1)
@@ -72,10 +72,10 @@ def whys(w: Watched, stream: str = S) -> dict[int, tuple[str, str]]:
 
 async def agree(w: Watched, js: Any, stream: str = S) -> None:
     assert await w.jetstream(), "not settled"
-    assert present(w, stream) == await really(w, js, stream)
+    assert seqs_on_tape(w, stream) == await seqs_on_server(w, js, stream)
 
 
-def test_every_message_with_the_servers_own_stamp() -> None:
+def test_stored_messages_have_the_servers_timestamp() -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -101,36 +101,36 @@ def test_every_message_with_the_servers_own_stamp() -> None:
 
 
 @BOTH
-def test_limits(storage: StorageType) -> None:
+def test_messages_evicted_by_limits_name_the_limit(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
             await make(js, "M", max_msgs=3, storage=storage)
             await put(js, *(f"m.{i}" for i in range(6)))
             await agree(w, js, "M")
-            assert whys(w, "M") == dict.fromkeys((1, 2, 3), ("max_msgs", "inferred"))
+            assert drop_reasons(w, "M") == dict.fromkeys((1, 2, 3), ("max_msgs", "inferred"))
             await make(js, "K", max_msgs_per_subject=1, storage=storage)
             await put(js, "k.1", "k.2", "k.1", "k.3", "k.2", "k.2")
             await agree(w, js, "K")
-            assert whys(w, "K") == dict.fromkeys((1, 2, 5), ("max_msgs_per_subject", "inferred"))
+            assert drop_reasons(w, "K") == dict.fromkeys((1, 2, 5), ("max_msgs_per_subject", "inferred"))
             await make(js, "B", max_bytes=150, storage=storage)
             for i in range(6):
                 await js.publish(f"b.{i}", b"x" * 10)
                 if storage is StorageType.MEMORY:
                     await w.jetstream()  # only the counters reveal the eviction
             await agree(w, js, "B")
-            assert set(whys(w, "B").values()) == {("max_bytes", "inferred")}
+            assert set(drop_reasons(w, "B").values()) == {("max_bytes", "inferred")}
             await make(js, "U", storage=storage)
             await put(js, *(f"u.{i}" for i in range(5)))
             await js.update_stream(name="U", subjects=["u.>"], storage=storage, max_msgs=2)
             await agree(w, js, "U")
-            assert set(whys(w, "U")) == {1, 2, 3}
+            assert set(drop_reasons(w, "U")) == {1, 2, 3}
 
     run(go())
 
 
 @BOTH
-def test_age_ttl_marker_and_rollup(storage: StorageType) -> None:
+def test_removal_by_age_ttl_marker_and_rollup(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -148,24 +148,24 @@ def test_age_ttl_marker_and_rollup(storage: StorageType) -> None:
             await put(js, "a.1", "a.2", "t.0")
             await js.publish("t.1", b"x", headers={"Nats-TTL": "1s"})
             assert await w.jetstream()
-            await until(lambda: whys(w, "A").keys() == {1, 2})
-            assert set(whys(w, "A").values()) == {("max_age", "inferred")}
-            await until(lambda: 2 in whys(w, "T"))
-            assert whys(w, "T")[2] == ("ttl", "inferred")
+            await until(lambda: drop_reasons(w, "A").keys() == {1, 2})
+            assert set(drop_reasons(w, "A").values()) == {("max_age", "inferred")}
+            await until(lambda: 2 in drop_reasons(w, "T"))
+            assert drop_reasons(w, "T")[2] == ("ttl", "inferred")
             if storage is StorageType.FILE:  # only the file reveals a marker
                 marker = w.all(Store, stream="T", seq=3)[0]
                 assert ("Nats-Marker-Reason", "MaxAge") in marker.headers
-                await until(lambda: 3 in whys(w, "T"))
-                assert whys(w, "T")[3] == ("marker", "inferred")
+                await until(lambda: 3 in drop_reasons(w, "T"))
+                assert drop_reasons(w, "T")[3] == ("marker", "inferred")
             else:
                 await until(lambda: _messages(w, "T") == 1)
             await put(js, "t.5", "t.5")
             await js.publish("t.5", b"z", headers={"Nats-Rollup": "sub"})
             await js.publish("t.6", b"z", headers={"Nats-Rollup": "all"})
             assert await w.jetstream()
-            told = whys(w, "T")
+            told = drop_reasons(w, "T")
             assert {told[seq] for seq in (1, 4, 5, 6)} == {("rollup", "inferred")}
-            assert max(present(w, "T")) == 7
+            assert max(seqs_on_tape(w, "T")) == 7
 
     run(go())
 
@@ -177,7 +177,7 @@ def _messages(w: Watched, stream: str) -> int:
 
 
 @BOTH
-def test_acked_and_no_interest(storage: StorageType) -> None:
+def test_removal_by_work_queue_and_interest_retention(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -190,26 +190,26 @@ def test_acked_and_no_interest(storage: StorageType) -> None:
             await js._nc.request(messages[1].reply, b"+TERM", timeout=5)
             await agree(w, js, "W")
             acked = dict.fromkeys((1, 3, 5), ("acked", "inferred"))
-            assert whys(w, "W") == {2: ("terminated", "inferred"), **acked}
+            assert drop_reasons(w, "W") == {2: ("terminated", "inferred"), **acked}
             await make(js, "I", retention=RetentionPolicy.INTEREST, storage=storage)
             await put(js, "i.a")
             assert await w.jetstream()
-            assert whys(w, "I") == {1: ("no interest", "inferred")}
+            assert drop_reasons(w, "I") == {1: ("no interest", "inferred")}
             consumer = await js.pull_subscribe("i.a", "C")
             await put(js, "i.a", "i.a")
             await (await consumer.fetch(2))[1].ack_sync(5)
             await agree(w, js, "I")
             await js.delete_consumer("I", "C")
             await agree(w, js, "I")
-            assert whys(w, "I")[3] == ("acked", "inferred")
-            assert whys(w, "I")[2] == ("consumer deleted", "inferred")
+            assert drop_reasons(w, "I")[3] == ("acked", "inferred")
+            assert drop_reasons(w, "I")[2] == ("consumer deleted", "inferred")
             assert w.all(Snap, what="consumer")[-1].data == {"stream": "I", "name": "C", "gone": True}
 
     run(go())
 
 
 @BOTH
-def test_who_deletes_and_purges_is_heard(storage: StorageType) -> None:
+def test_deletes_and_purges_are_observed(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -218,7 +218,7 @@ def test_who_deletes_and_purges_is_heard(storage: StorageType) -> None:
             await js.delete_msg(S, 3)
             await js.purge_stream(S, subject="s.2")
             await agree(w, js)
-            assert whys(w) == {
+            assert drop_reasons(w) == {
                 2: ("purged", "observed"),
                 3: ("deleted", "observed"),
                 4: ("purged", "observed"),
@@ -227,18 +227,18 @@ def test_who_deletes_and_purges_is_heard(storage: StorageType) -> None:
             await agree(w, js)
             await js.purge_stream(S)
             await agree(w, js)
-            assert {seq: why for seq, (why, _) in whys(w).items() if seq not in (3,)} == dict.fromkeys(
-                (1, 2, 4, 5, 6, 7), "purged"
-            )
+            assert {
+                seq: why for seq, (why, _) in drop_reasons(w).items() if seq not in (3,)
+            } == dict.fromkeys((1, 2, 4, 5, 6, 7), "purged")
             await put(js, "s.1")
             await agree(w, js)
-            assert present(w) == {8}
+            assert seqs_on_tape(w) == {8}
 
     run(go())
 
 
 @BOTH
-def test_another_stream_of_the_same_name(storage: StorageType) -> None:
+def test_recreated_stream_is_recorded_as_new(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -262,7 +262,7 @@ def test_another_stream_of_the_same_name(storage: StorageType) -> None:
 
 
 @pytest.mark.parametrize("how", ["kill", "restart"])
-def test_a_server_that_begins_anew(how: str) -> None:
+def test_restart_repeats_and_loses_no_events(how: str) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -280,29 +280,29 @@ def test_a_server_that_begins_anew(how: str) -> None:
             await js.delete_msg(S, 7)
             await put(js, "s.21")
             await agree(w, js)
-            assert present(w) == set(range(1, 22)) - {5, 7}
-            assert set(whys(w)) == {5, 7}
+            assert seqs_on_tape(w) == set(range(1, 22)) - {5, 7}
+            assert set(drop_reasons(w)) == {5, 7}
             told = [e.seq for e in w.all(Store, source="streams")]
             assert told == sorted(set(told)) and set(told) >= set(range(1, 22)) - {5}  # nothing twice
 
     run(go())
 
 
-def test_a_stream_that_went_before_it_was_listed() -> None:
+def test_stream_lost_before_its_first_report_is_cleared() -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
             async with w.monitor._lock:  # no report comes in between
                 await make(js, storage=StorageType.MEMORY)
                 await put(js, "s.1")
-                await until(lambda: present(w) == {1})
+                await until(lambda: seqs_on_tape(w) == {1})
                 await w.fleet.servers["n1"].restart()
-            await until(lambda: not present(w))
+            await until(lambda: not seqs_on_tape(w))
 
     run(go())
 
 
-def test_what_was_there_before_is_told_once(tmp_path: Path) -> None:
+def test_existing_store_is_recorded_once(tmp_path: Path) -> None:
     """For a store from an earlier lab, the tape has the current messages but not those already evicted."""
 
     async def go(first: bool) -> None:
@@ -313,7 +313,7 @@ def test_what_was_there_before_is_told_once(tmp_path: Path) -> None:
                 await put(js, *(f"s.{i}" for i in range(30)))
                 await js.delete_msg(S, 25)
             await agree(w, js)
-            assert present(w) == set(range(21, 31)) - {25}
+            assert seqs_on_tape(w) == set(range(21, 31)) - {25}
             assert all(e.t >= 0 for e in w.all(Store))
             if not first:
                 assert {e.seq for e in w.all(Drop)} <= {25}
@@ -322,7 +322,7 @@ def test_what_was_there_before_is_told_once(tmp_path: Path) -> None:
     run(go(False))
 
 
-def test_more_than_can_be_told_singly_is_counted() -> None:
+def test_burst_is_aggregated_with_exact_counts() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -346,7 +346,7 @@ def test_more_than_can_be_told_singly_is_counted() -> None:
     run(go())
 
 
-def test_what_a_server_packs_is_not_taken_for_deleted() -> None:
+def test_compressed_block_is_not_mistaken_for_a_deletion() -> None:
     """The server may compress a block before the source has read it."""
 
     async def go() -> None:
@@ -371,7 +371,7 @@ def test_what_a_server_packs_is_not_taken_for_deleted() -> None:
     run(go())
 
 
-def test_memory_is_known_by_what_clients_tell_and_the_counters() -> None:
+def test_memory_stream_is_tracked_from_clients_and_counters() -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -400,7 +400,7 @@ def test_memory_is_known_by_what_clients_tell_and_the_counters() -> None:
     run(go())
 
 
-def test_nothing_new_appends_nothing() -> None:
+def test_poll_without_changes_appends_no_events() -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
@@ -426,7 +426,7 @@ def test_nothing_new_appends_nothing() -> None:
     run(go())
 
 
-def test_the_files_are_only_read(tmp_path: Path) -> None:
+def test_reading_does_not_modify_the_store_files(tmp_path: Path) -> None:
     async def go() -> None:
         async with watching(sources=False) as w:
             js = (await w.connect("a")).jetstream()
@@ -454,7 +454,7 @@ def test_the_files_are_only_read(tmp_path: Path) -> None:
     run(go())
 
 
-def test_a_file_of_another_format_is_not_believed(tmp_path: Path) -> None:
+def test_unknown_or_encrypted_block_format_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "msgs").mkdir()
     (tmp_path / "msgs" / "1.blk").write_bytes(b"\xff\xff\xff\x7f" * 16)
     with pytest.raises(ValueError, match="record"):

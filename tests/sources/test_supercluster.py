@@ -17,7 +17,7 @@ pytestmark = pytest.mark.lab(start=Lab.supercluster, sizes={"EAST": 2, "WEST": 2
 
 @pytest.mark.soak
 @pytest.mark.timeout(180)
-def test_a_stream_moves(lab: Lab) -> None:
+def test_stream_moved_between_clusters_is_not_reported_gone(lab: Lab) -> None:
     go = Group(lab, "MOVED")
     go.make("c", replicas=2, placement={"cluster": "EAST"})
     go.fill_with(5)
@@ -39,7 +39,7 @@ def test_a_stream_moves(lab: Lab) -> None:
 
 
 @pytest.mark.soak
-def test_a_message_crosses(lab: Lab) -> None:
+def test_trace_follows_a_message_across_a_gateway(lab: Lab) -> None:
     async def send() -> None:
         a = await lab.hub.connect("east", lab.fleet.login(name="EAST-n1"))
         b = await lab.hub.connect("west", lab.fleet.login(name="WEST-n2"))

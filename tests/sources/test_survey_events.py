@@ -52,7 +52,7 @@ def app(cid, *subjects, **fields):
     return client(*subjects, **{"cid": cid, "start": ago(100)} | fields)
 
 
-def test_clients_come_and_go(tape):
+def test_opened_and_closed_connections_become_events(tape):
     source = clients.ClientEvents(tape)
 
     def changes(*connections, **fields):
@@ -71,7 +71,7 @@ def test_clients_come_and_go(tape):
     assert source.name_of("n1", 9, "natslab doctor") == "natslab"
 
 
-def test_subscriptions_and_their_counters(tape, monkeypatch):
+def test_subscriptions_and_traffic_counters_become_events(tape, monkeypatch):
     monkeypatch.setattr(clients, "MAX_SUBS_PER_CLIENT", 2)
     source = clients.ClientEvents(tape)
     subjects = ["$SRV.PING.calc.7", "$SRV.STATS.calc.7", "_INBOX.a.*", "orders", "prices"]
@@ -85,7 +85,7 @@ def test_subscriptions_and_their_counters(tape, monkeypatch):
     assert only(events, Sub, "subject", "state") == [("$SRV.STATS.calc.7", "closed")]
 
 
-def test_clients_that_fall_behind_and_are_cut_off(tape):
+def test_slow_consumers_are_reported_once(tape):
     source = clients.ClientEvents(tape)
     behind = connected(app(1, "orders", "_INBOX.a.*", pending_bytes=10**6), app(2, pending_bytes=10))
     row = {"cid": 1, "pending_bytes": 10**6, "client": "app", "subscriptions": [{"subject": "orders"}]}
@@ -98,7 +98,7 @@ def test_clients_that_fall_behind_and_are_cut_off(tape):
 # --- servers ------------------------------------------------------------------------------------
 
 
-def test_servers_and_links_come_and_go(tape):
+def test_server_and_link_changes_become_events(tape):
     source = servers.ServerEvents(tape)
     names = {name: {"cluster": "C1"} for name in ("n1", "n2")}
     links = [ServerLink("n1", "leafnode", "shop1"), ServerLink("n1", "gateway", "")]
@@ -124,7 +124,7 @@ def test_links_are_inferred_without_their_own_reports(tape):
     assert links == [("e1", "w1", "gateway"), ("edge", "e1", "leafnode")]
 
 
-def test_servers_of_one_name_in_two_clusters_get_distinct_labels():
+def test_same_named_servers_get_distinct_labels():
     def reply(cluster):
         group = {"leader": "nats-0", "replicas": [{"name": "nats-0"}]}
         return {"server": {"name": "nats-0", "cluster": cluster}, "data": {"streams": [{"cluster": group}]}}
@@ -179,7 +179,7 @@ def test_an_unreported_stream_is_gone_only_when_that_is_certain(tape, doubt, gon
     assert orders.get("gone", False) == gone and not orders.get("leader")
 
 
-def test_a_round_has_the_servers_time_and_the_meta_leader(tape):
+def test_scrape_has_the_server_time_and_the_meta_leader(tape):
     meta = [entry(server=name, domain="", cluster__leader="n2") for name in ("n1", "n2")]
     (scrape,) = snaps(emitted(tape, counters.CounterEvents(tape), counted(meta=meta)), SCRAPE)
     assert scrape["at"] == pytest.approx(NOW, abs=60) and scrape["meta"][0]["leader"] == "n2"
@@ -229,7 +229,7 @@ def trace(subject, server="n1", hop="", onward="", kind="in"):
 
 
 @pytest.mark.parametrize(("sampled", "expected"), [(False, ["torn", "_INBOX.a", "whole"]), (True, ["whole"])])
-def test_a_sample_keeps_only_whole_traces_of_real_subjects(tape, sampled, expected):
+def test_sample_keeps_only_complete_non_inbox_traces(tape, sampled, expected):
     reports = [
         trace("torn", onward="1"),
         trace("_INBOX.a"),

@@ -24,7 +24,7 @@ def way(w: Watched, message: str) -> list[tuple[str, ...]]:
     ]
 
 
-def test_who_got_a_message() -> None:
+def test_trace_lists_every_recipient() -> None:
     async def go() -> None:
         async with watching(mappings={"old.*": "new.{{wildcard(1)}}"}) as w:
             a, b, c = [await w.connect(name) for name in "abc"]
@@ -71,7 +71,7 @@ def test_who_got_a_message() -> None:
     run(go())
 
 
-def test_causes_come_before_effects() -> None:
+def test_publish_hops_and_end_are_recorded_in_order() -> None:
     async def go() -> list[Event]:
         async with watching() as w:
             a = await w.connect("a")
@@ -95,7 +95,7 @@ def test_causes_come_before_effects() -> None:
         assert order == sorted(order)
 
 
-def test_the_queue_member_is_the_one_that_got_it() -> None:
+def test_trace_names_the_receiving_queue_member() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -121,7 +121,7 @@ def test_the_queue_member_is_the_one_that_got_it() -> None:
     run(go())
 
 
-def test_a_publish_that_is_not_allowed() -> None:
+def test_denied_publish_is_traced_as_refused() -> None:
     async def go() -> None:
         async with watching() as w:
             import dataclasses
@@ -148,7 +148,7 @@ def test_a_publish_that_is_not_allowed() -> None:
     run(go())
 
 
-def test_a_stream_gets_no_traced_message() -> None:
+def test_messages_captured_by_a_stream_are_not_traced() -> None:
     """Stored messages would keep the header forever. The monitor reports which subjects are captured."""
 
     async def go() -> None:
@@ -185,7 +185,7 @@ def test_a_stream_gets_no_traced_message() -> None:
     run(go())
 
 
-def test_no_end_is_invented() -> None:
+def test_trace_has_no_end_until_the_server_reports_it() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -206,7 +206,7 @@ def test_no_end_is_invented() -> None:
     run(go())
 
 
-def test_foreign_text_on_the_trace_subject_is_ignored() -> None:
+def test_malformed_trace_reports_are_ignored() -> None:
     async def go() -> None:
         async with watching() as w:
             a = await w.connect("a")
@@ -229,7 +229,7 @@ def test_foreign_text_on_the_trace_subject_is_ignored() -> None:
 # --- two servers ----------------------------------------------------------------------------------
 
 
-def test_a_way_over_two_servers() -> None:
+def test_trace_across_two_servers_is_joined_in_order() -> None:
     """Each server reports its part. Every watcher receives each report, but it is recorded once."""
 
     async def go() -> None:
@@ -272,7 +272,7 @@ def test_a_way_over_two_servers() -> None:
     run(go())
 
 
-def test_a_part_that_comes_late() -> None:
+def test_late_part_of_a_trace_is_still_recorded() -> None:
     """The link is first delayed, then held until the rest of the trace has been recorded."""
 
     async def go() -> None:

@@ -34,7 +34,7 @@ def test_malformed_acks_and_advisories_are_ignored():
     run(go())
 
 
-def test_an_advisory_tells_of_a_term_that_no_client_sent():
+def test_term_by_the_server_is_recorded_from_its_advisory():
     """Deleting a pending message makes the server terminate it. Its client is external."""
 
     async def go():
@@ -106,7 +106,7 @@ def test_a_fast_publisher_to_a_memory_stream_is_counted_once(monkeypatch):
     run(go())
 
 
-def test_messages_that_a_crash_took_off_the_disk_are_dropped(monkeypatch):
+def test_messages_lost_in_a_crash_are_recorded_as_dropped(monkeypatch):
     monkeypatch.setattr(streams, "LEADER_GRACE", 0)
 
     async def go():
@@ -133,7 +133,7 @@ def test_messages_that_a_crash_took_off_the_disk_are_dropped(monkeypatch):
     run(go())
 
 
-def test_a_fast_consumer_is_followed_again_when_it_calms_down(monkeypatch):
+def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
     monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 2)
     monkeypatch.setattr("natslab.sources.acks.WINDOW", 3600)
 
@@ -204,7 +204,7 @@ def test_a_flood_of_advisories_is_capped(monkeypatch):
     run(go())
 
 
-def test_a_stream_is_known_from_events_once_its_files_are_encrypted():
+def test_encrypted_stream_is_tracked_from_events():
     with Lab.up() as lab:
         command("stream add ORDERS --subjects orders --defaults")
         command("pub orders first -J")

@@ -34,7 +34,7 @@ def opened(tmp_path, lines):
     ],
     ids=["byte order mark", "empty line", "cut off", "damaged line"],
 )
-def test_what_is_readable_is_opened(tmp_path, lines, change, expected):
+def test_readable_events_of_a_damaged_tape_are_loaded(tmp_path, lines, change, expected):
     tape = opened(tmp_path, change(lines))
     assert (len(tape.between(0, tape.head)), tape.damaged_lines, tape.torn) == expected
 

@@ -22,7 +22,7 @@ def wire(a: str, b: str, n: int) -> Snap:
     return Snap(what="wire", place=a, data={"a": a, "b": b, "ab_msgs": n})
 
 
-THEN: list[tuple[Event, bool]] = [  # each event, and whether it must be kept
+OLD_EVENTS: list[tuple[Event, bool]] = [  # each event, and whether it must be kept
     (Server(name="n1", state="down"), False),
     (Server(name="n1", state="up"), True),
     (Conn(client="stays"), True),
@@ -60,16 +60,18 @@ THEN: list[tuple[Event, bool]] = [  # each event, and whether it must be kept
 ]
 
 
-def test_what_holds_of_several_servers_stays(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_current_cluster_state_survives_journal_truncation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(journal, "MAX_SIZE", 40_000)
     tape = Tape()
-    for event, _ in THEN:
+    for event, _ in OLD_EVENTS:
         tape.append(event)
     for i in range(1_000):
         tape.append(Mark(what="run", text=f"{i}" + "." * 50))
-    assert tape.cut > len(THEN)
+    assert tape.cut > len(OLD_EVENTS)
     opened = Tape.open(tape.save(tmp_path / "tape"))
     kept = [e for e in opened.between(0, opened.cut) if not isinstance(e, Mark)]
-    assert kept == [event for event, holds in THEN if holds]
+    assert kept == [event for event, holds in OLD_EVENTS if holds]
     assert [e for e in tape._journal.between(0, tape.cut) if not isinstance(e, Mark)] == kept
     tape.close()

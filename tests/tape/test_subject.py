@@ -11,7 +11,7 @@ from tests.kit.watching import watching
 WORDS = ["a", "b", "c", "orders", "*", ">"]
 
 
-def test_the_rules() -> None:
+def test_wildcard_matching_rules() -> None:
     assert tokens("a.b.c") == ["a", "b", "c"]
     assert matches("orders.*", "orders.new")
     assert not matches("orders.*", "orders")
@@ -96,7 +96,7 @@ def test_the_matcher_agrees_with_the_server_on_random_pairs() -> None:
 
 
 @pytest.mark.parametrize("good", ["a", "a.b", "$JS.API.x", "ünï.côde", "a.*", ">", "a.>", "*.b.>"])
-def test_good_subjects(good: str) -> None:
+def test_valid_subjects_are_accepted(good: str) -> None:
     check_subject(good, wildcards=True)
     check_subject(good)
 
@@ -116,7 +116,7 @@ def test_good_subjects(good: str) -> None:
     ],
 )
 @pytest.mark.parametrize("wildcards", [True, False])
-def test_bad_subjects(bad: str, says: str, hint: str, wildcards: bool) -> None:
+def test_invalid_subjects_are_rejected_with_a_hint(bad: str, says: str, hint: str, wildcards: bool) -> None:
     with pytest.raises(CommandError) as no:
         check_subject(bad, wildcards)
     assert says in no.value.what
@@ -126,7 +126,7 @@ def test_bad_subjects(bad: str, says: str, hint: str, wildcards: bool) -> None:
 @pytest.mark.parametrize(
     ("bad", "hint"), [(">.x", ">"), ("a.>.b", "a.>"), ("a*.b", "*.b"), ("a.b>", "a.>"), ("foo.b*r", "foo.*")]
 )
-def test_wildcards_that_would_match_nothing(bad: str, hint: str) -> None:
+def test_misplaced_wildcards_are_rejected_with_a_hint(bad: str, hint: str) -> None:
     with pytest.raises(CommandError) as no:
         check_subject(bad, wildcards=True)
     assert hint in no.value.hint

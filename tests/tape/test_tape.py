@@ -26,7 +26,7 @@ def filled(count: int, tape: Tape | None = None) -> Tape:
     return tape
 
 
-def test_numbers_are_the_order_of_appending() -> None:
+def test_events_are_numbered_in_append_order() -> None:
     tape = filled(10)
     assert [e.n for e in tape.between(0, 10)] == list(range(1, 11))
     assert tape.head == 10
@@ -47,7 +47,7 @@ def test_between_is_exact_across_memory_and_journal(long_tape: Tape, a: int, siz
     assert all(e.id == f"c/1/{e.n}" for e in events if isinstance(e, Pub))
 
 
-def test_saved_and_opened_it_is_the_same(tmp_path: Path) -> None:
+def test_save_and_open_round_trip(tmp_path: Path) -> None:
     tape = filled(2_500)
     tape.append(Mark(what="check", text="<script>alert(1)</script>\nline", ok=False))
     tape.save(tmp_path / "run.tape")
@@ -65,7 +65,7 @@ def test_a_torn_last_line_is_ignored(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [b"", b"hello", b'{"kind":"tape","format":99,"started":1,"lab":"x"}\n'])
-def test_what_is_no_tape_is_refused_in_words(tmp_path: Path, content: bytes) -> None:
+def test_file_that_is_not_a_tape_is_rejected_with_a_hint(tmp_path: Path, content: bytes) -> None:
     path = tmp_path / "x.tape"
     path.write_bytes(content)
     with pytest.raises(LabError) as e:
@@ -73,7 +73,7 @@ def test_what_is_no_tape_is_refused_in_words(tmp_path: Path, content: bytes) -> 
     assert e.value.hint
 
 
-def test_the_journal_has_no_name_and_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_journal_is_an_anonymous_temporary_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     tape = filled(3_000)
     assert list(tmp_path.iterdir()) == []
@@ -92,7 +92,7 @@ def test_a_full_disk_does_not_stop_the_tape() -> None:
     assert len(tape.between(0, 5_000)) == 5_000
 
 
-def test_the_cursor_pauses_seeks_and_comes_back() -> None:
+def test_cursor_pauses_seeks_steps_and_returns_to_live() -> None:
     tape = filled(20)
     cursor = tape.cursor
     heard: list[int] = []
@@ -110,7 +110,7 @@ def test_the_cursor_pauses_seeks_and_comes_back() -> None:
     assert heard == [20, 7, 6, 25]
 
 
-def test_a_burst_is_a_step() -> None:
+def test_cursor_can_step_by_burst() -> None:
     tape = Tape()
     for t in (0.0, 0.01, 0.02, 5.0, 5.01, 9.0):
         tape.append(Mark(what="run", t=t))
@@ -136,7 +136,7 @@ def test_a_replay_walks_to_the_end_and_becomes_live() -> None:
     assert cursor.n == 30
 
 
-def test_slow_motion_shows_a_part_and_then_what_is_now(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_motion_replays_a_range_then_returns_to_live(monkeypatch: pytest.MonkeyPatch) -> None:
     clock = [100.0]
     monkeypatch.setattr(cursors.time, "monotonic", lambda: clock[0])
     tape = Tape()
@@ -168,7 +168,7 @@ def test_slow_motion_shows_a_part_and_then_what_is_now(monkeypatch: pytest.Monke
     tape.close()
 
 
-def test_the_clock_of_a_tape_that_is_over_stands(tmp_path: Path) -> None:
+def test_clock_of_a_closed_or_opened_tape_is_stopped(tmp_path: Path) -> None:
     tape = filled(50)
     path = tape.save(tmp_path / "a.tape")
     tape.close()
@@ -182,7 +182,7 @@ def test_the_clock_of_a_tape_that_is_over_stands(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("left", [0.3, 0.7, 0.99])
-def test_a_tape_that_was_cut_off_says_so(tmp_path: Path, left: float) -> None:
+def test_truncated_tape_is_reported_as_torn(tmp_path: Path, left: float) -> None:
     path = filled(100).save(tmp_path / "run")
     assert not Tape.open(path).torn
     content = path.read_bytes()
@@ -194,9 +194,7 @@ def test_a_tape_that_was_cut_off_says_so(tmp_path: Path, left: float) -> None:
     assert "cut off" in repr(Recording(Tape.open(path)))
 
 
-def test_a_save_that_fails_leaves_the_file_that_was_there(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_failed_save_keeps_the_existing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     tape = filled(10)
     path = tape.save(tmp_path / "run")
     before = path.read_bytes()
@@ -211,7 +209,7 @@ def test_a_save_that_fails_leaves_the_file_that_was_there(
     assert list(tmp_path.iterdir()) == [path]
 
 
-def test_half_a_character_ends_no_recording(tmp_path: Path) -> None:
+def test_lone_surrogate_does_not_stop_the_recording(tmp_path: Path) -> None:
     tape = filled(3)
     tape.append(Mark(what="run", text="pub \ud83d"))
     filled(3, tape)
@@ -220,9 +218,7 @@ def test_half_a_character_ends_no_recording(tmp_path: Path) -> None:
     assert [e.text for e in opened.between(0, 7) if isinstance(e, Mark)] == ["pub ?"]
 
 
-def test_a_moment_without_room_on_the_disk_loses_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_briefly_full_disk_loses_no_events(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("natslab.tape.journal.BUFFER_SIZE", 1_000)
     tape, write = filled(1_000), os.pwrite
 
@@ -238,7 +234,7 @@ def test_a_moment_without_room_on_the_disk_loses_nothing(
     assert Tape.open(tape.save(tmp_path / "run")).head == 3_000
 
 
-def test_a_disk_that_stays_full_keeps_what_came_last(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_permanently_full_disk_keeps_the_newest_events(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("natslab.tape.journal.BUFFER_SIZE", 1_000)
     monkeypatch.setattr("natslab.tape.journal.MAX_UNWRITTEN", 20_000)
 
@@ -262,7 +258,7 @@ def test_a_disk_that_stays_full_keeps_what_came_last(monkeypatch: pytest.MonkeyP
     ],
     ids=["cut", "bad letter", "deep", "very deep"],
 )
-def test_a_damaged_line_costs_only_itself(tmp_path: Path, line: int, damage: bytes) -> None:
+def test_damaged_line_does_not_affect_other_events(tmp_path: Path, line: int, damage: bytes) -> None:
     path = filled(10).save(tmp_path / "run")
     lines = path.read_bytes().split(b"\n")
     lines[line] = damage

@@ -23,7 +23,7 @@ def down() -> Iterator[None]:
 
 @pytest.mark.parametrize("up", ["up", "up --auth users", "up --auth nkeys", "up --auth jwt"])
 @pytest.mark.live_pictures
-def test_what_crosses_and_what_stays(up: str) -> None:
+def test_counts_exported_and_unexported_messages(up: str) -> None:
     lab = tenants(up)
     go("pub orders.new x --user ann")
     share()
@@ -54,7 +54,7 @@ def test_what_crosses_and_what_stays(up: str) -> None:
         assert lab.view(name).svg()
 
 
-def test_a_message_is_explained_by_the_exports_of_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reason_uses_exports_at_publish_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trace, "BATCH_DELAY", 0.5)  # as on a machine where a reload takes less than this
     lab = tenants("up")
     go("pub orders.new x --user ann")
@@ -64,7 +64,7 @@ def test_a_message_is_explained_by_the_exports_of_its_time(monkeypatch: pytest.M
 
 
 @pytest.mark.live_pictures
-def test_many_long_subjects_have_room() -> None:
+def test_many_long_subjects_fit() -> None:
     lab = tenants("up")
     share()
     for n in range(15):
@@ -74,7 +74,7 @@ def test_many_long_subjects_have_room() -> None:
     assert mentions(accounts.table(state).rows[-1], 5)
 
 
-def test_queue_groups_and_services_of_one_name_stay_apart() -> None:
+def test_queue_groups_and_services_are_per_account() -> None:
     lab = tenants("up")
     for user in ("ann", "app"):
         go(f"sub jobs --queue crew --user {user} --as {user}-worker")
@@ -88,7 +88,7 @@ def test_queue_groups_and_services_of_one_name_stay_apart() -> None:
     assert {one.service for one in lab.view("services").state.instances.values()} == {"price", "price@SHOP"}
 
 
-def test_what_an_importer_stores_carries_no_trace() -> None:
+def test_imported_message_is_stored_without_trace_headers() -> None:
     tenants("up")
     share()
     go("stream add BOOKS --subjects 'shop.>' --defaults --user bob")

@@ -51,7 +51,7 @@ def test_without_traffic_each_situation_has_its_own_sentence():
     assert len({accounts.describe(replay.state)[0] for replay in replays}) == len(replays)
 
 
-def test_a_crossing_is_counted_once_however_many_subscribe():
+def test_export_is_counted_once_per_message():
     export = {"step": "export", "account": "BILLING", "to": "shop.orders.new"}
     replay = publish(tenants(), "SHOP", "orders.new", export, export)
     replay.check(1, "orders.*", "SHOP", "BILLING")
@@ -61,7 +61,7 @@ def test_a_crossing_is_counted_once_however_many_subscribe():
     assert not replay.state.stops
 
 
-def test_each_reason_for_staying_is_told_apart():
+def test_reasons_for_not_crossing_accounts_are_distinct():
     replay = tenants()
     stayed = [
         ("SHOP", "orders.new"),
@@ -89,7 +89,7 @@ def test_a_message_stays_under_its_mapped_subject_unless_refused(hops, outcome, 
     assert [stop.subject for stop in replay.state.stops.values()] == subjects
 
 
-def test_untraced_messages_and_rows_without_room_are_counted():
+def test_untraced_messages_and_hidden_rows_are_counted():
     replay = tenants().add(
         Pub(id="", client="ann", subject="x"),
         Pub(id="", client="ann", subject="_INBOX.reply"),

@@ -68,7 +68,7 @@ class Shop:
 
         return list(run(fetch(self.js(who))))
 
-    def say(self, verb: str, *messages: Msg, delay: float = 0) -> None:
+    def respond(self, verb: str, *messages: Msg, delay: float = 0) -> None:
         """Answer the messages and wait until the server has processed the answers.
 
         A flush is not enough: the server queues answers and pulls separately, so the next pull could win.
@@ -97,10 +97,10 @@ class Shop:
             state = self.state(*of)
             return true(state)
 
-        wait_until(holds, pause=0.05, explain=lambda: f"it stayed {said(state)}")
+        wait_until(holds, pause=0.05, explain=lambda: f"it stayed {format_state(state)}")
         return state
 
-    def quiet(self, *names: str, stream: str = "ORDERS", selections=()) -> State:
+    def wait_in_sync(self, *names: str, stream: str = "ORDERS", selections=()) -> State:
         """Wait until the view's totals match the server's, check the picture and return the state."""
         wanted: dict[str, tuple[int, int, int]] = {}
 
@@ -122,11 +122,11 @@ class Shop:
             state = self.until(agrees)
         except AssertionError as e:
             raise AssertionError(f"{e}, but the server says {wanted}") from None
-        look(state, *selections)
+        check_picture(state, *selections)
         return state
 
 
-def said(state: State) -> str:
+def format_state(state: State) -> str:
     return "; ".join(
         f"{c.key} floor {c.floor} delivered {c.delivered} "
         f"{ {s: (k.state, k.attempt) for s, k in list(c.cells.items())[:12]} } "
@@ -135,7 +135,7 @@ def said(state: State) -> str:
     )
 
 
-def look(state: State, *selections: str) -> Scene:
+def check_picture(state: State, *selections: str) -> Scene:
     """Check the picture, then again with each message selected in turn. Return the first scene."""
     scene = check(acks, state)
     kept = state.selection
@@ -164,17 +164,17 @@ def shop() -> Iterator[Shop]:
         yield made
 
 
-def test_every_path_of_a_message(shop: Shop) -> None:
+def test_each_ack_type_sets_the_cell_state(shop: Shop) -> None:
     """Acked, nak, nak with a delay, in progress, terminated, stored."""
     shop.consumer(max_deliver=3, max_ack_pending=8)
     shop.publish(9)
     first, second, third, fourth, fifth, sixth = shop.fetch(6)
-    shop.say("ack", first)
-    shop.say("nak", second)
-    shop.say("nak", third, delay=20)
-    shop.say("in_progress", fourth)
-    shop.say("term", fifth)
-    state = shop.quiet()
+    shop.respond("ack", first)
+    shop.respond("nak", second)
+    shop.respond("nak", third, delay=20)
+    shop.respond("in_progress", fourth)
+    shop.respond("term", fifth)
+    state = shop.wait_in_sync()
     assert cells(state) == {1: "acked", 2: "nak", 3: "nak", 4: "flight", 5: "terminated", 6: "flight"}
     consumer = state.consumers["ORDERS/billing"]
     assert (consumer.floor, consumer.delivered, consumer.pending, consumer.limit) == (1, 6, 4, 8)
@@ -185,33 +185,33 @@ def test_every_path_of_a_message(shop: Shop) -> None:
     assert len(consumer.cells[4].attempts[0].wpi) == 1
     (again,) = shop.fetch(1)
     assert again.metadata.sequence.stream == 2
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     cell = state.consumers["ORDERS/billing"].cells[2]
     assert (cell.state, cell.attempt, [a.end for a in cell.attempts]) == ("flight", 2, ["nak", ""])
-    shop.say("ack", again)
-    assert cells(shop.quiet())[2] == "acked"
+    shop.respond("ack", again)
+    assert cells(shop.wait_in_sync())[2] == "acked"
     assert sixth.metadata.sequence.stream == 6
 
 
-def test_silence_then_exhausted(shop: Shop) -> None:
+def test_unacked_message_expires_until_max_deliver(shop: Shop) -> None:
     """After ack_wait, a message waits for a pull and is redelivered, until it reaches max_deliver."""
     shop.consumer(backoff=[0.3, 2.0], max_deliver=2)
     shop.publish(2)
     shop.fetch(2)
     state = shop.until(lambda s: cells(s) == {1: "expired", 2: "expired"})
-    assert "waits" in keyed(look(state))
+    assert "waits" in keyed(check_picture(state))
     assert state.totals("ORDERS", "billing").retry == 2
     again = shop.fetch(1) + shop.fetch(1)  # each has its own timer, so one pull may get only the first
-    shop.say("ack", again[1])
+    shop.respond("ack", again[1])
     shop.publish(2)  # only now, or a pull could get them if the server's timer is late
     assert [m.metadata.num_delivered for m in again] == [2, 2]
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     life = state.consumers["ORDERS/billing"].cells[1].attempts
     assert life[0].end == "expired" and 0.25 < life[0].ended - life[0].t < 0.45
     shop.until(lambda s: cells(s).get(1) == "expired")
     assert [m.metadata.sequence.stream for m in shop.fetch(1)] == [3], "the last attempt was the last"
     state = shop.until(lambda s: cells(s).get(1) == "exhausted")
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert (cells(state)[1], cells(state)[2]) == ("exhausted", "acked")
     assert state.consumer("ORDERS", "billing").cells[3].waits
     assert state.totals("ORDERS", "billing").redelivered == 1
@@ -219,109 +219,109 @@ def test_silence_then_exhausted(shop: Shop) -> None:
     assert mentions(acks.describe(state)[1], "ack floor", 0)
 
 
-def test_a_shared_consumer_says_who_got_what(shop: Shop) -> None:
+def test_shared_consumer_labels_cells_with_clients(shop: Shop) -> None:
     """Settled cells are labelled with their client, but only if the consumer has several clients."""
     shop.consumer()
     shop.publish(7)
-    shop.say("ack", *shop.fetch(3, "ann"))
-    assert "ann" not in names(look(shop.quiet()))
-    shop.say("ack", *shop.fetch(2, "bob"))
+    shop.respond("ack", *shop.fetch(3, "ann"))
+    assert "ann" not in client_labels(check_picture(shop.wait_in_sync()))
+    shop.respond("ack", *shop.fetch(2, "bob"))
     shop.fetch(1, "bob")  # unacked, so its label is a countdown
-    assert names(look(shop.quiet())) == ["ann", "bob"]
+    assert client_labels(check_picture(shop.wait_in_sync())) == ["ann", "bob"]
 
 
-def names(scene: Scene) -> list[str]:
+def client_labels(scene: Scene) -> list[str]:
     """Return the client names drawn under the cells."""
     under = (m for m in walk(scene.marks) if m.key.startswith("try/") and m.key.endswith("/to"))
     return [t for m in under for t, _ in getattr(m, "runs", [])]
 
 
-def test_a_late_ack_counts(shop: Shop) -> None:
+def test_ack_after_redelivery_settles_the_message(shop: Shop) -> None:
     """The first worker's ack counts even after the message was redelivered to the second."""
     shop.consumer(ack_wait=0.3)
     shop.publish(1)
     (late,) = shop.fetch(1, "w1")
     shop.until(lambda s: cells(s) == {1: "expired"})
     shop.fetch(1, "w2")
-    shop.say("ack", late)
-    state = shop.quiet()
+    shop.respond("ack", late)
+    state = shop.wait_in_sync()
     consumer = state.consumers["ORDERS/billing"]
     assert consumer.cells[1].state == "acked" and consumer.pending == 0
     assert consumer.clients == {"w1": 1, "w2": 1}
-    assert mentions(texts(look(state)), "w1", "w2")
+    assert mentions(texts(check_picture(state)), "w1", "w2")
 
 
-def test_progress_refills(shop: Shop) -> None:
+def test_in_progress_restarts_ack_wait(shop: Shop) -> None:
     """+WPI restarts ack_wait."""
     shop.consumer()
     shop.publish(1)
     (message,) = shop.fetch(1)
     for _ in range(3):
-        shop.say("in_progress", message)
-    state = shop.quiet()
+        shop.respond("in_progress", message)
+    state = shop.wait_in_sync()
     consumer = state.consumers["ORDERS/billing"]
     assert consumer.cells[1].state == "flight"
     (attempt,) = consumer.cells[1].attempts
     assert len(attempt.wpi) == 3 and attempt.wpi[-1] > attempt.t
     assert consumer.deadline(consumer.cells[1]) == attempt.wpi[-1] + 30
-    shop.say("ack", message)
-    assert cells(shop.quiet()) == {1: "acked"}
+    shop.respond("ack", message)
+    assert cells(shop.wait_in_sync()) == {1: "acked"}
 
 
-def test_backoff_is_the_wait(shop: Shop) -> None:
+def test_backoff_replaces_ack_wait(shop: Shop) -> None:
     """Each attempt has its own backoff value; the last value applies to all later attempts."""
     shop.consumer(ack_wait=0.3, backoff=[0.3, 50], max_deliver=3)
     shop.publish(1)
     shop.fetch(1)
     shop.until(lambda s: cells(s) == {1: "expired"})
     shop.fetch(1)
-    consumer = shop.quiet().consumers["ORDERS/billing"]
+    consumer = shop.wait_in_sync().consumers["ORDERS/billing"]
     assert consumer.backoff == [0.3, 50.0]
     assert (consumer.wait(1), consumer.wait(2), consumer.wait(3)) == (0.3, 50.0, 50.0)
     assert consumer.cells[1].state == "flight" and consumer.cells[1].attempt == 2
 
 
-def test_ack_policies(shop: Shop) -> None:
+def test_ack_policies_all_and_none_move_the_floor(shop: Shop) -> None:
     """With policy `all`, an ack covers all earlier messages; with `none`, no ack is needed."""
     shop.consumer("every", ack_policy="all")
     shop.consumer("deaf", ack_policy="none")
     shop.publish(6)
     messages = shop.fetch(5, name="every")
     shop.fetch(4, "w2", name="deaf")
-    shop.say("ack", messages[2])
-    state = shop.quiet("every", "deaf")
+    shop.respond("ack", messages[2])
+    state = shop.wait_in_sync("every", "deaf")
     assert cells(state, "every") == {1: "acked", 2: "acked", 3: "acked", 4: "flight", 5: "flight"}
     assert (state.consumers["ORDERS/every"].floor, state.consumers["ORDERS/deaf"].floor) == (3, 4)
 
 
-def test_full(shop: Shop, snapshot) -> None:
+def test_max_ack_pending_blocks_delivery(shop: Shop, snapshot) -> None:
     """At max_ack_pending nothing new is delivered, and the summary explains why."""
     shop.consumer(max_ack_pending=3)
     shop.publish(5)
     messages = shop.fetch(3)
     assert len(messages) == 3 and not shop.fetch(1, timeout=0.5)
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert acks.describe(state) == snapshot
-    shop.say("ack", messages[1])
-    assert shop.quiet().consumers["ORDERS/billing"].pending == 2
+    shop.respond("ack", messages[1])
+    assert shop.wait_in_sync().consumers["ORDERS/billing"].pending == 2
 
 
-def test_filters(shop: Shop) -> None:
+def test_lane_omits_filtered_messages(shop: Shop) -> None:
     """Messages that do not match a consumer's filter are not drawn in its lane."""
     shop.consumer("eu", filter_subject="orders.eu.*")
     for i in range(8):
         shop.publish(1, f"orders.{'us' if i % 2 else 'eu'}.new")
     messages = shop.fetch(2, name="eu")
-    state = shop.quiet("eu")
+    state = shop.wait_in_sync("eu")
     assert [m.metadata.sequence.stream for m in messages] == [1, 3]
     assert [state.status(state.consumers["ORDERS/eu"], s) for s in range(1, 9)] == [
         "flight", "", "flight", "", "stored", "", "stored", ""
     ]  # fmt: skip
-    shop.say("ack", *messages)
-    assert shop.quiet("eu").totals("ORDERS", "eu").stored == 2
+    shop.respond("ack", *messages)
+    assert shop.wait_in_sync("eu").totals("ORDERS", "eu").stored == 2
 
 
-def test_push(shop: Shop) -> None:
+def test_push_consumer_deliveries_are_shown(shop: Shop) -> None:
     """A push consumer delivers without a pull request."""
     shop.publish(3)
 
@@ -331,70 +331,70 @@ def test_push(shop: Shop) -> None:
     sub = run(subscribe(shop.js("w1")))
     state = shop.until(lambda s: len(cells(s, "pushed")) == 3 if "ORDERS/pushed" in s.consumers else False)
     message = run(sub.next_msg(30))
-    shop.say("ack", message)
-    state = shop.quiet("pushed")
+    shop.respond("ack", message)
+    state = shop.wait_in_sync("pushed")
     assert state.consumers["ORDERS/pushed"].push
     assert cells(state, "pushed") == {1: "acked", 2: "flight", 3: "flight"}
 
 
-def test_memory(shop: Shop) -> None:
+def test_memory_consumer_is_reconstructed_from_events(shop: Shop) -> None:
     """A memory consumer has no state file, so its state comes from events, and the picture notes that."""
     shop.stream("QUICK", storage="memory")
     shop.consumer("billing", "QUICK", ack_wait=0.4)
     shop.publish(3, "quick.new")
     messages = shop.fetch(3, stream="QUICK")
-    shop.say("ack", messages[0])
-    state = shop.quiet(stream="QUICK")
+    shop.respond("ack", messages[0])
+    state = shop.wait_in_sync(stream="QUICK")
     assert state.consumers["QUICK/billing"].reconstructed
     assert acks.draw(shop.state("QUICK")).sources != acks.SOURCES
     shop.until(lambda s: s.consumers["QUICK/billing"].cells[2].state == "expired")
     for _ in range(2):
         shop.fetch(1, stream="QUICK")
     shop.publish(1, "quick.new")  # only now, or a pull could get it if the server's timer is late
-    assert shop.quiet(stream="QUICK").totals("QUICK", "billing").redelivered == 2
+    assert shop.wait_in_sync(stream="QUICK").totals("QUICK", "billing").redelivered == 2
 
 
-def test_gone_and_made_again(shop: Shop) -> None:
+def test_consumer_delete_recreate_and_stream_purge(shop: Shop) -> None:
     """A deleted consumer disappears, a recreated one starts empty, and a purge clears the backlog."""
     shop.consumer()
     shop.publish(3)
     shop.fetch(2)
-    shop.quiet()
+    shop.wait_in_sync()
     run(shop.js().delete_consumer("ORDERS", "billing"))
     state = shop.until(lambda s: not s.consumers)
     assert state.deleted == {"ORDERS": "billing"}
     shop.consumer()
     shop.subs.clear()
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert state.consumers["ORDERS/billing"].cells == {}
     shop.fetch(1)
-    shop.quiet()
+    shop.wait_in_sync()
     run(shop.js().purge_stream("ORDERS"))
     shop.publish(1)
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert state.totals("ORDERS", "billing").stored == 1
     run(shop.js().delete_stream("ORDERS"))
     state = shop.until(lambda s: not s.streams)
     check(acks, state)
 
 
-def test_after_a_crash(shop: Shop) -> None:
+def test_view_matches_server_after_crash(shop: Shop) -> None:
     """After SIGKILL and a restart, the view shows the state that the server recovered."""
     shop.consumer(ack_wait=20)
     shop.publish(6)
     messages = shop.fetch(4)
-    shop.say("ack", messages[0])
-    shop.quiet()
+    shop.respond("ack", messages[0])
+    shop.wait_in_sync()
     shop.lab.server("n1").kill()
-    look(shop.state())
+    check_picture(shop.state())
     shop.lab.server("n1").start()
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert state.totals("ORDERS", "billing").ack_pending == 3
-    shop.say("ack", *messages[1:])
-    assert shop.quiet().consumers["ORDERS/billing"].floor == 4
+    shop.respond("ack", *messages[1:])
+    assert shop.wait_in_sync().consumers["ORDERS/billing"].floor == 4
 
 
-def test_many(shop: Shop) -> None:
+def test_totals_are_exact_for_20000_messages(shop: Shop) -> None:
     """With 20 000 messages and several consumers, columns aggregate messages but the totals are exact."""
     shop.consumer("billing", max_ack_pending=8000)
     shop.consumer("every", ack_policy="all", max_ack_pending=50_000)
@@ -413,9 +413,9 @@ def test_many(shop: Shop) -> None:
     run(publish())
     held = [m for _ in range(5) for m in shop.fetch(1000)]
     every = [m for _ in range(6) for m in shop.fetch(1000, "w2", "every")]
-    shop.say("ack", every[-500])
-    shop.say("ack", *held[::2])
-    state = shop.quiet("billing", "every", "idle", selections=["msg/ORDERS/2@billing"])
+    shop.respond("ack", every[-500])
+    shop.respond("ack", *held[::2])
+    state = shop.wait_in_sync("billing", "every", "idle", selections=["msg/ORDERS/2@billing"])
     assert state.totals("ORDERS", "billing").ack_pending > 1500
     assert state.totals("ORDERS", "idle").stored == 20_000
     scene = check(acks, state)
@@ -431,7 +431,7 @@ def test_held_messages_have_buttons(shop: Shop) -> None:
     parse("js consumer next ORDERS billing --hold").run()
     state = shop.until(lambda s: len(cells(s)) == 2)
     mine, theirs = "msg/ORDERS/2@billing", "msg/ORDERS/1@billing"
-    scene = look(state, mine, theirs)
+    scene = check_picture(state, mine, theirs)
     actions = {m.key: [a.line for a in m.actions] for m in walk(scene.marks) if m.actions}
     to = "ORDERS billing 2"
     lines = [f"natslab ack {to}", f"natslab nak {to}", f"natslab nak {to} --delay 5s", f"natslab wpi {to}",
@@ -443,21 +443,21 @@ def test_held_messages_have_buttons(shop: Shop) -> None:
     state.selection = theirs
     assert "%js consumer next ORDERS billing --hold" in texts(acks.draw(state))
     parse(lines[0]).run()
-    assert cells(shop.quiet())[2] == "acked"
+    assert cells(shop.wait_in_sync())[2] == "acked"
 
 
-def test_only_what_is_new(shop: Shop) -> None:
+def test_deliver_new_ignores_earlier_messages(shop: Shop) -> None:
     """Messages stored before the consumer's first delivery have no status in its lane."""
     shop.publish(3)
     shop.consumer(deliver_policy="new")
     shop.publish(1)
-    shop.say("ack", *shop.fetch(1))
-    state = shop.quiet()
+    shop.respond("ack", *shop.fetch(1))
+    state = shop.wait_in_sync()
     assert state.totals("ORDERS", "billing").acked == 1
     assert [state.status(state.consumers["ORDERS/billing"], seq) for seq in (1, 3, 4)] == ["", "", "acked"]
 
 
-def test_the_floor_passes_what_was_given_up(shop: Shop) -> None:
+def test_ack_floor_passes_exhausted_messages(shop: Shop) -> None:
     """After the last ack nothing is pending and the floor advances; the state file's numbers then wrap."""
     shop.consumer(backoff=[0.1, 0.1, 0.3], max_deliver=3)
     shop.publish(1)
@@ -465,47 +465,47 @@ def test_the_floor_passes_what_was_given_up(shop: Shop) -> None:
         shop.fetch(1)
     shop.until(lambda s: shop.fetch(1, timeout=0.2) or cells(s) == {1: "exhausted"})
     shop.publish(1)
-    shop.say("ack", *shop.fetch(1))
+    shop.respond("ack", *shop.fetch(1))
     shop.until(lambda s: s.consumers["ORDERS/billing"].file_dseq == 4)
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     assert cells(state) == {1: "exhausted", 2: "acked"}
 
 
-def test_the_last_of_each_subject(shop: Shop) -> None:
+def test_last_per_subject_skips_older_messages(shop: Shop) -> None:
     """Skipped messages count as neither stored nor settled, and the counters match the server's."""
     for subject, count in (("orders.a", 3), ("orders.b", 3), ("orders.a", 2)):
         shop.publish(count, subject)
     shop.until(lambda s: "ORDERS" in s.streams and s.streams["ORDERS"].last == 8)
     shop.consumer(deliver_policy="last_per_subject", filter_subject=">")
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     mine = state.consumers["ORDERS/billing"]
     assert [state.status(mine, seq) for seq in (1, 5, 6, 7, 8)] == ["", "", "stored", "", "stored"]
     shop.publish(2, "orders.a")
     messages = shop.fetch(3)
     assert [m.metadata.sequence.stream for m in messages] == [6, 8, 9]
-    shop.say("ack", messages[0], messages[1])
-    state = shop.quiet()
+    shop.respond("ack", messages[0], messages[1])
+    state = shop.wait_in_sync()
     mine = state.consumers["ORDERS/billing"]
     assert [state.status(mine, seq) for seq in range(5, 11)] == ["", "acked", "", "acked", "flight", "stored"]
     totals = state.totals("ORDERS", "billing")
     assert (totals.acked, totals.stored, totals.flight) == (2, 1, 1)
 
 
-def test_the_last_of_each_subject_by_filter(shop: Shop) -> None:
+def test_last_per_subject_with_filter(shop: Shop) -> None:
     """Only the last messages of matching subjects count, and a redelivered message counts once."""
     for subject in ("orders.a", "orders.b", "orders.a", "orders.b", "orders.c"):
         shop.publish(1, subject)
     shop.consumer(deliver_policy="last_per_subject", filter_subjects=["orders.a", "orders.c"])
-    shop.say("nak", *shop.fetch(5))
-    shop.say("ack", *shop.fetch(5))
-    state = shop.quiet()
+    shop.respond("nak", *shop.fetch(5))
+    shop.respond("ack", *shop.fetch(5))
+    state = shop.wait_in_sync()
     mine = state.consumers["ORDERS/billing"]
     assert [state.status(mine, seq) for seq in range(1, 6)] == ["", "", "acked", "", "acked"]
     assert (mine.dseq, mine.repeats, state.totals("ORDERS", "billing").acked) == (4, 2, 2)
 
 
 @pytest.mark.parametrize("policy", ["new", "last", "by_start_sequence", "by_start_time"])
-def test_where_a_consumer_begins(shop: Shop, policy: str) -> None:
+def test_start_sequence_follows_deliver_policy(shop: Shop, policy: str) -> None:
     """The start sequence is found from any subset and order of events, and earlier messages are ignored."""
     shop.publish(5)
     how: dict[str, Any] = {"deliver_policy": policy}
@@ -514,18 +514,18 @@ def test_where_a_consumer_begins(shop: Shop, policy: str) -> None:
     if policy == "by_start_time":
         how["opt_start_time"] = datetime.now(UTC).isoformat()
     shop.consumer(**how)
-    shop.quiet()
+    shop.wait_in_sync()
     shop.publish(4)
     first = 5 if policy == "last" else 6
     messages = shop.fetch(3)
     assert [m.metadata.sequence.stream for m in messages] == [first, first + 1, first + 2]
-    shop.quiet()
-    shop.say("ack", *messages)
-    state = shop.quiet()
+    shop.wait_in_sync()
+    shop.respond("ack", *messages)
+    state = shop.wait_in_sync()
     assert state.totals("ORDERS", "billing").acked == 3
 
     def of(event: Event, what: str, handed: int) -> bool:
-        return isinstance(event, Snap) and event.what == what and handed <= _handed(event)
+        return isinstance(event, Snap) and event.what == what and handed <= _delivery_count(event)
 
     events = shop.lab.tape.between(0, shop.lab.tape.head)
     for kept in (
@@ -544,32 +544,32 @@ def test_where_a_consumer_begins(shop: Shop, policy: str) -> None:
         assert again.totals("ORDERS", "billing").acked + again.totals("ORDERS", "billing").flight == 3
 
 
-def test_what_came_twice_stays_known(shop: Shop) -> None:
+def test_attempts_are_kept_below_the_ack_floor(shop: Shop) -> None:
     """An acked message keeps its attempt count; the server's counter covers only unsettled messages."""
     shop.consumer()
     shop.publish(3)
-    shop.say("nak", *shop.fetch(2))
+    shop.respond("nak", *shop.fetch(2))
     again = shop.fetch(2)
     assert [m.metadata.num_delivered for m in again] == [2, 2]
-    assert shop.quiet().totals("ORDERS", "billing").redelivered == 2
-    shop.say("ack", *again)
-    state = shop.quiet()
+    assert shop.wait_in_sync().totals("ORDERS", "billing").redelivered == 2
+    shop.respond("ack", *again)
+    state = shop.wait_in_sync()
     mine = state.consumers["ORDERS/billing"]
     assert (mine.floor, mine.dseq, mine.repeats) == (2, 4, 2)
     assert [mine.cells[seq].attempt for seq in (1, 2)] == [2, 2]
     assert [[a.end for a in mine.cells[seq].attempts] for seq in (1, 2)] == [["nak", "acked"]] * 2
     totals = state.totals("ORDERS", "billing")
     assert (totals.redelivered, totals.acked, totals.stored) == (0, 2, 1)
-    assert texts(look(state)).count("×2") == 2
+    assert texts(check_picture(state)).count("×2") == 2
 
 
-def test_a_late_announcement_takes_nothing_away(shop: Shop) -> None:
+def test_stale_advisory_keeps_recreated_consumer(shop: Shop) -> None:
     """A delete or create advisory that is older than the successor's report leaves the successor alone."""
     shop.publish(3)
     shop.consumer(deliver_policy="new")
     shop.publish(2)
     shop.fetch(2)
-    state = shop.quiet()
+    state = shop.wait_in_sync()
     for action, kind in (
         ("delete", "consumer_action"),
         ("create", "consumer_action"),
@@ -590,25 +590,25 @@ def test_a_late_announcement_takes_nothing_away(shop: Shop) -> None:
     assert not state.streams and not state.consumers
 
 
-def test_a_late_answer_takes_no_silence_back(shop: Shop) -> None:
+def test_late_term_keeps_the_recorded_expiry(shop: Shop) -> None:
     shop.consumer(ack_wait=0.3)
     shop.publish(1)
     (message,) = shop.fetch(1)
     shop.until(lambda s: cells(s) == {1: "expired"})
-    shop.say("term", message)
+    shop.respond("term", message)
     state = shop.until(lambda s: cells(s) == {1: "terminated"})
     (life,) = state.consumers["ORDERS/billing"].cells[1].attempts
     assert life.end == "terminated" and life.t + 0.25 < life.silent < life.ended
-    look(state)
+    check_picture(state)
     state.selection = "msg/ORDERS/1@billing"
     assert mentions(texts(acks.draw(state)), "ack_wait", "+TERM", "w1")
 
 
-def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, monkeypatch) -> None:
+def test_stale_report_does_not_undo_newer_delivery(shop: Shop, monkeypatch) -> None:
     shop.consumer()
     shop.publish(1)
     pull = run(shop.js("w1").pull_subscribe_bind(durable="billing", stream="ORDERS"))
-    shop.quiet()
+    shop.wait_in_sync()
     ask, fetches = shop.lab.fleet.query, []
 
     async def ask_and_read_late(server: str, report: str, **body: Any) -> Any:
@@ -620,12 +620,12 @@ def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, m
 
     monkeypatch.setattr(shop.lab.fleet, "query", ask_and_read_late)
     shop.until(lambda s: cells(s) == {1: "flight"})
-    (attempt,) = shop.quiet().consumer("ORDERS", "billing").cells[1].attempts
+    (attempt,) = shop.wait_in_sync().consumer("ORDERS", "billing").cells[1].attempts
     assert attempt.client == "w1"
 
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_what_a_purge_leaves_in_flight(shop: Shop, storage: str) -> None:
+def test_subject_purge_leaves_messages_ack_pending(shop: Shop, storage: str) -> None:
     """Above the ack floor, the server keeps waiting for acks of messages purged from the middle."""
     shop.stream("SOME", storage=storage)
     for name, acked, pending in (("billing", 0, 3), ("audit", 2, 1)):
@@ -633,43 +633,43 @@ def test_what_a_purge_leaves_in_flight(shop: Shop, storage: str) -> None:
         run(shop.js().purge_stream("SOME"))
         for subject in "abab":
             shop.publish(1, f"some.{subject}")
-        shop.say("ack", shop.fetch(4, stream="SOME", name=name)[acked])
+        shop.respond("ack", shop.fetch(4, stream="SOME", name=name)[acked])
         run(shop.js().purge_stream("SOME", subject="some.b"))
-        state = shop.quiet(name, stream="SOME")
+        state = shop.wait_in_sync(name, stream="SOME")
         # After the deadline the server no longer waits for purged messages.
         assert state.totals("SOME", name).ack_pending in (pending, 1)
     shop.until(lambda s: all(c.state != "flight" for c in s.consumer("SOME", "audit").cells.values()))
     assert [m.subject for m in shop.fetch(4, stream="SOME", name="audit")] == ["some.a"]
-    shop.quiet("billing", "audit", stream="SOME")
+    shop.wait_in_sync("billing", "audit", stream="SOME")
 
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_made_again_at_once(shop: Shop, storage: str) -> None:
+def test_recreated_consumer_keeps_its_early_deliveries(shop: Shop, storage: str) -> None:
     """Deliveries by a recreated consumer belong to it, even if they precede the advisory."""
     shop.stream("AGAIN", storage=storage)
     shop.publish(5, "again.a")
     shop.consumer(stream="AGAIN")
-    shop.say("ack", *shop.fetch(3, stream="AGAIN"))
-    shop.quiet(stream="AGAIN")
+    shop.respond("ack", *shop.fetch(3, stream="AGAIN"))
+    shop.wait_in_sync(stream="AGAIN")
     run(shop.js().delete_consumer("AGAIN", "billing"))
     shop.consumer(stream="AGAIN")
     shop.fetch(2, stream="AGAIN")
-    mine = shop.quiet(stream="AGAIN").consumers["AGAIN/billing"]
+    mine = shop.wait_in_sync(stream="AGAIN").consumers["AGAIN/billing"]
     assert {seq: cell.state for seq, cell in mine.cells.items()} == {1: "flight", 2: "flight"}
 
 
-def _handed(event: Snap) -> int:
+def _delivery_count(event: Snap) -> int:
     """Return the number of deliveries in a consumer report."""
     return int((event.data.get("delivered") or {}).get("consumer_seq", 0))
 
 
-def test_no_one_saw_where_it_began(shop: Shop) -> None:
+def test_unknown_start_sequence_only_counts_acks(shop: Shop) -> None:
     """If neither the start nor a delivery was observed, acks are counted but no message is marked settled."""
     shop.publish(5)
     shop.consumer(deliver_policy="new")
     shop.publish(2)
-    shop.say("ack", *shop.fetch(2))
-    shop.quiet()
+    shop.respond("ack", *shop.fetch(2))
+    shop.wait_in_sync()
     state = acks.start()
     newest = [e for e in shop.lab.tape.between(0, shop.lab.tape.head) if isinstance(e, Snap)]
     for what in ("stream", "consumer"):

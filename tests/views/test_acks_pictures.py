@@ -28,7 +28,7 @@ def test_nothing_to_draw_suggests_the_next_step():
     assert not story.draw().marks
 
 
-def test_nothing_delivered_yet():
+def test_summary_before_first_delivery():
     story = Story(3)
     assert mentions(summary(acks, story.state), 3, "%js consumer next ORDERS billing")
     assert "%js" not in summary(acks, Story(3, deliver_subject="to.billing").state)
@@ -70,7 +70,7 @@ def test_every_kind_of_cell_and_its_card():
     assert mentions(details["attempt"], 2, 3) and details["client"] == "w2"
 
 
-def test_a_message_expires_until_it_is_given_up():
+def test_message_expires_until_max_deliver():
     story = Story(4, max_deliver=2)
     story.deliver(1, 2, 3)
     story.answer("ack", 2, 3)
@@ -137,7 +137,7 @@ def test_max_ack_pending_is_reached_and_exceeded():
     assert mentions(summary(acks, story.state), 3, 1, "n1", "frozen")
 
 
-def test_counters_that_disagree_are_shown_once_they_last():
+def test_counter_mismatch_is_shown_only_if_it_persists():
     story = Story(5, ack_wait=600 * NS)
     story.deliver(1, 2)
     story.report(0, 2, 7, num_redelivered=4, num_pending=12_456_789)
@@ -185,7 +185,7 @@ def test_more_attempts_than_rows():
     story.draw()
 
 
-def test_cards_of_deliveries_that_were_seen_in_part():
+def test_cards_of_partly_observed_deliveries():
     story = Story(3, mem_storage=True)
     story.deliver(1, 2, how="inferred", client="")
     story.rest(1)
@@ -195,7 +195,7 @@ def test_cards_of_deliveries_that_were_seen_in_part():
     assert CARD.format(1, "unseen") in keyed(story.draw(2, 1))
 
 
-def test_a_shared_consumer_names_who_got_each_message():
+def test_shared_consumer_labels_cells_with_clients():
     story = Story(9)
     for client, seqs in (("ann", (1, 2, 3)), ("bob", (4,)), ("a-long-name", (5,)), ("ann", (6, 7))):
         story.deliver(*seqs, client=client)
@@ -222,7 +222,7 @@ def test_several_lanes_and_streams():
         assert not [mark for mark in acks.draw(story.state).marks if mark.key.startswith("card/")]
 
 
-def test_all_is_acked_for_consumers_with_long_names():
+def test_all_acked_summary_omits_long_consumer_names():
     story = Story(1, consumer="")
     for name in ("first-long-consumer", "second-long-consumer", "third-long-consumer"):
         story.add(name)
@@ -256,7 +256,7 @@ def test_many_consumers_become_bands_and_a_count():
     assert "more" in keyed(story.draw())
 
 
-def test_quiet_stretches_are_left_out():
+def test_ranges_without_pending_messages_are_collapsed():
     story = Story(900)
     story.report(99, 99)
     story.deliver(100, 104, 400, 500)
@@ -301,7 +301,7 @@ def test_bars_of_filtered_consumers_and_bands():
     assert any(key.startswith("bar/ORDERS/c0/") for key in keyed(story.draw()))
 
 
-def test_a_stream_that_is_gone_leaves_an_empty_picture():
+def test_deleted_stream_leaves_an_empty_picture():
     story = Story()
     story.emit(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert not story.draw().marks

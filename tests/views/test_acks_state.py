@@ -167,7 +167,7 @@ def test_without_acks_a_delivery_settles_the_message():
 
 
 @pytest.mark.parametrize("verb", ["ack", "term"])
-def test_with_ack_policy_all_an_answer_settles_earlier_messages(verb):
+def test_ack_policy_all_settles_earlier_messages(verb):
     story = Story(ack_policy="all")
     story.deliver(1, 2, 3)
     story.answer(verb, 2)
@@ -187,7 +187,7 @@ def test_with_ack_policy_all_an_answer_settles_earlier_messages(verb):
         ("expired exhausted", "exhausted", "expired"),
     ],
 )
-def test_two_answers_to_one_attempt(verbs, expected, end):
+def test_cell_state_after_two_acks_of_one_attempt(verbs, expected, end):
     story = Story()
     story.deliver(1)
     for verb in verbs.split():
@@ -206,7 +206,7 @@ def test_an_earlier_attempt_does_not_expire_the_current_one():
     ("verb", "seq", "expected"),
     [("term", 2, {2: "terminated"}), ("exhausted", 2, {2: "exhausted"}), ("ack", 2, {}), ("term", 4, {})],
 )
-def test_an_answer_without_a_known_delivery(verb, seq, expected):
+def test_ack_without_a_known_delivery(verb, seq, expected):
     story = Story()
     story.report(3, 3)
     story.answer(verb, seq)
@@ -240,7 +240,7 @@ def test_the_floor_crosses_a_billion_filtered_messages():
     assert story.billing.floor == 10**9 - 1
 
 
-def test_an_exhausted_message_counts_as_redelivered_while_the_server_counts_it():
+def test_exhausted_message_follows_num_redelivered():
     story = Story(max_deliver=2)
     story.deliver(1, 1)
     story.answer("exhausted", 1)
@@ -286,7 +286,7 @@ def test_ack_all_shortens_runs(four_cells):
     assert (story.billing.runs, story.billing.floor, story.billing.pending) == ([[7, 8]], 6, 2)
 
 
-def test_an_answer_finds_no_free_cell(four_cells):
+def test_term_is_ignored_when_no_cell_is_free(four_cells):
     story = Story()
     story.deliver(2, 3, 4, 5)
     story.answer("term", 1)
@@ -303,7 +303,7 @@ def test_a_file_with_more_pending_messages_than_cells(four_cells):
     )
 
 
-def test_a_file_whose_lists_are_cut_short():
+def test_truncated_state_file_keeps_exact_totals():
     story = Story(20)
     story.deliver(1, 2, 8, 9, 9)
     story.file(0, 10, [1, 2], {1: 1}, left_out=8, left_out_again=3, dseq=14)
@@ -323,7 +323,7 @@ def test_a_report_without_a_configuration_keeps_the_known_one():
 
 
 @pytest.mark.parametrize("change", ["time passes", "restart", "new leader"])
-def test_a_server_that_forgot_deliveries(change):
+def test_deliveries_lost_by_the_server_are_removed(change):
     story = Story()
     story.deliver(1, 2, 3, 3)
     story.report(0, 1, 1)
@@ -357,14 +357,14 @@ def test_counters_alone_show_what_is_pending_and_when_it_ends():
     ],
     ids=["nothing delivered", "nothing acked", "first delivery", "configuration"],
 )
-def test_where_a_consumer_starts(evidence):
+def test_start_sequence_is_inferred(evidence):
     story = Story(consumer="")
     story.configs["billing"] = {"deliver_policy": "new"}
     evidence(story)
     assert (story.billing.first, story.statuses(5)) == (6, [""])
 
 
-def test_a_consumer_of_everything_starts_at_1():
+def test_deliver_all_starts_at_1():
     story = Story(consumer="")
     story.configs["billing"] = {"deliver_policy": "all"}
     story.report(7, 7)
@@ -418,14 +418,14 @@ def test_last_per_subject_skips_older_messages():
 # --- the state file -----------------------------------------------------------------------------
 
 
-def test_a_note_that_acks_are_too_fast_is_no_state_file():
+def test_ack_rate_notice_is_not_a_state_file():
     story = Story(mem_storage=True)
     story.emit(Snap(what="pending", data={"stream": "ORDERS", "consumer": "billing", "singly": False}))
     assert story.billing.reconstructed
 
 
 @pytest.mark.parametrize("witness", ["counters", "time"])
-def test_an_ack_that_never_reached_the_server(witness):
+def test_lost_ack_makes_the_message_pending_again(witness):
     story = Story()
     story.deliver(1, 2)
     story.answer("ack", 2)
@@ -441,7 +441,7 @@ def test_an_ack_that_never_reached_the_server(witness):
     assert (story.cells[2], ends(story, 2), story.billing.pending) == ("flight", [""], 2)
 
 
-def test_an_ack_that_only_file_and_counters_show():
+def test_ack_is_inferred_from_file_and_counters():
     story = Story()
     story.deliver(1, 2, how="inferred")
     story.file(0, 2, [1])
@@ -450,7 +450,7 @@ def test_an_ack_that_only_file_and_counters_show():
     assert (story.cells[2], story.billing.cells[2].guessed) == ("acked", True)
 
 
-def test_a_redelivery_that_only_the_file_shows():
+def test_redelivery_is_inferred_from_state_file():
     story = Story(max_deliver=3)
     story.deliver(1)
     story.answer("nak", 1)
@@ -458,7 +458,7 @@ def test_a_redelivery_that_only_the_file_shows():
     assert (story.cells, story.billing.cells[1].attempt) == ({1: "flight"}, 3)
 
 
-def test_why_a_message_left_the_file():
+def test_outcome_is_inferred_when_message_leaves_file():
     story = Story(max_deliver=1)
     story.deliver(1, 2, 3, 4)
     story.answer("nak", 2)
@@ -472,7 +472,7 @@ def test_why_a_message_left_the_file():
     assert story.cells[2] == "acked"
 
 
-def test_a_last_attempt_that_was_refused_is_exhausted_when_it_leaves_the_file():
+def test_nak_of_last_attempt_becomes_exhausted():
     story = Story(max_deliver=1)
     story.deliver(1)
     story.answer("nak", 1)
@@ -493,7 +493,7 @@ def test_redelivered_but_not_pending_means_exhausted(max_deliver, expected):
 
 @pytest.mark.parametrize("ago", [0, 1], ids=["current", "late"])
 @pytest.mark.parametrize("news", ["report", "delete", "create", "delete stream"])
-def test_news_of_a_deletion_only_removes_what_is_older(news, ago):
+def test_deletion_event_only_removes_older_state(news, ago):
     story = Story()
     story.wait(2)
     story.deliver(1)
@@ -508,7 +508,7 @@ def test_news_of_a_deletion_only_removes_what_is_older(news, ago):
     )
 
 
-def test_a_deleted_stream_takes_its_consumers():
+def test_deleting_a_stream_removes_its_consumers():
     story = Story()
     story.emit(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert not story.state.streams and not story.state.consumers
@@ -529,7 +529,7 @@ def test_a_report_from_before_a_purge_does_not_restore_its_messages():
 
 
 @pytest.mark.parametrize("end", ["removed", "terminated"])
-def test_counters_and_a_file_that_are_both_outdated_do_not_turn_a_message_into_an_acked_one(end):
+def test_stale_counters_and_file_do_not_imply_an_ack(end):
     story = Story()
     story.deliver(1)
     if end == "removed":

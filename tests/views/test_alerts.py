@@ -53,14 +53,14 @@ def test_faults_of_servers_and_links_last_until_they_are_healed():
     assert all(fault.ended for fault in replay.state.faults)
 
 
-def test_rules_can_be_chosen_and_judged_by_another_threshold():
+def test_rule_filter_and_threshold_override():
     replay = Replay(alerts, "storage", "storage=50")
     assert not evaluate(replay, 60).state.firing
     evaluate(replay, 60, after=2).check("storage")
     assert list(replay.state.rows) == replay.state.firing == ["storage"]
 
 
-def test_a_quiet_board_names_what_the_doctor_found():
+def test_board_without_alerts_shows_doctor_findings():
     finding = Finding("never acks", "billing", "consumer", "", "", Evidence("", ""))
     replay = evaluate(Replay(alerts, foreign=True)).snap("overview", Overview(findings=[finding]))
     replay.check("billing", "%natslab view overview")

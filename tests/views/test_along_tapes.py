@@ -45,7 +45,7 @@ OF_ORDERS = {("released", "acks"), ("released", "stream"), ("raft", "raft")}
 
 @pytest.mark.parametrize("life", LIVES)
 @pytest.mark.parametrize("view", names())
-def test_along_a_tape(view: str, life: str) -> None:
+def test_view_is_valid_throughout_a_tape(view: str, life: str) -> None:
     tape = Tape()
     for event in itertools.islice(LIVES[life](), 1500):
         tape.append(event)
@@ -58,7 +58,7 @@ def test_along_a_tape(view: str, life: str) -> None:
     ("name", "view"),
     [(name, view) for name, views in SECOND_RELEASE.items() for view in views.split()],
 )
-def test_along_a_tape_of_the_second_release(name: str, view: str) -> None:
+def test_view_is_valid_on_second_release_tapes(name: str, view: str) -> None:
     tape = Tape.open(TAPE.parent / "released" / "5f1054a" / name)
     assert check_along(Player(tape, view), 8).marks
 

@@ -13,7 +13,7 @@ def folded(*events):
     return state
 
 
-def test_the_note_names_who_is_silent():
+def test_note_names_down_servers_and_leaderless_streams():
     up, down = ([Server(name=name, state=state) for name in ("n1", "n2")] for state in ("up", "down"))
     group = Snap(what="group", data={"group": "S-x", "stream": "ORDERS"})
     assert silent(folded(*up, group, Leader(group="S-x", leader="n1")), ["n1"], ["ORDERS"]) == ""

@@ -33,7 +33,7 @@ def counters(view, *of):
 
 
 @pytest.mark.parametrize("view", SHEETS)
-def test_waiting_empty_and_missing_reports_are_told_apart(view):
+def test_waiting_empty_and_missing_reports_differ(view):
     replay, texts = counters(view), set()
     for step in (
         lambda: None,
@@ -47,7 +47,7 @@ def test_waiting_empty_and_missing_reports_are_told_apart(view):
     assert replay.view.stops(replay.state) == [(2, True), (3, True)]
 
 
-def test_changes_count_only_when_their_round_is_complete():
+def test_changes_apply_when_the_poll_completes():
     replay = report(counters("acks"), stream(), consumer("billing"))
     replay.snap(STREAM, {"name": "A.ORDERS", "gone": True})
     replay.snap(CONSUMER, {"name": "A.ORDERS.billing", "gone": True})
@@ -75,7 +75,7 @@ def test_one_stream_shows_its_limits_and_consumers():
     assert replay.column(0) == ["ORDERS"]
 
 
-def test_streams_in_trouble_come_first():
+def test_streams_with_problems_come_first():
     streams = [
         stream("A.BIG", bytes=10**9, last_ts=NOW - 3 * 86400),
         stream("A.EMPTY", messages=0, bytes=0, last_seq=0, retention=""),
@@ -143,7 +143,7 @@ def test_dead_letters_are_a_lower_bound():
     assert replay.column(0)[1:] == ["limited", "retry", "new"] and replay.rows[1][-1] == "max_deliver 3"
 
 
-def test_a_mirror_is_behind_by_the_end_of_its_origin_whatever_lag_it_reports():
+def test_mirror_lag_is_computed_from_origin_last_seq():
     def mirror(last_seq, leader="n1", **origin):
         origins = [Origin(stream="ORDERS", name="A.ORDERS", mirror=True, **origin)]
         return stream("A.COPY", leader=leader, messages=last_seq, last_seq=last_seq, origins=origins)

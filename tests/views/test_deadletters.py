@@ -25,7 +25,7 @@ def statuses(desk, *expected, of=()):
     return [words, *(" | ".join(row) for row in desk.lab.view("deadletters", *of).table().rows)]
 
 
-def test_given_up_parked_and_sent_back(desk: Desk, snapshot) -> None:
+def test_dead_letter_is_parked_and_redriven(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs bad -J -H Nats-Msg-Id:a", *FAIL)
     assert statuses(desk, "stored") == snapshot
     assert desk.do("js stream get JOBS 1").data == b"bad"
@@ -45,7 +45,7 @@ def test_given_up_parked_and_sent_back(desk: Desk, snapshot) -> None:
     assert statuses(desk) == snapshot
 
 
-def test_a_term_loses_what_was_not_copied_before(desk: Desk, snapshot) -> None:
+def test_term_loses_a_message_that_was_not_copied(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs 'job {{Count}}' --count 3 -J", f"{NEXT} --count 3 --hold")
     desk.do("nats pub dead 'job 2' -J", "natslab term JOBS crew 1 --reason '<b>'", "natslab term JOBS crew 2")
     desk.do("js stream rmm JOBS 3 -f")  # the server's own term makes no dead letter
@@ -53,13 +53,13 @@ def test_a_term_loses_what_was_not_copied_before(desk: Desk, snapshot) -> None:
     assert [letter.reason for letter in desk.state("deadletters").letters.values()] == ["<b>", ""]
 
 
-def test_equal_payloads_are_no_redrives(desk: Desk, snapshot) -> None:
+def test_identical_payloads_are_not_redrives(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs job --count 2 -J", f"{NEXT} --ack", *FAIL, "nats pub jobs job -J")
     assert statuses(desk, "stored") == snapshot
     assert not desk.state("deadletters").trails()[0].followed
 
 
-def test_silence_and_copies_that_the_server_makes(desk: Desk) -> None:
+def test_mirrors_and_sources_do_not_park_expired_letter(desk: Desk) -> None:
     desk.do(
         "js stream add JOBS --subjects jobs --defaults",
         "js stream add COPY --mirror JOBS --defaults",
@@ -73,7 +73,7 @@ def test_silence_and_copies_that_the_server_makes(desk: Desk) -> None:
     assert (trail.letter.attempts, trail.copy) == (1, None)
 
 
-def test_many_are_counted_and_few_kept() -> None:
+def test_total_is_exact_and_state_is_bounded() -> None:
     state, stream = deadletters.start(()), "W" * 60
     for seq in range(1, 10_001):
         payload = f"{seq} {stream}".encode()

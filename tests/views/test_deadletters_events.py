@@ -33,7 +33,7 @@ class Story:
             self.emit(Ack(stream="JOBS", consumer="crew", seq=seq, verb=verb, attempt=attempt, **fields))
 
 
-def test_a_letter_is_parked_sent_back_and_done():
+def test_letter_is_parked_redriven_and_done():
     story = Story()
     story.store("JOBS", 1)
     story.answer(1, "expired", "expired", "exhausted")
@@ -74,7 +74,7 @@ def test_a_letter_known_only_from_its_delivery():
     assert not story.state.letters and not story.state.messages
 
 
-def test_answers_that_make_no_dead_letter():
+def test_filtered_or_ignored_term_is_not_a_dead_letter():
     story = Story("JOBS", "others")
     story.answer(1, "term")
     assert not story.state.letters

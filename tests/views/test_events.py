@@ -74,7 +74,7 @@ def texts(scene: Scene) -> list[str]:
     return ["".join(t for t, _ in m.runs) for m in walk(scene.marks) if isinstance(m, Text)]
 
 
-def begun(n: int = 3, *of: str) -> Story:
+def started_cluster(n: int = 3, *of: str) -> Story:
     names = [f"n{i + 1}" for i in range(n)]
     story = Story(*of).server(*names, cluster="C1" if n > 1 else "")
     for i, a in enumerate(names):
@@ -86,7 +86,7 @@ def begun(n: int = 3, *of: str) -> Story:
 
 
 def killed() -> Story:
-    story = begun().after(4)
+    story = started_cluster().after(4)
     story.conn("shop", "n1").conn("billing", "n2").conn("audit", "n2")
     story.advisory("stream_action", stream="ORDERS", action="create")
     story.tell(
@@ -106,8 +106,8 @@ def killed() -> Story:
     return story.link("n1", "n2").link("n2", "n3")
 
 
-def parted() -> Story:
-    story = begun().after(3).fault("natslab cut --isolate n3")
+def partitioned() -> Story:
+    story = started_cluster().after(3).fault("natslab cut --isolate n3")
     story.link("n1", "n3", "cut").link("n2", "n3", "cut")
     story.after(11).tell(Quorum(group="S-R3F-y", lost=True, place="n3"))
     story.after(2).fault("natslab heal").link("n1", "n3", connected=False).link("n2", "n3", connected=False)
@@ -119,7 +119,7 @@ def parted() -> Story:
 
 
 def messages() -> Story:
-    story = begun(1)
+    story = started_cluster(1)
     story.advisory("stream_action", stream="JOBS", action="create")
     story.advisory("consumer_action", stream="JOBS", consumer="dd", action="create")
     for seq in (4, 5, 6):
@@ -136,7 +136,7 @@ def messages() -> Story:
 
 
 def crowd() -> Story:
-    story = begun()
+    story = started_cluster()
     for i in range(40):
         story.conn(f"client {i}", f"n{i % 3 + 1}")
     for i in range(30):
@@ -164,10 +164,10 @@ def hostile() -> Story:
 
 PICTURES: dict[str, Callable[[], Story]] = {
     "empty": Story,
-    "begun": begun,
-    "alone": lambda: begun(1),
+    "begun": started_cluster,
+    "alone": lambda: started_cluster(1),
     "killed": killed,
-    "parted": parted,
+    "parted": partitioned,
     "messages": messages,
     "crowd": crowd,
     "supercluster": supercluster,
@@ -176,7 +176,7 @@ PICTURES: dict[str, Callable[[], Story]] = {
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = PICTURES[name]()
     for later in (0, 30):
         story.state.now += later
@@ -188,9 +188,9 @@ def test_the_picture_holds(name: str) -> None:
 # --- entry text -------------------------------------------------------------------------------
 
 
-def test_what_happens_together_is_one_line() -> None:
-    assert mentions(snapshotted(begun().lines), "n1", "n2", "n3", "2.15.1", 3)
-    story = begun()
+def test_simultaneous_events_are_merged() -> None:
+    assert mentions(snapshotted(started_cluster().lines), "n1", "n2", "n3", "2.15.1", 3)
+    story = started_cluster()
     for i in range(20):
         story.conn(f"c{i}", "n1")
     assert mentions(snapshotted(story.lines[-1]), 20, "n1", "c0", "c1", "c2")
@@ -199,7 +199,7 @@ def test_what_happens_together_is_one_line() -> None:
     assert mentions(snapshotted(story.lines[-1]), "n2")
 
 
-def test_a_killed_server_in_order_cause_first() -> None:
+def test_server_kill_is_listed_before_its_effects() -> None:
     story = killed()
     assert mentions(snapshotted(story.lines[7:]), "%natslab kill n2", "n2", 2, "n1", "n3")
     scene = check(events, story.state)
@@ -208,15 +208,15 @@ def test_a_killed_server_in_order_cause_first() -> None:
     assert [k for k in marks if k.startswith("lane/n2/") and k[-1].isdigit()] == ["lane/n2/1", "lane/n2/3"]
 
 
-def test_wires_and_quorum_in_plain_words() -> None:
+def test_link_and_quorum_entries() -> None:
     assert mentions(
-        snapshotted(parted().lines[3:11]), "%natslab cut --isolate n3", "n1", "n3", "n2", "S-R3F-y"
+        snapshotted(partitioned().lines[3:11]), "%natslab cut --isolate n3", "n1", "n3", "n2", "S-R3F-y"
     )
 
 
-def test_a_quorum_that_only_an_old_leader_misses_is_not_lost() -> None:
+def test_quorum_is_not_lost_if_only_old_leader_reports_it() -> None:
     def heard(place: str, leader: str = "n1") -> Story:
-        story = begun().advisory("stream_leader_elected", stream="ORDERS", leader=leader)
+        story = started_cluster().advisory("stream_leader_elected", stream="ORDERS", leader=leader)
         data = {"type": "io.nats.jetstream.advisory.v1.stream_quorum_lost", "stream": "ORDERS"}
         return story.after(9).tell(Snap(what="advisory", place=place, data=data))
 
@@ -227,21 +227,21 @@ def test_a_quorum_that_only_an_old_leader_misses_is_not_lost() -> None:
     assert mentions(snapshotted(heard("n1").lines[-1]), "ORDERS")
 
 
-def test_several_messages_that_were_given_up_are_one_line() -> None:
-    story = begun(1)
+def test_exhausted_messages_are_merged() -> None:
+    story = started_cluster(1)
     for seq in (4, 5):
         story.tell(Ack(stream="JOBS", consumer="dd", seq=seq, verb="exhausted", attempt=3, place="n1"))
     assert mentions(snapshotted(story.lines[-1]), 2, "JOBS", 4, 5, "dd")
 
 
-def test_answers_that_the_server_discards_are_not_listed():
-    story = begun(1)
+def test_acks_ignored_by_the_server_are_not_listed():
+    story = started_cluster(1)
     story.tell(Ack(stream="JOBS", consumer="dd", seq=2, verb="nak", place="n1", ignored=True))
     story.tell(Ack(stream="JOBS", consumer="dd", seq=3, verb="term", place="n1", ignored=True))
     assert not {"nak", "term"} & {entry.verb for entry in story.state.entries}
 
 
-def test_messages_that_did_not_simply_pass() -> None:
+def test_nak_term_and_expiry_entries() -> None:
     story = messages()
     assert mentions(snapshotted(story.lines[3:]), "dd", 3, "JOBS", 4, 5)
     guessed = [e.verb for e in story.state.entries if e.guess]
@@ -249,14 +249,14 @@ def test_messages_that_did_not_simply_pass() -> None:
     assert any(m.classes.endswith("inferred") for m in walk(check(events, story.state).marks))
 
 
-def test_a_line_that_was_refused_says_so() -> None:
-    story = begun().fault("natslab kill n9").fault("natslab kill n9", ok=False)
+def test_failed_fault_command_is_marked_refused() -> None:
+    story = started_cluster().fault("natslab kill n9").fault("natslab kill n9", ok=False)
     assert [(e.verb, e.items) for e in story.state.of_kind("fault")] == [("refused", ["natslab kill n9"])]
     assert "refused" in " ".join(texts(check(events, story.state)))
 
 
-def test_the_same_news_from_two_sources_is_told_once() -> None:
-    story = begun()
+def test_election_from_two_sources_is_listed_once() -> None:
+    story = started_cluster()
     story.tell(Leader(group="S-R3F-x", leader="n1", term=2, place="n1"))
     assert mentions(snapshotted(story.lines[-1]), "n1", "S-R3F-x")
     story.tell(
@@ -271,9 +271,9 @@ def test_the_same_news_from_two_sources_is_told_once() -> None:
     assert len(story.state.entries) == count + 1
 
 
-def test_a_group_is_told_by_what_it_is_for_as_soon_as_that_is_known() -> None:
+def test_group_id_is_replaced_by_stream_name() -> None:
     for announced in (True, False):  # the advisory may arrive before the group's report
-        story = begun()
+        story = started_cluster()
         before = len(story.state.entries), story.state.total
         story.tell(Leader(group="S-R3F-x", leader="n1", term=1, place="n1"))
         if announced:
@@ -288,8 +288,8 @@ def test_a_group_is_told_by_what_it_is_for_as_soon_as_that_is_known() -> None:
         check(events, story.state)
 
 
-def test_a_death_comes_before_what_it_did_to_clients_also_when_it_is_noticed_last() -> None:
-    story = begun()
+def test_late_server_down_sorts_before_disconnects() -> None:
+    story = started_cluster()
     story.tell(Conn(client="shop", account="A", place="n1"))
     story.tell(Conn(client="shop", account="A", place="n1", state="lost"))
     story.tell(Leader(group="S-R3F-x", leader="n2", term=2, place="n2"))
@@ -299,16 +299,16 @@ def test_a_death_comes_before_what_it_did_to_clients_also_when_it_is_noticed_las
     assert verbs.index("down") < verbs.index("lost") < verbs.index("moved")
 
 
-def test_a_death_stands_before_what_it_did_also_when_that_is_told_later_of_a_moment_before() -> None:
-    story = begun()
+def test_backdated_disconnect_sorts_after_server_down() -> None:
+    story = started_cluster()
     story.tell(Conn(client="shop", account="A", place="n1"))
     story.tell(Server(name="n1", state="down", why="killed", place="n1"))
     story.tell(Conn(client="shop", account="A", place="n1", state="lost"), after=-0.001)
     assert [entry.verb for entry in story.state.entries[-2:]] == ["down", "lost"]
 
 
-def test_who_leads_does_not_move_before_what_led_to_it() -> None:
-    story = begun()
+def test_election_is_listed_after_consumer_creation() -> None:
+    story = started_cluster()
     story.tell(Leader(group="_meta_", leader="n2", term=1, place="n2"))
     story.advisory("consumer_action", stream="ORDERS", consumer="billing", action="create")
     story.advisory("consumer_leader_elected", stream="ORDERS", consumer="billing", leader="n2")
@@ -325,13 +325,13 @@ def test_who_leads_does_not_move_before_what_led_to_it() -> None:
     ],
     ids=["servers", "stream", "billing", "nobody"],
 )
-def test_it_can_be_narrowed_to_a_kind_or_a_name(of: str, first: list[tuple[str, str]]) -> None:
-    state = narrow(of).state
+def test_filter_by_kind_or_name(of: str, first: list[tuple[str, str]]) -> None:
+    state = filtered_story(of).state
     assert [(entry.kind, entry.verb) for entry in state.entries][: len(first) or None] == first
     check(events, state)
 
 
-def narrow(*of: str) -> Story:
+def filtered_story(*of: str) -> Story:
     """Return the story of a killed server, filtered by these kinds or names."""
     narrowed = Story(*of)
     for event in killed().told:
@@ -340,7 +340,7 @@ def narrow(*of: str) -> Story:
 
 
 def test_many_lines_are_counted_and_the_state_stays_small() -> None:
-    story = begun()
+    story = started_cluster()
     for i in range(KEPT + 200):
         story.after(2).advisory("stream_action", stream=f"S{i}", action="create")
         story.server("n1", state="down").server("n1")
@@ -350,7 +350,7 @@ def test_many_lines_are_counted_and_the_state_stays_small() -> None:
     assert f"{story.state.total - 18} before" in texts(scene)
 
 
-def test_legend_counts_what_happened() -> None:
+def test_legend_counts_entries_by_kind() -> None:
     counts = {item.word: item.count for item in events.draw(killed().state).legend}
     assert counts == {"servers": 5, "wires": 7, "clients": 7, "streams": 1, "consumers": 1, "leaders": 4}
 
@@ -441,7 +441,7 @@ def some_event(draw: st.DrawFn) -> Event:
 @given(st.lists(st.tuples(some_event(), st.sampled_from([0.0, 0.1, 2.0, 60.0])), max_size=50),
        st.sampled_from([(), (), ("n1",), ("servers", "ORDERS")]))  # fmt: skip
 @seeded(60)
-def test_any_story_leaves_a_picture(told: list[tuple[Event, float]], of: tuple[str, ...]) -> None:
+def test_random_events_give_a_valid_picture(told: list[tuple[Event, float]], of: tuple[str, ...]) -> None:
     story = Story(*of)
     for event, after in told:
         story.tell(event, after)
@@ -451,7 +451,7 @@ def test_any_story_leaves_a_picture(told: list[tuple[Event, float]], of: tuple[s
 # --- real servers -----------------------------------------------------------------------------
 
 
-def heard(lab: Lab, *of: str) -> list[tuple[str, str, str]]:
+def listed_items(lab: Lab, *of: str) -> list[tuple[str, str, str]]:
     """Check the picture and return (kind, verb, item) for each item of each entry."""
     state: State = lab.view("events", *of).state
     check(events, state)
@@ -459,11 +459,11 @@ def heard(lab: Lab, *of: str) -> list[tuple[str, str, str]]:
 
 
 @pytest.mark.live_pictures
-def test_what_happens_in_a_real_lab_is_told_in_order(wait_for: Callable[..., float]) -> None:
+def test_real_lab_events_are_listed_in_order(wait_for: Callable[..., float]) -> None:
     with Lab.up(servers=3) as lab:
         first = lab.view("events").state.entries[0]
         assert (first.verb, first.items, first.note) == ("up", ["n1", "n2", "n3"], server_version())
-        wait_for(lambda: ("leader", "leads", "meta") in heard(lab))
+        wait_for(lambda: ("leader", "leads", "meta") in listed_items(lab))
         client = lab.do(lab.client("shop"))
         place = client.server
         lab.server(place).kill()
@@ -473,19 +473,19 @@ def test_what_happens_in_a_real_lab_is_told_in_order(wait_for: Callable[..., flo
             ("client", "lost", "shop"),
             ("client", "moved", "shop"),
         ]
-        wait_for(lambda: expected[-1] in heard(lab))
-        assert [entry for entry in heard(lab) if entry in expected] == expected
+        wait_for(lambda: expected[-1] in listed_items(lab))
+        assert [entry for entry in listed_items(lab) if entry in expected] == expected
         lab.server(place).start()
-        wait_for(lambda: ("server", "again", place) in heard(lab))
+        wait_for(lambda: ("server", "again", place) in listed_items(lab))
         lab.isolate("n3")
-        wait_for(lambda: {("wire", "cut", "n1>n3"), ("wire", "cut", "n2>n3")} <= set(heard(lab)))
+        wait_for(lambda: {("wire", "cut", "n1>n3"), ("wire", "cut", "n2>n3")} <= set(listed_items(lab)))
         lab.heal()
-        wait_for(lambda: {("wire", "healed", "n1>n3"), ("wire", "healed", "n2>n3")} <= set(heard(lab)))
-        assert heard(lab, "faults") == []
+        wait_for(lambda: {("wire", "healed", "n1>n3"), ("wire", "healed", "n2>n3")} <= set(listed_items(lab)))
+        assert listed_items(lab, "faults") == []
 
 
 @pytest.mark.live_pictures
-def test_streams_and_consumers_of_a_real_lab_are_told(wait_for: Callable[..., float]) -> None:
+def test_real_stream_and_consumer_events_are_listed(wait_for: Callable[..., float]) -> None:
     from natslab.commands.run import parse
 
     with Lab.up() as lab:
@@ -500,11 +500,11 @@ def test_streams_and_consumers_of_a_real_lab_are_told(wait_for: Callable[..., fl
             "natslab freeze n1 --for 50ms",
         ):
             parse(line).run()
-        wait_for(lambda: ("server", "goes on", "n1") in heard(lab))
+        wait_for(lambda: ("server", "goes on", "n1") in listed_items(lab))
         entries = lab.view("events").state.entries
         kept = [
             entry for entry in entries if entry.verb in ("created", "nak", "term") or entry.kind == "fault"
         ]
         assert [entry.kind for entry in kept] == ["stream", "consumer", "message", "message", "fault"]
         assert mentions(snapshotted([text_of(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms")
-        assert heard(lab, "JOBS")[0] == ("stream", "created", "JOBS")
+        assert listed_items(lab, "JOBS")[0] == ("stream", "created", "JOBS")

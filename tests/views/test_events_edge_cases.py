@@ -69,7 +69,7 @@ def test_a_vanished_attached_server_and_a_lab_that_is_down():
     Replay(events, "faults").add(Mark(what="run", text="x")).server("n1", "frozen").check("n1", "frozen")
 
 
-def test_a_client_that_returns_is_a_new_entry_and_the_inspector_has_the_details():
+def test_reconnect_is_a_new_entry_with_details():
     replay = Replay(events).add(
         Conn(client="shop", place="n1"),
         Conn(client="shop", place="n1", state="closed"),

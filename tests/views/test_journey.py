@@ -73,7 +73,7 @@ def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub
     return lab.do(begin())
 
 
-def test_a_copy_is_refused_at_the_last_step(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_delivery_denied_by_subscribe_permission(lab: Lab, wait_for: Callable[..., float]) -> None:
     state = traced(lab, "eu.*")
     assert journey.case_of(state) is None and mentions(described(state), "%nats trace eu.new")
     client(lab, "printer", "guest", "edge", sub="eu.>")
@@ -100,7 +100,7 @@ def test_a_copy_is_refused_at_the_last_step(lab: Lab, wait_for: Callable[..., fl
         assert case is None or not case.losses
 
 
-def test_a_publish_is_refused(lab: Lab) -> None:
+def test_denied_publish_is_a_permission_loss(lab: Lab) -> None:
     client(lab, "visitor", "guest", pub="open")
     state = traced(lab, "open")
     assert not journey.case_of(state).traced and outcome(state) == ([], [])
@@ -112,13 +112,13 @@ def test_a_publish_is_refused(lab: Lab) -> None:
     assert '["Secret"]' in journey.case_of(state).loss.advice + journey.case_of(state).loss.evidence
 
 
-def test_a_subscription_is_refused(lab: Lab) -> None:
+def test_denied_subscription_is_a_permission_loss(lab: Lab) -> None:
     client(lab, "clerk", "guest", "n2", sub="pay")
     state = traced(lab, "pay", "nats pub pay x")
     assert outcome(state) == ([], [("n1", "permission")]) and mentions(described(state), "pay", "clerk")
 
 
-def test_a_mapping(lab: Lab) -> None:
+def test_mapping_is_blamed_for_undelivered_message(lab: Lab) -> None:
     for subject, commands in (
         ("void", ["nats pub void x"]),
         ("old", ["nats sub old --as ann", "nats pub old x"]),
@@ -130,7 +130,7 @@ def test_a_mapping(lab: Lab) -> None:
     assert snapshotted(listeners(state))["ann"][0] == "passed"
 
 
-def test_another_account_here_and_in_routing(lab: Lab) -> None:
+def test_journey_and_routing_name_the_other_account(lab: Lab) -> None:
     kitchen = client(lab, "kitchen", "test", sub="tokyo")
     state = traced(lab, "tokyo", "nats pub tokyo x")
     assert outcome(state) == ([], [("n1", "account")]) and mentions(described(state), "kitchen")
@@ -146,13 +146,13 @@ def test_another_account_here_and_in_routing(lab: Lab) -> None:
     assert routing.table(view.state).rows[0] == row
 
 
-def test_what_crosses_a_border_is_not_called_lost(lab: Lab) -> None:
+def test_exported_message_is_not_a_loss(lab: Lab) -> None:
     client(lab, "partner", "test", sub="shared")
     state = traced(lab, "shared", "nats pub shared x")
     assert outcome(state) == ([], []) and mentions(described(state), "TEST")
 
 
-def test_nobody_and_who_came_nearest(lab: Lab) -> None:
+def test_no_interest_names_the_closest_subscriber(lab: Lab) -> None:
     no_interest = ([], [("n1", "interest")])
     state = traced(lab, "lima.orders", "nats pub lima.orders x")
     assert outcome(state) == no_interest and mentions(described(state), "n1")
@@ -166,12 +166,12 @@ def test_nobody_and_who_came_nearest(lab: Lab) -> None:
     assert outcome(state) == no_interest and mentions(described(state), "late")
 
 
-def test_what_a_stream_takes(lab: Lab) -> None:
+def test_stream_counts_as_a_receiver(lab: Lab) -> None:
     state = traced(lab, "bill", "js stream add BILLS --subjects bill --defaults", "nats pub bill x -J")
     assert outcome(state) == (["BILLS"], []) and mentions(journey.describe(state)[0], "bill", "BILLS")
 
 
-def test_more_than_there_is_room_for(lab: Lab) -> None:
+def test_many_subscribers_with_long_names_fit(lab: Lab) -> None:
     subject = "<b&" + "wide" * 30
     servers = [*lab.servers, *["n2"] * 6]
     lines = [f"nats sub '{subject}' --as {'long-' * 8}{i} --on {on}" for i, on in enumerate(servers)]
@@ -179,7 +179,7 @@ def test_more_than_there_is_room_for(lab: Lab) -> None:
     assert [fate for fate, _ in listeners(state).values()].count("delivered") == len(servers)
 
 
-def test_a_server_that_is_silent_or_cut_off(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_frozen_and_partitioned_servers_are_marked(lab: Lab, wait_for: Callable[..., float]) -> None:
     def status_of_n3(*commands: str) -> str | None:
         column = journey.case_of(traced(lab, "news", *commands)).column("n3")
         return column and column.status

@@ -66,13 +66,13 @@ def step(kind, **fields):
     return Hop(id="", step=kind, place="n1", subject="orders.new", **fields)
 
 
-def test_before_any_trace_it_says_how_to_get_one():
+def test_empty_view_explains_how_to_trace():
     Replay(journey, servers=()).check("%natslab up")
     Journey("eu.*").check("%nats trace eu.new")
     Journey(foreign=True).check("--traces")
 
 
-def test_a_delivered_message_shows_every_server_on_its_way():
+def test_delivered_message_shows_every_server_on_its_path():
     replay = Journey().subscribe("audit", place="n2").subscribe("desk", place="n3")
     onward = forward("n1", "n2"), forward("n1", "n3"), arrive("n1", "n3"), egress("desk", "n3")
     replay.publish(*onward, arrive("n1", "n2"), egress("audit", "n2")).check("audit", "desk")
@@ -81,7 +81,7 @@ def test_a_delivered_message_shows_every_server_on_its_way():
     assert replay.controls == ["nats trace orders.new"]
 
 
-def test_servers_and_listeners_without_room_are_counted():
+def test_hidden_servers_and_subscribers_are_counted():
     replay, hops, before = Journey(), [], "n1"
     for n in range(6):
         replay.subscribe(f"c{n}")
@@ -182,7 +182,7 @@ def test_a_dry_run_into_a_stream_and_the_selection_of_an_older_message():
     assert replay.losses == [("n1", "interest")]
 
 
-def test_an_untraced_message_is_judged_by_what_its_publisher_was_told():
+def test_untraced_outcome_comes_from_puback_or_error():
     replay = Journey().publish(egress("audit"))
 
     def untraced(*answers):

@@ -106,7 +106,7 @@ def texts(scene: Scene) -> list[str]:
 # --- revisions --------------------------------------------------------------------------------
 
 
-def test_a_key_keeps_its_history_and_the_rest_is_a_ghost_with_its_reason() -> None:
+def test_revisions_beyond_history_are_marked_removed() -> None:
     story = Story(history=3)
     for i in range(5):
         story.write("a", str(i).encode())
@@ -119,7 +119,7 @@ def test_a_key_keeps_its_history_and_the_rest_is_a_ghost_with_its_reason() -> No
     assert mentions(summary(kv, story.state), 4, 5, 3, "CFG")
 
 
-def test_what_the_server_reports_later_is_no_second_revision() -> None:
+def test_revision_reported_twice_is_merged() -> None:
     story = Story()
     story.write("a", b"blue", client="")
     story.tell(Store(stream="KV_CFG", seq=1, client="shop", subject="$KV.CFG.a", payload=b"blue", size=4))
@@ -127,7 +127,7 @@ def test_what_the_server_reports_later_is_no_second_revision() -> None:
     assert (entry.client, entry.value, story.bucket.keys["a"].written) == ("shop", "blue", 1)
 
 
-def test_the_depth_is_applied_when_it_becomes_known() -> None:
+def test_history_limit_is_applied_once_known() -> None:
     story = Story(history=0)
     for _ in range(4):
         story.write("a")
@@ -146,7 +146,7 @@ def test_a_delete_is_a_revision_and_older_values_stay() -> None:
     assert mentions(summary(kv, story.state), 2, 5)
 
 
-def test_a_purge_cuts_everything_before_it() -> None:
+def test_purge_removes_earlier_revisions() -> None:
     story = Story()
     for _ in range(3):
         story.write("a")
@@ -158,7 +158,7 @@ def test_a_purge_cuts_everything_before_it() -> None:
     assert mentions(summary(kv, story.state), 4)
 
 
-def test_drops_say_why_and_a_first_sequence_says_that() -> None:
+def test_removal_reason_from_drop_or_first_seq() -> None:
     story = Story()
     for name in "abc":
         story.write(name)
@@ -171,7 +171,7 @@ def test_drops_say_why_and_a_first_sequence_says_that() -> None:
     check(kv, story.state)
 
 
-def test_a_ttl_drains_and_the_marker_tells_of_its_end() -> None:
+def test_ttl_counts_down_and_marker_shows_expiry() -> None:
     story = Story(history=1, ttl=60, marker=2)
     story.write("lock", b"w1", Nats_TTL="10s")
     story.write("cfg", b"x")
@@ -190,7 +190,7 @@ def test_a_ttl_drains_and_the_marker_tells_of_its_end() -> None:
     assert mentions(summary(kv, story.state), 3)
 
 
-def test_a_ttl_shorter_than_the_markers_last_is_raised() -> None:
+def test_key_ttl_is_raised_to_marker_ttl() -> None:
     story = Story(marker=2)
     story.write("a", b"1", Nats_TTL="1s")
     entry = story.bucket.keys["a"].entries[0]
@@ -200,7 +200,7 @@ def test_a_ttl_shorter_than_the_markers_last_is_raised() -> None:
 # --- conditional writes -----------------------------------------------------------------------
 
 
-def test_a_refused_write_tells_both_revisions() -> None:
+def test_rejected_update_shows_both_revisions() -> None:
     story = Story()
     story.write("a", b"1")
     story.write("a", b"2")
@@ -217,7 +217,7 @@ def test_a_refused_write_tells_both_revisions() -> None:
     assert mentions(summary(kv, story.state), 3, 2)
 
 
-def test_an_accepted_write_is_told_until_the_next_one() -> None:
+def test_accepted_update_is_shown_until_next_write() -> None:
     story = Story()
     story.update("a", b"1", last=0)
     check(kv, story.state)
@@ -226,7 +226,7 @@ def test_an_accepted_write_is_told_until_the_next_one() -> None:
     assert [t.ok for t in story.bucket.tries] == [True]
 
 
-def test_a_create_of_a_key_that_is_there_is_refused() -> None:
+def test_create_of_existing_key_is_rejected() -> None:
     story = Story()
     story.update("lock", b"w1", last=0)
     assert story.bucket.tries[-1].ok
@@ -235,14 +235,14 @@ def test_a_create_of_a_key_that_is_there_is_refused() -> None:
     assert mentions(summary(kv, story.state), 1)
 
 
-def test_a_write_of_a_key_that_never_was_has_a_lane() -> None:
+def test_rejected_update_of_unknown_key_gets_a_lane() -> None:
     story = Story()
     story.update("ghost", b"1", last=7)
     check(kv, story.state)
     assert story.bucket.keys["ghost"].kept == 0
 
 
-def test_another_refusal_shows_its_code() -> None:
+def test_other_write_errors_show_their_code() -> None:
     story = Story()
     story.tell(
         Store(stream="", subject="$KV.CFG.a", code=10054, error="message size exceeds maximum allowed")
@@ -254,7 +254,7 @@ def test_another_refusal_shows_its_code() -> None:
 # --- watchers ---------------------------------------------------------------------------------
 
 
-def test_a_watcher_stands_at_its_last_revision_and_says_when_it_had_everything() -> None:
+def test_watcher_shows_last_revision_and_catch_up() -> None:
     story = Story()
     for name in "abc":
         story.write(name)
@@ -278,7 +278,7 @@ def test_a_watcher_stands_at_its_last_revision_and_says_when_it_had_everything()
     check(kv, story.state)
 
 
-def test_a_narrow_watcher_is_not_behind_and_says_what_it_watches() -> None:
+def test_filtered_watcher_shows_its_pattern() -> None:
     story = Story()
     story.write("svc.a")
     story.watch("dash", pattern="svc.*")
@@ -288,7 +288,7 @@ def test_a_narrow_watcher_is_not_behind_and_says_what_it_watches() -> None:
     assert any("svc.*" in t for t in texts(scene))
 
 
-def test_a_copy_of_the_bucket_is_no_watcher() -> None:
+def test_mirror_consumer_is_not_a_watcher() -> None:
     story = Story()
     config = {"deliver_subject": "$JS.M.abc", "sourcing": True}
     story.tell(Snap(what="consumer", data={"stream": "KV_CFG", "name": "JS_MIRROR", "config": config}))
@@ -367,7 +367,7 @@ def watched() -> Story:
     return story
 
 
-def rushed() -> Story:
+def burst_of_writes() -> Story:
     story = Story()
     story.tell(Store(stream="KV_CFG", subject="$KV.CFG.a", seq=500, count=500, size=5000))
     story.snap(messages=5, last_seq=500, first_seq=496, num_subjects=1)
@@ -390,13 +390,13 @@ PICTURES: dict[str, Callable[[], Story]] = {
     "long history": long_history,
     "big numbers": big_numbers,
     "watched": watched,
-    "rushed": rushed,
+    "rushed": burst_of_writes,
     "deleted": deleted,
 }
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = PICTURES[name]()
     for now in (story.state.now, story.state.now + 2.2, story.state.now + 100):
         story.state.now = now
@@ -406,7 +406,7 @@ def test_the_picture_holds(name: str) -> None:
     kv.dot(story.state)
 
 
-def test_nothing_there_says_what_to_do_next() -> None:
+def test_empty_view_suggests_the_next_step() -> None:
     for of in ((), ("CFG",)):
         state = kv.start(of)
         kv.fold(state, Server(name="n1", state="up"))
@@ -415,7 +415,7 @@ def test_nothing_there_says_what_to_do_next() -> None:
     check(kv, state)
 
 
-def test_of_many_keys_the_busy_ones_have_lanes_by_name_and_the_rest_is_counted() -> None:
+def test_busiest_keys_get_lanes_and_the_rest_a_count() -> None:
     story = many_keys()
     table = kv.table(story.state)
     lanes = [row[0] for row, key in zip(table.rows, table.keys, strict=True) if key.startswith("key/")]
@@ -424,7 +424,7 @@ def test_of_many_keys_the_busy_ones_have_lanes_by_name_and_the_rest_is_counted()
     assert "990 more keys" in [row[0] for row in table.rows]
 
 
-def test_a_narrowed_view_shows_its_bucket_and_key_only() -> None:
+def test_filter_by_bucket_and_key() -> None:
     story = Story(of=("CFG/a",))
     story.write("a")
     story.write("b")
@@ -434,7 +434,7 @@ def test_a_narrowed_view_shows_its_bucket_and_key_only() -> None:
     assert list(story.state.buckets["CFG"].keys) == ["a"]
 
 
-def test_a_bucket_made_again_is_a_new_one() -> None:
+def test_recreated_bucket_starts_empty() -> None:
     story = long_history()
     story.tell(Snap(what="stream", data={"name": "KV_CFG", "gone": True}))
     assert mentions(summary(kv, story.state), "CFG", 2)
@@ -444,8 +444,8 @@ def test_a_bucket_made_again_is_a_new_one() -> None:
     assert mentions(summary(kv, story.state), "CFG")
 
 
-def test_a_rush_is_counted_until_it_is_told_singly() -> None:
-    story = rushed()
+def test_burst_is_counted_until_revisions_are_reported() -> None:
+    story = burst_of_writes()
     assert story.bucket.counted == 500
     assert mentions(summary(kv, story.state), 500)
     story.seq = 499
@@ -462,7 +462,7 @@ def test_legend_counts_the_marks() -> None:
     assert [item.count for item in check(kv, story.state).legend] == [2, 1, 1, 1]
 
 
-def test_buttons_are_lines_a_person_would_type() -> None:
+def test_buttons_run_quoted_commands() -> None:
     story = Story()
     story.write("it's", b"7")
     lines = [a.line for a in kv.draw(story.state).controls]
@@ -506,7 +506,7 @@ def test_state_stays_small() -> None:
     check(kv, story.state)
 
 
-def test_values_and_durations_are_read_as_they_are_written() -> None:
+def test_parsing_of_ttls_values_and_keys() -> None:
     assert [parse_ttl(s) for s in ("90", "1m30s", "1.5s", "250ms", "Never", "")] == [90, 90, 1, 0, -1, 0]
     assert preview_payload(b"\x00\x01\x02\xff", 4) == "4 bytes"
     assert preview_payload("é".encode() * 200, 400).endswith("…")
@@ -516,7 +516,7 @@ def test_values_and_durations_are_read_as_they_are_written() -> None:
 
 @seeded(30)
 @given(st.lists(st.tuples(st.integers(0, 7), st.integers(0, 3), st.integers(0, 12)), max_size=40))
-def test_any_story_leaves_a_picture(steps: list[tuple[int, int, int]]) -> None:
+def test_random_events_give_a_valid_picture(steps: list[tuple[int, int, int]]) -> None:
     story = Story(history=3, ttl=20, marker=1)
     for what, which, number in steps:
         key = "abcd"[which]
@@ -634,7 +634,7 @@ def test_real_expiry_leaves_a_marker(lab: Lab) -> None:
     assert age_of(state.buckets["TTL"], keys["lock"].entries[0]) == 60
 
 
-def test_real_watchers_come_and_go(lab: Lab) -> None:
+def test_real_watcher_starts_and_stops(lab: Lab) -> None:
     async def begin() -> Any:
         bucket = await bucket_of(lab, "EYES", history=1)
         await bucket.put("a", b"1")
@@ -656,7 +656,7 @@ def test_real_watchers_come_and_go(lab: Lab) -> None:
     until(lab, "EYES", lambda s: all(w.gone < math.inf for w in s.buckets["EYES"].watchers.values()))
 
 
-def test_a_thousand_real_keys_and_then_none(lab: Lab) -> None:
+def test_real_bucket_with_1000_keys_is_deleted(lab: Lab) -> None:
     async def go() -> None:
         bucket = await bucket_of(lab, "MANY", history=1)
         for start in range(0, 1000, 100):

@@ -28,7 +28,7 @@ def test_events_that_add_no_revision():
     assert (list(story.state.buckets), story.bucket.keys, story.bucket.refused) == (["CFG"], {}, 0)
 
 
-def test_the_stream_completes_what_the_client_reported():
+def test_stored_message_completes_the_client_report():
     story = Story()
     stored(story, 1, client="shop", headers=[("Nats-TTL", "1s")])
     stored(story, 1, payload=b"blue", size=4, headers=[("Nats-TTL", "5s")])
@@ -36,14 +36,14 @@ def test_the_stream_completes_what_the_client_reported():
     assert (entry.client, entry.value, entry.ttl) == ("shop", "blue", 5)
 
 
-def test_a_rush_that_was_already_read_is_not_counted():
+def test_burst_that_was_already_read_is_not_counted():
     story = Story()
     stored(story, 500)
     stored(story, 500, count=500)
     assert story.bucket.counted == 0
 
 
-def test_a_revision_below_the_first_sequence_arrives_gone():
+def test_revision_below_first_seq_is_not_kept():
     story = Story()
     story.snap(first_seq=3)
     story.write("a")

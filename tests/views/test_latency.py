@@ -13,7 +13,7 @@ from tests.views.pictures import check
 
 
 @pytest.mark.live_pictures
-def test_runs_stand_side_by_side_as_they_were_measured(tmp_path: Path) -> None:
+def test_view_matches_measured_runs(tmp_path: Path) -> None:
     with natslab.Lab.up() as lab:
         view = lab.view("latency")
         check(latency, view.state)

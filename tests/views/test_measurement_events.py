@@ -42,7 +42,7 @@ def load(replay, name, *counts, server_id="first", slow=0):
     return replay
 
 
-def test_servers_report_the_most_urgent_news():
+def test_servers_summary_reports_the_most_urgent_change():
     replay = Replay(servers, servers=("n1", "n2"))
     replay.check()
     load(replay, "n1", 0).check()
@@ -55,7 +55,7 @@ def test_servers_report_the_most_urgent_news():
     assert list(replay.server("n1", "removed").state.series) == ["n2"]
 
 
-def test_servers_without_reports_say_why():
+def test_servers_view_explains_missing_reports():
     load(Replay(servers, "n9"), "n1", 0).check("%natslab view servers")
     Replay(servers, foreign=True).check("--system")
 
@@ -69,7 +69,7 @@ def frames(replay, client, connection, *ops, tls=False, secret="", last=False):
     return replay
 
 
-def test_wire_shows_what_each_kind_of_connection_gives_away():
+def test_wire_shows_what_each_tls_mode_exposes():
     replay = Replay(wire)
     replay.check("%natslab tap")
     handshakes = "handshake " + "16 03 01 " * 30, "handshake 14 03"

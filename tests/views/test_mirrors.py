@@ -88,7 +88,7 @@ def mirrored(last: int = 6, copied: int = 6) -> Story:
 # --- mirrors ----------------------------------------------------------------------------------
 
 
-def test_a_mirror_that_is_caught_up_stands_under_its_origin() -> None:
+def test_caught_up_mirror_aligns_with_its_origin() -> None:
     story = mirrored()
     scene = check(mirrors, story.state)
     at = {m.key: m.x for m in walk(scene.marks) if m.key.startswith("msg/")}  # type: ignore[union-attr]
@@ -96,7 +96,7 @@ def test_a_mirror_that_is_caught_up_stands_under_its_origin() -> None:
     assert mentions(summary(mirrors, story.state), "COPY", "ORDERS", 6)
 
 
-def test_lag_is_a_gap_with_its_number() -> None:
+def test_lag_is_drawn_as_a_labelled_gap() -> None:
     story = mirrored(last=9, copied=6)
     link = story.link("COPY")
     assert (behind(story.state, link), reached(story.state, link), link.peak) == (3, 6, 3)
@@ -145,7 +145,7 @@ def test_a_long_purged_origin_shows_what_the_copy_keeps() -> None:
     assert isinstance(kept, Rect)
 
 
-def test_a_write_that_was_meant_for_a_mirror_bounces() -> None:
+def test_publish_to_a_mirror_is_shown_as_rejected() -> None:
     story = mirrored()
     headers = [("Nats-Expected-Stream", "COPY")]
     story.tell(Store(stream="", subject="orders.new", client="shop", headers=headers, code=10060,
@@ -157,7 +157,7 @@ def test_a_write_that_was_meant_for_a_mirror_bounces() -> None:
     assert len(story.state.bounces) == 1  # not meant for a copy
 
 
-def test_a_promoted_mirror_stays_as_what_it_was() -> None:
+def test_promoted_mirror_keeps_its_former_link() -> None:
     story = mirrored()
     story.snap("COPY", last=6)
     link = story.link("COPY")
@@ -168,7 +168,7 @@ def test_a_promoted_mirror_stays_as_what_it_was() -> None:
     assert not any(m.key == "msg/ORDERS/7@COPY" for m in walk(scene.marks))
 
 
-def test_a_mirror_of_nothing_says_so_in_the_servers_words_and_recovers() -> None:
+def test_missing_origin_shows_server_error_and_recovers() -> None:
     story = Story()
     story.snap("COPY", last=0, mirror={"name": "LATER"}, error="stream not found")
     assert mentions(summary(mirrors, story.state), "COPY", "LATER", "stream not found")
@@ -192,7 +192,7 @@ def test_an_origin_that_is_deleted_leaves_its_copies() -> None:
 EU = {"name": "ORDERS", "subject_transforms": [{"src": "orders.eu.*", "dest": "eu.{{wildcard(1)}}"}]}
 
 
-def test_a_filtered_source_gives_its_own_numbers() -> None:
+def test_filtered_source_has_its_own_sequences() -> None:
     story = Story()
     story.snap("ORDERS", last=0)
     story.snap("EU", last=0, sources=[EU])
@@ -214,7 +214,7 @@ def test_a_filtered_source_gives_its_own_numbers() -> None:
     check(mirrors, story.state)
 
 
-def braided() -> Story:
+def two_sources() -> Story:
     story = Story()
     sources = [{"name": "EU"}, {"name": "US", "filter_subject": "us.a"}]
     for name in ("EU", "US"):
@@ -231,8 +231,8 @@ def braided() -> Story:
     return story
 
 
-def test_two_sources_make_a_braid_with_counts() -> None:
-    story = braided()
+def test_two_sources_are_interleaved_with_counts() -> None:
+    story = two_sources()
     assert [(li.origin, li.carried) for li in story.state.links] == [("EU", 5), ("US", 5)]
     scene = check(mirrors, story.state)
     rows = {m.key: m.y for m in walk(scene.marks) if m.key.startswith("braid/ALL/msg/") and m.state}  # type: ignore[union-attr]
@@ -248,7 +248,7 @@ def test_two_sources_make_a_braid_with_counts() -> None:
     check(mirrors, story.state)
 
 
-def test_a_source_is_told_from_another_of_the_same_origin_by_its_filter() -> None:
+def test_sources_of_one_origin_are_matched_by_filter() -> None:
     story = Story()
     sources = [{"name": "ORDERS", "filter_subject": f"orders.{at}"} for at in ("eu", "us")]
     story.snap("ORDERS", last=2)
@@ -271,7 +271,7 @@ def test_streams_that_copy_each_other_are_a_loop() -> None:
 EDGE1 = {"name": "EDGE", "external": {"api": "$JS.edge1.API"}}
 
 
-def far(published: int = 5) -> Story:
+def cut_off_source(published: int = 5) -> Story:
     """Return a hub stream that sources from a leafnode: one message is copied before the link is cut.
 
     `published` more messages are then stored on the leafnode.
@@ -292,8 +292,8 @@ def far(published: int = 5) -> Story:
     return story
 
 
-def test_a_copy_whose_wire_is_cut_is_behind_although_its_server_says_lag_0() -> None:
-    story = far()
+def test_cut_off_source_lags_although_server_reports_0() -> None:
+    story = cut_off_source()
     link = story.link("ALL")
     assert (link.lag, behind(story.state, link), reached(story.state, link)) == (0, 5, 1)
     assert mentions(summary(mirrors, story.state), "ALL", 1, 6, "EDGE", "edge1", "hub", "cut", 0)
@@ -309,8 +309,8 @@ def test_a_copy_whose_wire_is_cut_is_behind_although_its_server_says_lag_0() -> 
     assert mentions(summary(mirrors, story.state), "ALL", "EDGE", 6)
 
 
-def test_what_came_before_the_first_report_of_a_copy_counts() -> None:
-    story = far()
+def test_messages_copied_before_first_report_count() -> None:
+    story = cut_off_source()
     late = Story()
     late.tell(Server(name="hub", state="up", domain="hub"))
     late.tell(Server(name="edge1", state="up", domain="edge1"))
@@ -322,16 +322,16 @@ def test_what_came_before_the_first_report_of_a_copy_counts() -> None:
     check(mirrors, late.state)
 
 
-def test_a_copy_that_is_cut_off_and_came_in_a_rush_is_not_said_to_be_caught_up() -> None:
-    story = far()
+def test_cut_off_source_is_not_caught_up_after_burst() -> None:
+    story = cut_off_source()
     story.store("ALL", 3000, count=2999)
     story.store("EDGE", 4000, count=3994)
     assert reached(story.state, story.link("ALL")) == 3000
     assert mentions(summary(mirrors, story.state), "ALL", "EDGE", "edge1", "hub", "cut")
 
 
-def test_why_a_copy_gets_nothing() -> None:
-    story = far(0)
+def test_summary_names_cut_link_held_link_or_down_server() -> None:
+    story = cut_off_source(0)
     assert mentions(summary(mirrors, story.state), "edge1", "hub", "cut")
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="held"))
     assert mentions(summary(mirrors, story.state), "edge1", "hub", "held")
@@ -340,8 +340,8 @@ def test_why_a_copy_gets_nothing() -> None:
     assert mentions(summary(mirrors, story.state), "edge1", "down")
 
 
-def test_a_wire_on_the_way_counts_and_another_one_does_not() -> None:
-    story = far()
+def test_only_links_on_the_path_are_blamed() -> None:
+    story = cut_off_source()
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="open"))
     story.tell(events.Link(a="edge2", b="hub", type="leafnode", state="cut"))
     assert mentions(summary(mirrors, story.state), "ALL", 5, "EDGE")
@@ -349,7 +349,7 @@ def test_a_wire_on_the_way_counts_and_another_one_does_not() -> None:
     assert mentions(summary(mirrors, story.state), "ALL", 1, 6, "EDGE", "edge2", "hub", "cut")
 
 
-def test_between_servers_of_a_cluster_nobody_relays() -> None:
+def test_cut_route_is_not_bypassed_within_a_cluster() -> None:
     story = mirrored(last=4, copied=4)
     for name in ("n2", "n3"):
         story.tell(Server(name=name, state="up", cluster="C1"))
@@ -363,14 +363,14 @@ def test_between_servers_of_a_cluster_nobody_relays() -> None:
 
 
 def test_a_stream_of_that_name_in_another_domain_is_not_the_origin() -> None:
-    story = far()
+    story = cut_off_source()
     story.tell(Server(name="edge1", state="up", domain="elsewhere"))
     assert behind(story.state, story.link("ALL")) == 0
     check(mirrors, story.state)
 
 
-def test_a_row_says_which_number_stands_in_it() -> None:
-    check(mirrors, braided().state)
+def test_rows_label_their_sequence_numbers() -> None:
+    check(mirrors, two_sources().state)
     check(mirrors, mirrored().state)
 
 
@@ -418,18 +418,18 @@ def emptied() -> Story:
 
 PICTURES: dict[str, Callable[[], Story]] = {
     "mirrored": mirrored,
-    "braided": braided,
+    "braided": two_sources,
     "hostile": hostile,
     "crowd": crowd,
     "chain": chain,
     "outside": outside,
     "emptied": emptied,
-    "far": far,
+    "far": cut_off_source,
 }
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = PICTURES[name]()
     for later in (0, 3):
         story.state.now += later
@@ -439,7 +439,7 @@ def test_the_picture_holds(name: str) -> None:
     mirrors.dot(story.state)
 
 
-def test_nothing_there_says_what_to_do_next() -> None:
+def test_empty_view_suggests_the_next_step() -> None:
     story = Story()
     assert mentions(summary(mirrors, story.state), "%js stream add ORDERS --subjects orders.>")
     story.snap("EVENTS", last=2)
@@ -449,28 +449,28 @@ def test_nothing_there_says_what_to_do_next() -> None:
     check(mirrors, story.state)
 
 
-def test_a_narrowed_view_shows_what_the_stream_reads_and_who_reads_it() -> None:
+def test_filter_keeps_only_links_of_that_stream() -> None:
     story = chain()
     story.state.of = ("C",)
     assert [(li.copy, li.origin) for li in story.state.links] == [("C", "B")]
     check(mirrors, story.state)
 
 
-def test_the_legend_explains_the_signs_that_are_there() -> None:
+def test_legend_lists_only_symbols_in_use() -> None:
     story = mirrored(last=5, copied=3)
     story.tell(Drop(stream="ORDERS", seq=2, why="deleted"))
     story.snap("ORDERS", last=5, messages=4)
     assert [item.count for item in check(mirrors, story.state).legend] == [None] * 3
 
 
-def test_what_came_through_just_now_travels_once() -> None:
+def test_newly_copied_message_is_animated_once() -> None:
     story = mirrored()
     assert [f.key for f in mirrors.draw(story.state).flights] == ["fly/ORDERS>COPY/6"]
     story.state.now += 5
     assert not mirrors.draw(story.state).flights
 
 
-def test_buttons_are_lines_a_person_would_type() -> None:
+def test_buttons_run_commands() -> None:
     assert [a.line for a in mirrors.draw(mirrored().state).controls] == [
         "nats pub orders.new --jetstream --count 1",
         "nats pub orders.new --jetstream --count 100",
@@ -479,8 +479,8 @@ def test_buttons_are_lines_a_person_would_type() -> None:
     ]
 
 
-def test_as_a_graph() -> None:
-    state = braided().state
+def test_dot_has_an_edge_per_source() -> None:
+    state = two_sources().state
     check(mirrors, state)
     eu, us = (line for line in mirrors.dot(state).splitlines() if "->" in line)
     assert mentions(eu, '"EU" -> "ALL"', "style=bold") and mentions(us, '"US" -> "ALL"', "us.a")
@@ -503,7 +503,7 @@ def test_state_stays_small() -> None:
 @seeded(60)
 @given(st.lists(st.tuples(st.integers(0, 6), st.integers(0, 2), st.integers(0, 30)), max_size=40))
 @example([(0, 1, 2), (5, 0, 0), (0, 0, 0), (0, 1, 3)])  # the origin is recreated
-def test_any_story_leaves_a_picture(steps: list[tuple[int, int, int]]) -> None:
+def test_random_events_give_a_valid_picture(steps: list[tuple[int, int, int]]) -> None:
     story = Story()
     names = ["ORDERS", "COPY", "ALL"]
     made: list[dict[str, Any]] = [
@@ -557,7 +557,7 @@ async def jetstream(lab: Lab) -> Any:
 
 
 @pytest.mark.live_pictures
-def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds(snapshot) -> None:
+def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
     # Must run before any test that uses this module's lab, because only one lab can be up at a time.
     with Lab.leafnodes(edges=("edge1",)) as lab:
 
@@ -586,7 +586,7 @@ def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds(snapsh
 
 
 @pytest.mark.live_pictures
-def test_real_sources_of_one_name_in_two_domains_are_two() -> None:
+def test_real_same_name_sources_differ_by_domain() -> None:
     edges = ("edge1", "edge2")
     with Lab.leafnodes(edges=edges) as lab:
 
@@ -640,7 +640,7 @@ def test_a_real_mirror_survives_deletes_refuses_writes_and_is_promoted(lab: Lab,
     assert mirrors.describe(state)[0] == snapshot
 
 
-def test_real_sources_with_filter_and_transform_make_a_braid(lab: Lab) -> None:
+def test_real_sources_with_filter_and_transform(lab: Lab) -> None:
     async def go() -> None:
         js = await jetstream(lab)
         for name in ("EAST", "WEST"):
@@ -660,7 +660,7 @@ def test_real_sources_with_filter_and_transform_make_a_braid(lab: Lab) -> None:
     assert west.transforms == [("west.new", "all.west")]
 
 
-def test_real_lag_while_the_origin_is_written_at_speed_ends_at_nothing(lab: Lab) -> None:
+def test_real_lag_returns_to_zero_after_a_burst(lab: Lab) -> None:
     async def go() -> None:
         client = await lab.client("shop")
         js = client.jetstream()
@@ -684,7 +684,7 @@ def test_real_lag_while_the_origin_is_written_at_speed_ends_at_nothing(lab: Lab)
             check(mirrors, seen)
 
 
-def test_a_real_mirror_of_a_stream_that_is_not_there(lab: Lab) -> None:
+def test_real_mirror_of_missing_stream_shows_error(lab: Lab) -> None:
     async def begin() -> None:
         await (await jetstream(lab)).add_stream(StreamConfig(name="EARLY", mirror=StreamSource(name="LATER")))
 

@@ -10,14 +10,14 @@ from natslab.views.mirrors.state import RECENT, STREAMS
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 from tests.views.summaries import summary
-from tests.views.test_mirrors import EDGE1, Story, braided, far, mirrored
+from tests.views.test_mirrors import EDGE1, Story, cut_off_source, mirrored, two_sources
 
 
 def delete(story, name):
     story.tell(Snap(what="stream", data={"name": name, "gone": True}))
 
 
-def test_only_so_many_streams_and_subjects_are_remembered():
+def test_remembered_streams_and_subjects_are_bounded():
     story = Story()
     for n in range(STREAMS + 1):
         story.store(f"S{n}", 1)
@@ -30,13 +30,13 @@ def test_only_so_many_streams_and_subjects_are_remembered():
 
 @pytest.mark.parametrize("header", ["EU", "EU x", "ASIA 6 > >"])
 def test_a_source_header_that_names_no_link_is_ignored(header):
-    story = braided()
+    story = two_sources()
     story.store("ALL", 11, "eu.a", source=header)
     story.store("ALL", 9, "eu.a", source="EU 5 > > eu.a x")  # reported twice
     assert [link.carried for link in story.state.links] == [5, 5]
 
 
-def test_a_deleted_origin_and_its_successor():
+def test_deleted_and_recreated_origin():
     story = mirrored(last=3000, copied=3000)
     story.snap("UNRELATED")
     delete(story, "UNRELATED")
@@ -51,7 +51,7 @@ def test_a_deleted_origin_and_its_successor():
     assert not mentions(summary(mirrors, story.state), "recreated")
 
 
-def test_a_report_that_is_older_than_the_newest_messages():
+def test_stale_report_keeps_newer_messages():
     story = mirrored()
     story.store("ORDERS", 7)
     story.store("COPY", 7)
@@ -60,7 +60,7 @@ def test_a_report_that_is_older_than_the_newest_messages():
     assert (story.state.streams["ORDERS"].messages, story.state.streams["ORDERS"].last) == (7, 7)
 
 
-def test_a_promoted_mirror_is_neither_behind_nor_in_trouble():
+def test_promoted_mirror_has_no_lag_or_error():
     story = mirrored(last=9, copied=6)
     story.snap("COPY", last=6)
     assert behind(story.state, story.link("COPY")) == 0
@@ -79,15 +79,15 @@ def test_an_origin_that_is_never_reported():
     assert mentions(summary(mirrors, story.state), "ALL", "NOPE")
 
 
-def test_an_origin_behind_an_unknown_prefix_is_not_a_local_stream_of_that_name():
+def test_unknown_api_prefix_does_not_match_local_stream():
     story = Story()
     story.snap("EDGE", last=9)
     story.snap("ALL", last=0, sources=[{"name": "EDGE", "external": {"api": "other.API"}}], lag=2)
     assert behind(story.state, story.link("ALL")) == 2
 
 
-def test_wires_between_a_copy_and_its_origin():
-    story = far()
+def test_removed_and_indirect_links_to_the_origin():
+    story = cut_off_source()
     story.tell(events.Link(a="edge1", b="edge2", type="leafnode", state="cut"))
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="removed"))
     story.tell(events.Link(a="edge1", b="hub2", type="leafnode", state="cut"))
@@ -120,7 +120,7 @@ def test_holes_in_a_long_origin_and_in_a_source():
     story = mirrored(last=3000, copied=3000)
     story.tell(Drop(stream="ORDERS", seq=1500, why="deleted"))
     check(mirrors, story.state)
-    story = braided()
+    story = two_sources()
     story.tell(Drop(stream="ALL", seq=3, why="deleted"))
     story.snap("EU", first=4, last=5)
     check(mirrors, story.state)

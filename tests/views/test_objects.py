@@ -37,7 +37,7 @@ def rows(desk, *expected, of=()):
 
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_the_life_of_an_object(desk: Desk, put: str, storage: str, snapshot) -> None:
+def test_object_is_put_damaged_replaced_and_deleted(desk: Desk, put: str, storage: str, snapshot) -> None:
     desk.do(f"js object add FILES --storage {storage}")
     assert rows(desk) == snapshot
     desk.do(put)
@@ -64,12 +64,12 @@ def test_a_click_purges_the_orphans_and_nothing_else(desk: Desk, put: str) -> No
     assert desk.do("js stream info OBJ_FILES").state.messages == 4
 
 
-def test_chunks_of_a_record_that_was_not_read_are_no_orphans(desk: Desk, put: str) -> None:
+def test_chunks_of_unread_meta_record_are_not_orphans(desk: Desk, put: str) -> None:
     desk.do("js object add FILES --storage memory", f"{put} --description {'long' * 200}")
     rows(desk, ("not known", 0), ("not known", 3))
 
 
-def test_a_busy_store_of_another_program(desk: Desk) -> None:
+def test_many_puts_by_an_external_client(desk: Desk) -> None:
     async def fill() -> None:
         async with await nats.connect(desk.lab.server("n1").url) as client:
             files = await client.jetstream().object_store("FILES")
@@ -100,7 +100,7 @@ def test_a_busy_store_of_another_program(desk: Desk) -> None:
         ([], "not known"),
     ],
 )
-def test_anybody_may_write_a_meta_record(record: object, status: str) -> None:
+def test_untrusted_meta_records_get_a_status(record: object, status: str) -> None:
     state, data = objects.start(()), json.dumps(record).encode()
     objects.fold(state, Store(stream="OBJ_F", subject="$O.F.M.<ü>", seq=1, size=len(data), payload=data))
     assert [row.status for row in state.buckets["F"].rows()] == [status]

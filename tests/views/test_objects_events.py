@@ -58,7 +58,7 @@ class Story:
         self.report()
 
 
-def test_nothing_there_suggests_the_next_step():
+def test_empty_view_suggests_the_next_step():
     assert mentions(summary(objects, Story().state), "%js object put FILES")
     story = Story("OTHER")
     story.report("ORDERS")

@@ -13,7 +13,7 @@ from tests.views.test_statements import Desk
 
 
 @pytest.mark.live_pictures
-def test_a_purge_of_whole_blocks_whose_request_is_not_seen(wait_for: Callable[..., float]) -> None:
+def test_block_purge_is_detected_without_its_request(wait_for: Callable[..., float]) -> None:
     async def replace(desk: Desk) -> None:
         async with await nats.connect(desk.lab.server("n1").url) as client:
             files = await client.jetstream().object_store("FILES")

@@ -89,7 +89,7 @@ def test_sample_command_needs_a_second_click():
     assert "button" not in sample.classes and "button" in info.classes
 
 
-def test_servers_that_do_not_answer_stay_on_a_crowded_map():
+def test_unresponsive_servers_stay_on_a_crowded_map():
     nodes = [Node(f"{cluster}-node-{n}", cluster) for cluster in ("east", "north", "west") for n in range(6)]
     nodes[-1].up = False
     marks = shown(servers=nodes).check()

@@ -16,7 +16,7 @@ from tests.views.pictures import check, keyed, snapshotted
 pytestmark = pytest.mark.lab(fresh=True)
 
 
-def test_a_closed_inbox_is_found_and_opened(lab: Lab, go: Any) -> None:
+def test_denied_inbox_is_detected_and_fixed(lab: Lab, go: Any) -> None:
     view = lab.view("permissions")
     check(permissions, view.state)
     lab.add_user("shop", pub_allow=["orders.>", "prices"], sub_allow="orders.>", sub_deny="orders.paid")
@@ -47,7 +47,7 @@ def test_a_closed_inbox_is_found_and_opened(lab: Lab, go: Any) -> None:
     assert view.state.matrix.outcomes["shop"]["_INBOX.>"] == ("refused", "refused")
 
 
-def test_trying_reaches_nobody(lab: Lab, go: Any) -> None:
+def test_probing_delivers_no_messages(lab: Lab, go: Any) -> None:
     go("stream add ORDERS --subjects orders --defaults")
     heard = go("sub orders")
     tried = lab.permissions.matrix(["orders", "$JS.API.STREAM.DELETE.ORDERS"])

@@ -37,7 +37,7 @@ def trial(replay, **users):
     return replay.snap("permissions", Matrix(users, subjects, outcomes))
 
 
-def test_each_outcome_has_its_sign_and_its_card():
+def test_each_outcome_has_its_symbol_and_card():
     replay = trial(Replay(permissions), shop=SHOP, pricer=PRICER, admin=Permissions())
     marks = replay.check("admin", "_INBOX")
     signs = {"allowed": "tick", "answer": "back", "refused": "cross"}
@@ -67,7 +67,7 @@ def test_a_violation_stays_until_a_trial_shows_it_fixed():
     assert [cell.subject for cell in cells(replay.state) if cell.opened] == ["_INBOX.>"]
 
 
-def test_a_refused_answer_is_shown_only_for_the_chosen_user():
+def test_denied_reply_is_shown_only_for_the_chosen_user():
     answer = replace(CLOSED_INBOX, user="pricer", kind="answer", right=Right("publish", "_INBOX.>"), line="")
     replay = trial(Replay(permissions, "pricer"), shop=SHOP, pricer=Permissions(Rules(("x",))))
     replay.snap("violation", answer).snap("violation", CLOSED_INBOX).check("pricer", "timeout")

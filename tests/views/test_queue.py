@@ -67,7 +67,7 @@ def test_bricks_are_numbered_in_order_of_publishing() -> None:
     assert [m.marks[1].runs[0][0] for m in lane] == [str(n) for n in numbers]
 
 
-def test_bricks_that_arrive_out_of_order_stand_in_order() -> None:
+def test_bricks_that_arrive_out_of_order_are_sorted() -> None:
     story = members("w1")
     for name in ("c/1/1", "c/2/1", "c/1/2"):
         story.tell(Pub(id=name, client="web", subject="orders.new"))
@@ -76,7 +76,7 @@ def test_bricks_that_arrive_out_of_order_stand_in_order() -> None:
     assert [b.n for b in story.group().lanes["w1"].bricks] == [1, 2, 3]
 
 
-def test_late_news_takes_a_loss_back_and_a_late_trace_finds_one() -> None:
+def test_late_receipt_clears_and_late_trace_adds_a_loss() -> None:
     story = members("w1", "w2")
     a = story.pub(to="w1", arrives=False)
     assert story.group().lost == [], "on its way is not lost"
@@ -93,7 +93,7 @@ def test_late_news_takes_a_loss_back_and_a_late_trace_finds_one() -> None:
     check(queue, story.state)
 
 
-def test_the_trace_alone_tells_of_members_that_are_not_the_labs() -> None:
+def test_external_members_are_discovered_from_traces() -> None:
     story = members("w1")
     story.tell(Pub(id="c/1/1", client="web", subject="orders.new", traced=True))
     story.tell(Hop(id="c/1/1", step="egress", client="terminal", sub="orders.*", queue="workers"))
@@ -109,7 +109,7 @@ def test_the_trace_alone_tells_of_members_that_are_not_the_labs() -> None:
     check(queue, story.state)
 
 
-def test_a_wrong_name_is_a_second_group() -> None:
+def test_misspelled_queue_name_is_a_second_group() -> None:
     story = members("w1", "w2")
     story.sub("w3", "worker")
     story.pub(24)
@@ -123,7 +123,7 @@ def test_a_wrong_name_is_a_second_group() -> None:
     snapshotted(story.words())
 
 
-def test_names_that_only_count_up_are_no_typo() -> None:
+def test_numbered_group_names_are_not_typos() -> None:
     story = Story()
     story.sub("a", "group1")
     story.sub("b", "group2")
@@ -171,7 +171,7 @@ def test_a_subscription_that_gets_a_limit_is_still_the_same_member() -> None:
     assert list(story.group().lanes) == ["w1"]
 
 
-def test_a_connection_that_comes_back_goes_on_in_its_lane() -> None:
+def test_reconnected_member_keeps_its_lane() -> None:
     story = members("w1", "w2")
     story.pub(4)
     subs = list(story.subs)
@@ -185,7 +185,7 @@ def test_a_connection_that_comes_back_goes_on_in_its_lane() -> None:
     assert story.group().total == 9
 
 
-def test_an_empty_group_and_what_came_meanwhile() -> None:
+def test_messages_to_an_empty_group_are_missed() -> None:
     story = members("w1")
     story.pub(5)
     story.close("w1")
@@ -198,7 +198,7 @@ def test_an_empty_group_and_what_came_meanwhile() -> None:
     check(queue, story.state)
 
 
-def test_a_handler_that_is_too_slow() -> None:
+def test_slow_consumer_drop_is_a_loss() -> None:
     story = members("w1", "w2")
     story.pub(4)
     story.pub(to="w2")
@@ -208,7 +208,7 @@ def test_a_handler_that_is_too_slow() -> None:
     check(queue, story.state)
 
 
-def test_dry_runs_machinery_and_strange_messages_are_not_counted() -> None:
+def test_dry_runs_inboxes_and_unknown_hops_are_ignored() -> None:
     story = members("w1", "w2")
     story.tell(Pub(id="c/1/1", client="web", subject="orders.new", dry=True))
     story.tell(Hop(id="c/1/1", step="egress", client="w1", sub="orders.new", queue="workers"))
@@ -222,7 +222,7 @@ def test_dry_runs_machinery_and_strange_messages_are_not_counted() -> None:
     check(queue, story.state)
 
 
-def test_of_narrows_by_group_or_subject() -> None:
+def test_filter_by_group_or_subject() -> None:
     for of, names in [
         (("email",), ["email"]),
         (("bills.new",), ["billing"]),
@@ -239,7 +239,7 @@ def test_of_narrows_by_group_or_subject() -> None:
     check(queue, story.state)
 
 
-def test_nothing_yet_is_a_sentence() -> None:
+def test_summary_before_first_message() -> None:
     story = Story()
     snapshotted(queue.describe(story.state)[0])
     check(queue, story.state)
@@ -258,7 +258,7 @@ def test_nothing_yet_is_a_sentence() -> None:
 # --- bulk ------------------------------------------------------------------------------------
 
 
-def test_bulk_counts_are_exact_and_judged() -> None:
+def test_bulk_counts_are_exact_and_checked_for_fairness() -> None:
     story = members("w1", "w2", "w3")
     story.sub("audit")
     story.tell(Many(client="bench", way="pub", subject="orders.new", count=30_000, since=0.0), 3.0)
@@ -293,7 +293,7 @@ def test_bulk_while_a_member_dies_is_shared_by_time() -> None:
     assert expected["w3"] == pytest.approx((450 + 450 + 600) / 3)
 
 
-def test_bulk_that_never_arrived_is_told_when_it_must_have() -> None:
+def test_missing_bulk_messages_are_reported_when_overdue() -> None:
     story = members("w1", "w2")
     story.tell(Many(client="bench", way="pub", subject="orders.new", count=1_000, since=0.0), 1.0)
     bulk(story, {"w1": 500, "w2": 480}, 0.0, 1.0)
@@ -306,7 +306,7 @@ def test_bulk_that_never_arrived_is_told_when_it_must_have() -> None:
 # --- fairness --------------------------------------------------------------------------------
 
 
-def test_p_is_the_chance_of_a_draw_as_uneven() -> None:
+def test_p_value_matches_chi_square_table() -> None:
     """Check against the tabulated 5 % and 0.1 % critical values."""
     points = {2: (3.841, 10.828), 3: (5.991, 13.816), 4: (7.815, 16.266), 8: (14.067, 24.322)}
     for k, (five, thousandth) in points.items():
@@ -322,7 +322,7 @@ def test_p_is_the_chance_of_a_draw_as_uneven() -> None:
             assert group.p == pytest.approx(p, rel=0.2), (k, p)
 
 
-def test_the_band_holds_what_it_promises() -> None:
+def test_two_sigma_band_covers_95_percent() -> None:
     """About 95 % of fair shares are within two sigma, even as members join and leave; few count as unfair."""
     inside = total = uneven = unfair = 0
     runs = 250
@@ -346,7 +346,7 @@ def test_the_band_holds_what_it_promises() -> None:
     assert unfair <= 2
 
 
-def test_a_loaded_die_is_called_one() -> None:
+def test_biased_distribution_is_reported_as_unfair() -> None:
     story = members("w1", "w2", "w3")
     story.pub(200, weights={"w1": 3.0})
     assert story.group().fair is False
@@ -356,7 +356,7 @@ def test_a_loaded_die_is_called_one() -> None:
     check(queue, story.state)
 
 
-def test_round_robin_is_not_called_unfair_and_few_are_not_judged() -> None:
+def test_round_robin_is_fair_given_enough_messages() -> None:
     story = members("w1", "w2", "w3")
     for i in range(6):
         story.pub(to=f"w{i % 3 + 1}")
@@ -367,7 +367,7 @@ def test_round_robin_is_not_called_unfair_and_few_are_not_judged() -> None:
     assert story.group().fair is True
 
 
-def test_a_rare_draw_is_told_with_its_rarity() -> None:
+def test_unlikely_split_is_reported_with_its_odds() -> None:
     story = members("w1", "w2")
     for i in range(100):
         story.pub(to="w1" if i < 62 else "w2")
@@ -423,7 +423,7 @@ STORIES: dict[str, Callable[[], Story]] = {
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = STORIES[name]()
     scene = check(queue, story.state)
     size = len(msgspec.json.encode(scene))
@@ -435,7 +435,7 @@ def test_the_picture_holds(name: str) -> None:
     assert "<script" not in to_svg(scene)
 
 
-def test_a_state_from_a_keyframe_goes_on_the_same() -> None:
+def test_replay_from_a_keyframe_gives_the_same_state() -> None:
     story = died()
     for cut in (1, 40, 100, len(story.log) // 2):
         state: State = queue.start()
@@ -447,7 +447,7 @@ def test_a_state_from_a_keyframe_goes_on_the_same() -> None:
         assert state == story.state
 
 
-def test_pitch_shrinks_then_bars_then_tight_lanes() -> None:
+def test_layout_compacts_as_messages_and_members_grow() -> None:
     def brick(story: Story) -> Any:
         return keyed(queue.draw(story.state)).get("msg/c/1/1@w1/workers")
 
@@ -470,7 +470,7 @@ def test_pitch_shrinks_then_bars_then_tight_lanes() -> None:
     assert sum(shown) + int(table.rows[-1][2]) == 900
 
 
-def test_hovering_one_copy_lights_the_others() -> None:
+def test_hovering_one_copy_highlights_the_others() -> None:
     marks = keyed(queue.draw(died().state))
     lit = {key: mark.light for key, mark in marks.items() if mark.light}
     assert len(lit) == 96
@@ -485,7 +485,7 @@ def test_legend_counts_the_marks() -> None:
     assert counts["delivered"] == paint.count("flight fill") and counts["lost"] == paint.count("dead fill")
 
 
-def test_new_messages_travel_once_and_old_ones_rest() -> None:
+def test_only_new_messages_are_animated() -> None:
     story = died()
     scene = queue.draw(story.state)
     assert 0 < len({f.group for f in scene.flights}) <= 8
@@ -503,7 +503,7 @@ def test_new_messages_travel_once_and_old_ones_rest() -> None:
     assert "taken/workers/w2" in keyed(queue.draw(story.state)), "the newest way stays"
 
 
-def test_buttons_are_lines_a_person_would_type() -> None:
+def test_buttons_run_quoted_commands() -> None:
     lines = [a.line for a in queue.draw(died().state).controls]
     assert lines == [
         "nats pub orders.new --count 10",
@@ -515,7 +515,7 @@ def test_buttons_are_lines_a_person_would_type() -> None:
     assert [a.line for a in queue.draw(story.state).controls] == ["nats sub 'orders.*' --queue 'a b; rm'"]
 
 
-def test_as_a_graph() -> None:
+def test_dot_has_counts_and_escapes_names() -> None:
     source = queue.dot(died().state)
     assert '"group/workers" -> "lane/workers/w1" [label=17];' in source
     assert "style=dashed" in source and '"pub/web" -> "plain/audit" [label=48];' in source
@@ -589,7 +589,7 @@ EVENTS = st.one_of(
 
 @seeded(60)
 @given(st.lists(EVENTS, max_size=120), TIMES)
-def test_any_order_of_events_leaves_a_picture(events: list[Event], step: float) -> None:
+def test_random_events_give_a_valid_picture(events: list[Event], step: float) -> None:
     state = queue.start()
     for queue_name in ("workers", "worker"):
         for name in ("w1", "w2"):

@@ -24,7 +24,7 @@ def test_a_message_whose_publish_was_not_seen_is_numbered_on_arrival():
     assert (group.issued, [brick.n for brick in group.lanes["w1"].bricks]) == (1, [1])
 
 
-def test_an_outside_member_is_counted_by_the_server_and_may_come_back():
+def test_external_member_is_counted_and_may_rejoin():
     story = members("w1")
     story.sub("theirs", "workers", no=0)
     subscriptions = [{"sid": "1", "subject": "orders.new", "qgroup": "workers", "msgs": 40}]
@@ -48,7 +48,7 @@ def test_bulk_for_an_empty_group_is_missed_and_inboxes_are_ignored():
     assert story.group().missed == 70 and mentions(snapshotted(story.words()), 70)
 
 
-def test_bulk_without_a_window_is_shared_among_the_members_of_that_moment():
+def test_instant_bulk_is_shared_among_current_members():
     story = members("w1", "w2")
     bulk(story, {"w1": 60, "w2": 40}, 2.0, 2.0)
     assert [mean for mean, _ in story.group().expected.values()] == [50, 50]
@@ -85,7 +85,7 @@ def test_which_group_names_look_like_a_typo(a, b, is_typo):
     assert mentions(snapshotted(queue.describe(story.state)[1]), a, b) == is_typo
 
 
-def test_unsubscribing_leaves_the_group_and_rejoining_starts_anew():
+def test_unsubscribe_leaves_and_resubscribe_rejoins():
     story = members("w1", "w2")
     story.unsub("w1", 1)
     lane = story.group().lanes["w1"]
@@ -96,7 +96,7 @@ def test_unsubscribing_leaves_the_group_and_rejoining_starts_anew():
     assert not lane.subs
 
 
-def test_inboxes_and_hops_between_servers_are_no_messages_of_a_group():
+def test_inboxes_and_route_hops_are_ignored():
     story = members("w1", subject=">")
     story.tell(Pub(id="c/1/1", client="web", subject="_INBOX.a", traced=True))
     assert story.group().issued == 0
@@ -105,7 +105,7 @@ def test_inboxes_and_hops_between_servers_are_no_messages_of_a_group():
     assert list(story.group().lanes) == ["w1"]
 
 
-def test_a_group_with_an_outside_member_reports_no_missing_messages():
+def test_external_member_suppresses_missing_messages():
     story = members("w1")
     story.sub("theirs", "workers", no=0)
     story.pub(3, to="theirs", arrives=False)
@@ -118,7 +118,7 @@ def test_a_group_with_an_outside_member_reports_no_missing_messages():
     assert not story.state.strangers
 
 
-def test_draws_are_forgotten_when_a_member_joins_from_another_cluster():
+def test_member_in_another_cluster_resets_expected_shares():
     story = Story()
     story.tell(Server(name="hub", state="up"))
     story.tell(Server(name="edge", state="up"))

@@ -25,7 +25,7 @@ NEVER_BY_CHANCE = 1e-7
 # --- a real server ---------------------------------------------------------------------------
 
 
-def test_a_real_group_is_a_fair_draw() -> None:
+def test_real_group_is_distributed_fairly() -> None:
     async def go() -> State:
         async with watching() as w:
             web, audit = await w.connect("web"), await w.connect("audit")
@@ -101,7 +101,7 @@ def test_a_real_burst_is_counted_exactly() -> None:
     check(queue, state)
 
 
-def test_a_member_that_is_not_the_labs_is_counted_by_the_server_and_chance_is_not_judged() -> None:
+def test_external_member_is_counted_without_fairness_test() -> None:
     heard = {"w1": 0, "theirs": 0}
 
     async def member(client: Any, name: str) -> None:

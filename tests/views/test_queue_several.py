@@ -29,7 +29,7 @@ def spread_out(**places: str) -> Story:
     return story
 
 
-def test_members_on_several_servers_say_where_they_are() -> None:
+def test_members_are_labelled_with_their_servers() -> None:
     places = ("C-n1", "C-n2", "C-n3")
     story = spread_out(w1="C-n1", w2="C-n2", w3="C-n3")
     story.pub(60)
@@ -42,7 +42,7 @@ def test_members_on_several_servers_say_where_they_are() -> None:
     assert all(19 < lane.mean < 21 for lane in story.group().lanes.values())
 
 
-def test_a_fair_draw_is_one_among_the_members_of_one_cluster() -> None:
+def test_fairness_is_checked_within_one_cluster() -> None:
     story = spread_out(w1="EAST-n1", w2="EAST-n2", w3="WEST-n1")
     story.pub(60, weights={"w3": 0.0})
     means = {name: round(lane.mean, 6) for name, lane in story.group().lanes.items()}
@@ -56,7 +56,7 @@ def test_a_fair_draw_is_one_among_the_members_of_one_cluster() -> None:
     assert [round(lane.mean) for lane in story.group().lanes.values()] == [500, 500, 0]
 
 
-def test_draws_across_leafnodes_are_not_judged() -> None:
+def test_fairness_is_not_checked_across_leafnodes() -> None:
     story = spread_out(w1="hub", w2="hub", w3="edge1")
     story.pub(60, weights={"w1": 2.0, "w3": 0.0})
     assert story.group().fair is None and story.group().apart
@@ -67,7 +67,7 @@ def test_draws_across_leafnodes_are_not_judged() -> None:
 
 
 @pytest.mark.live_pictures
-def test_a_real_group_across_servers_is_a_fair_draw_and_across_leafnodes_a_near_one() -> None:
+def test_real_routes_share_but_leafnodes_prefer_local() -> None:
     async def reply(message) -> None:
         await message.respond(b"")
 

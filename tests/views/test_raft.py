@@ -31,7 +31,7 @@ def lines(m: Mark) -> list[str]:
     return [a.line for a in m.actions]
 
 
-def test_each_mark_offers_lines_that_a_learner_could_type() -> None:
+def test_servers_and_links_offer_fault_commands() -> None:
     rig = Rig().healthy()
     scene = look(rig)
     assert lines(mark(scene, "srv/n1")) == [
@@ -64,7 +64,7 @@ def test_names_that_a_shell_would_split_are_quoted() -> None:
     assert step_down(raft.Group(name="_meta_", type="meta")) == "nats server raft step-down"
 
 
-def test_a_line_of_the_story_leads_back_to_its_moment() -> None:
+def test_story_line_links_to_its_event() -> None:
     rig = Rig().healthy(2)
     scene = look(rig)
     (won,) = [line for line in rig.group.story if line.what == "lead"]
@@ -74,7 +74,7 @@ def test_a_line_of_the_story_leads_back_to_its_moment() -> None:
     assert moment.what == "append"
 
 
-def test_an_election_is_walked_through_in_a_few_steps() -> None:
+def test_stepping_stops_at_each_story_line() -> None:
     rig = Rig().healthy()
     rig.server("n1", "down", "kill")
     for _ in range(81):
@@ -117,7 +117,7 @@ def test_an_election_is_walked_through_in_a_few_steps() -> None:
 # --- columns ------------------------------------------------------------------------------------
 
 
-def test_columns_stay_while_they_can() -> None:
+def test_log_columns_scroll_only_when_needed() -> None:
     rig = Rig().healthy(6)
     assert [c.a for c in columns_of(rig.state, rig.group)] == [1, 2, 3, 4, 5, 6]
     starts = []
@@ -153,7 +153,7 @@ def real() -> Tape:
     return Tape.open(TAPE)
 
 
-def test_a_real_run_is_told_as_it_was(real: Tape) -> None:
+def test_recorded_run_gives_the_expected_story(real: Tape) -> None:
     """A leader was cut off and came back, the next one died, a follower froze: `tests/kit/replicas.py`."""
     state = raft.start(("ORDERS",))
     story = {}
@@ -183,7 +183,7 @@ def test_a_real_run_is_told_as_it_was(real: Tape) -> None:
     assert all(4.0 <= e.silence <= 11.0 for e in elections), "the timer is 4 to 9 s"
 
 
-def test_what_is_known_is_what_each_server_said_last(real: Tape) -> None:
+def test_state_matches_last_report_of_each_server(real: Tape) -> None:
     state = raft.start(("ORDERS",))
     reports: dict[str, dict[str, Any]] = {}
     for event in real.between(0, real.head):
@@ -199,7 +199,7 @@ def test_what_is_known_is_what_each_server_said_last(real: Tape) -> None:
     assert group.quorum == 2
 
 
-def test_each_moment_of_a_real_run_has_a_picture(real: Tape) -> None:
+def test_picture_is_valid_throughout_a_recorded_run(real: Tape) -> None:
     state = raft.start(("ORDERS",))
     deltas = SceneEncoder()
     for event in real.between(0, real.head):
@@ -211,7 +211,7 @@ def test_each_moment_of_a_real_run_has_a_picture(real: Tape) -> None:
     assert not deltas.truncated
 
 
-def test_going_back_shows_the_same(real: Tape) -> None:
+def test_seeking_backwards_gives_the_same_scenes(real: Tape) -> None:
     player = Player(real, "raft", ("ORDERS",))
     forth = [to_svg(player.scene(n)) for n in range(1, real.head, 7)]
     back = [to_svg(player.scene(n)) for n in reversed(range(1, real.head, 7))]
@@ -269,7 +269,7 @@ anything = st.one_of(
 
 @seeded(50)
 @given(st.lists(anything, max_size=40), st.sampled_from([(), ("ORDERS",), ("meta",)]), st.booleans())
-def test_any_order_of_events_has_a_picture(events: list[Event], of: tuple[str, ...], live: bool) -> None:
+def test_random_events_give_a_valid_picture(events: list[Event], of: tuple[str, ...], live: bool) -> None:
     state = raft.start(of)
     raft.fold(state, Snap(what="stream", place="n1", data={
         "name": "ORDERS", "config": {"num_replicas": 3, "subjects": ["orders.>"]},
@@ -283,7 +283,7 @@ def test_any_order_of_events_has_a_picture(events: list[Event], of: tuple[str, .
     assert raft.dot(state).startswith("graph")
 
 
-def test_names_of_any_length_and_script_stay_in_their_room() -> None:
+def test_long_server_names_fit() -> None:
     rig = Rig().healthy()
     assert check(raft, rename(rig, lambda n: f"EAST-{n}"))
     assert check(raft, rename(rig, lambda n: f"a-server-with-a-very-long-name-{n}"))

@@ -77,7 +77,7 @@ def test_an_election_ends_with_its_candidate(end):
     assert candidate(rig.group) is None
 
 
-def test_between_a_hand_over_and_the_next_election_nobody_leads():
+def test_no_leader_between_transfer_and_election():
     rig = Rig().healthy()
     rig.append(ops=["leader transfer"])
     handed_over = described(rig)
@@ -145,7 +145,7 @@ def test_entries_dropped_bit_by_bit_are_one_line():
     snapshotted([line.text for line in rig.group.story if line.what in ("commit", "drop")])
 
 
-def test_a_log_keeps_older_terms_that_another_lacks_and_index_zero_empties_it():
+def test_log_copy_keeps_old_terms_and_index_0_clears():
     log, other = Log(), Log()
     log.put(2, 1)
     other.put(5, 2)
@@ -214,7 +214,7 @@ def test_frozen_servers_are_named_until_none_is_left():
 @pytest.mark.parametrize(
     ("servers", "part"), [(4, ("n1", "n3")), (5, ("n1", "n3")), (6, ("n1", "n2", "n4"))], ids=str
 )
-def test_servers_that_are_no_neighbours_can_be_cut_off_together(servers, part):
+def test_partition_of_non_adjacent_servers(servers, part):
     rig = Rig(servers).healthy(2)
     rig.isolate(*part)
     cut = [
@@ -225,7 +225,7 @@ def test_servers_that_are_no_neighbours_can_be_cut_off_together(servers, part):
     assert len(cut) == len(part) * (servers - len(part))
 
 
-def test_lost_answers_are_counted_and_proposals_are_drawn_only_live():
+def test_lost_replies_count_and_proposals_show_only_live():
     rig = Rig().healthy()
     rig.link("n1", "n3", "held")
     rig.say("appended", "n3", "n1", index=6, ok=True)
@@ -307,7 +307,7 @@ def test_a_later_term_ends_an_election_and_clears_votes():
     assert rig.group.elections[-1].over and rig.group.members["n3"].voted == ""
 
 
-def test_an_answer_over_a_slow_link_counts_when_it_arrives():
+def test_reply_over_a_slow_link_counts_on_arrival():
     rig = Rig().healthy()
     rig.link("n1", "n3", "delayed", 1.0)
     rig.publish()

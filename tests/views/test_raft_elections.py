@@ -25,7 +25,7 @@ def cells(rig: Rig, name: str) -> dict[int, str]:
 # --- logs ---------------------------------------------------------------------------------------
 
 
-def test_entries_that_are_told_as_one_are_all_there() -> None:
+def test_aggregated_appends_create_every_entry() -> None:
     """A publisher may also receive its PubAck before any event reports the entry."""
     rig = Rig()
     rig.elect("n1", 1)
@@ -44,7 +44,7 @@ def test_entries_that_are_told_as_one_are_all_there() -> None:
     look(rig)
 
 
-def test_a_log_is_known_by_stretches_of_one_term() -> None:
+def test_log_stores_runs_of_equal_terms() -> None:
     log = Log()
     log.put(5, 2)
     assert (log.last, log.term(5), log.term(4), log.term(6)) == (5, 2, 0, 0)
@@ -68,7 +68,7 @@ def test_a_log_is_known_by_stretches_of_one_term() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(1, 12), st.integers(1, 5)), max_size=12))
-def test_whatever_is_put_the_last_entry_is_known(entries: list[tuple[int, int]]) -> None:
+def test_log_always_knows_its_last_entry(entries: list[tuple[int, int]]) -> None:
     log = Log()
     for index, term in entries:
         log.put(index, term)
@@ -79,7 +79,7 @@ def test_whatever_is_put_the_last_entry_is_known(entries: list[tuple[int, int]])
 # --- elections ----------------------------------------------------------------------------------
 
 
-def test_a_vote_that_was_given_is_not_known_before_it_arrives() -> None:
+def test_candidate_counts_a_vote_only_on_arrival() -> None:
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.wait(6.1)
@@ -106,7 +106,7 @@ def test_a_vote_that_was_given_is_not_known_before_it_arrives() -> None:
     assert "ink base-ground" in mark(scene, "votes/n2/n1/o").classes
 
 
-def test_who_wins_leads_and_the_old_leader_is_of_an_old_term() -> None:
+def test_new_leader_replaces_isolated_leaders_entries() -> None:
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.publish()
@@ -140,7 +140,7 @@ def test_who_wins_leads_and_the_old_leader_is_of_an_old_term() -> None:
     look(rig)
 
 
-def test_a_refusal_says_why() -> None:
+def test_refused_vote_shows_its_reason() -> None:
     rig = Rig().healthy()
     rig.server("n1", "down", "killed")
     rig.logs["n3"] = rig.logs["n3"][:-2]
@@ -157,7 +157,7 @@ def test_a_refusal_says_why() -> None:
     assert [e.over for e in rig.group.elections[-2:]] == [True, True]
 
 
-def test_a_step_down_is_no_death() -> None:
+def test_only_leader_failure_autoplays_the_election() -> None:
     rig = Rig().healthy()
     rig.append(ops=["leader transfer"])
     rig.wait(0.02)
@@ -178,7 +178,7 @@ def test_a_step_down_is_no_death() -> None:
     assert scene.burst.first == first.n - 1
 
 
-def test_a_thawed_server_asks_because_it_heard_nothing_while_it_was_frozen() -> None:
+def test_thawed_server_starts_an_election() -> None:
     rig = Rig().healthy()
     rig.server("n3", "frozen")
     rig.wait(12)
@@ -207,7 +207,7 @@ def test_nobody_is_elected_without_a_majority() -> None:
     assert not rig.group.lost, "something was committed"
 
 
-def test_a_minority_that_asks_in_vain_comes_after_who_leads() -> None:
+def test_summary_puts_leader_before_minority_candidate() -> None:
     rig = Rig(5).healthy()
     rig.isolate("n4", "n5")
     rig.wait(5)
@@ -217,7 +217,7 @@ def test_a_minority_that_asks_in_vain_comes_after_who_leads() -> None:
     look(rig)
 
 
-def test_silence_runs_into_a_band_in_which_nobody_knows_the_deadline() -> None:
+def test_election_timeout_is_drawn_as_a_range() -> None:
     rig = Rig().healthy()
     rig.server("n1", "down", "killed")
     rig.wait(5.2)

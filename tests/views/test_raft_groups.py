@@ -12,7 +12,7 @@ from tests.views.pictures import check, snapshotted
 from tests.views.rafts import Rig, look, meta, texts, told, words
 
 
-def test_without_a_name_it_is_the_meta_group_with_the_others_below() -> None:
+def test_default_is_meta_group_with_others_listed() -> None:
     rig = Rig(of=()).healthy()
     meta(rig, 2)
     scene = look(rig)
@@ -23,7 +23,7 @@ def test_without_a_name_it_is_the_meta_group_with_the_others_below() -> None:
     look(rig)
 
 
-def test_without_a_name_it_is_the_one_stream_that_there_is() -> None:
+def test_default_is_the_only_stream() -> None:
     rig = Rig(of=()).healthy()
     meta(rig, 0)
     rig.tell(Snap(place="n1", what="group", data={
@@ -42,14 +42,14 @@ def test_without_a_name_it_is_the_one_stream_that_there_is() -> None:
     snapshotted(raft.describe(rig.state)[0])  # with two streams, neither is the default
 
 
-def test_a_stream_with_one_replica_elects_nobody_and_is_not_shown_first() -> None:
+def test_single_replica_stream_is_not_the_default() -> None:
     rig = Rig(of=(), peers=["n1"]).healthy()
     meta(rig, 0)
     snapshotted(raft.describe(rig.state)[0])
     look(rig)
 
 
-def test_trouble_in_another_group_is_said_beside_the_one_that_is_shown() -> None:
+def test_problem_in_another_group_is_mentioned() -> None:
     rig = Rig(of=()).healthy()
     meta(rig, 0)
     assert "meta" not in words(rig)
@@ -67,7 +67,7 @@ def test_trouble_in_another_group_is_said_beside_the_one_that_is_shown() -> None
     look(rig)
 
 
-def test_a_leader_that_is_cut_off_is_trouble_too_and_of_many_groups_two_are_named() -> None:
+def test_isolated_leader_is_a_problem_naming_two_groups() -> None:
     rig = Rig(of=()).healthy()
     meta(rig, 9)
     rig.isolate("n2")
@@ -109,7 +109,7 @@ def test_many_groups_are_a_list_with_the_meta_group_first() -> None:
     assert mentions(texts(scene), 22)
 
 
-def test_more_servers_than_a_ring_has_room_for_are_a_list() -> None:
+def test_too_many_servers_for_a_ring_are_listed() -> None:
     rig = Rig(9).healthy(2)
     scene = look(rig)
     assert [m.key for m in walk(scene.marks) if m.key.startswith("group/") and "/" not in m.key[6:]]
@@ -123,7 +123,7 @@ def test_servers_without_a_replica_are_outside() -> None:
     assert not [m for m in walk(scene.marks) if m.key == "srv/n3"]
 
 
-def test_what_is_not_there_is_said() -> None:
+def test_summary_explains_a_missing_group() -> None:
     state = raft.start(("ORDERS",))
     assert mentions(snapshotted(raft.describe(state)[0]), "ORDERS")
     check(raft, state)
@@ -150,7 +150,7 @@ def test_what_is_not_there_is_said() -> None:
     check(raft, gone.state)
 
 
-def test_where_no_messages_are_seen_reports_tell() -> None:
+def test_reports_are_used_without_raft_messages() -> None:
     rig = Rig()
     rig.tell(Snap(place="n1", what="group", data={
         "group": rig.name, "type": "stream", "stream": "ORDERS", "peers": rig.names, "by": "monitoring",
@@ -174,7 +174,7 @@ def test_where_no_messages_are_seen_reports_tell() -> None:
     assert mentions(snapshotted(told(rig)[-1]), "n2", 5)
 
 
-def test_a_report_of_before_does_not_undo_what_was_seen() -> None:
+def test_stale_report_does_not_undo_observed_entries() -> None:
     rig = Rig().healthy()
     rig.publish()
     rig.report("n2", pindex=6, committed=5)
@@ -184,7 +184,7 @@ def test_a_report_of_before_does_not_undo_what_was_seen() -> None:
     assert rig.group.members["n2"].log.last == 6, "it says so for longer than a report is on its way"
 
 
-def test_a_stream_that_is_made_again_has_another_group() -> None:
+def test_recreated_stream_gets_a_new_group() -> None:
     rig = Rig().healthy()
     rig.tell(Snap(place="n1", what="group", data={
         "group": "S-R3F-new", "type": "stream", "stream": "ORDERS", "peers": rig.names,

@@ -39,7 +39,7 @@ def agrees(three: Trio) -> bool:
     return True
 
 
-def test_a_leader_is_cut_off_one_dies_one_freezes(three: Trio) -> None:
+def test_view_matches_servers_after_cut_kill_and_freeze(three: Trio) -> None:
     play(three)
     three.until(lambda: agrees(three))
     check(raft, three.state)
@@ -55,7 +55,7 @@ def test_a_leader_is_cut_off_one_dies_one_freezes(three: Trio) -> None:
     assert [row.split()[1] for row in repr(film).split("\n")[3:]] == ["healthy", "silence", "votes", "after"]
 
 
-def test_a_step_down_takes_no_time(three: Trio) -> None:
+def test_step_down_elects_a_leader_in_the_next_term(three: Trio) -> None:
     before = three.leader
     term = three.group.term
     parse("js stream cluster step-down ORDERS").run()
@@ -72,7 +72,7 @@ def test_a_step_down_takes_no_time(three: Trio) -> None:
     three.until(lambda: agrees(three))
 
 
-def test_every_line_of_the_picture_can_be_typed(three: Trio) -> None:
+def test_every_action_is_a_valid_command(three: Trio) -> None:
     state = three.state
     for seen in (raft.draw(state),):
         lines = {action.line for mark in walk(seen.marks) for action in mark.actions}
@@ -88,7 +88,7 @@ def test_every_line_of_the_picture_can_be_typed(three: Trio) -> None:
     three.until(lambda: three.state.wires[f"{first}|{second}"].connected)
 
 
-def test_the_majority_is_lost_and_comes_back(three: Trio) -> None:
+def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.even()
     leader = three.leader
     first, second = three.followers
@@ -132,7 +132,7 @@ def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> N
 
 @pytest.mark.soak
 @pytest.mark.timeout(900)
-def test_silence_votes_leader_in_that_order_every_time() -> None:
+def test_failure_votes_and_leader_are_always_in_order() -> None:
     with trio() as three:
         for _ in range(20):
             dead = three.leader

@@ -16,7 +16,7 @@ from tests.views.rafts import Rig, look, mark, texts, told
 # --- publishes ----------------------------------------------------------------------------------
 
 
-def test_the_lane_says_what_publishers_know() -> None:
+def test_entries_show_the_outcome_of_each_publish() -> None:
     rig = Rig().healthy()
     rig.publish()
     entry = rig.group.entries["7/1"]
@@ -36,7 +36,7 @@ def test_the_lane_says_what_publishers_know() -> None:
     assert mentions(snapshotted(told(rig)[-1]), 2)
 
 
-def test_what_is_not_committed_for_a_while_is_news() -> None:
+def test_overdue_uncommitted_entries_are_reported() -> None:
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.publish()
@@ -49,7 +49,7 @@ def test_what_is_not_committed_for_a_while_is_news() -> None:
     assert mark(look(rig), "entry/8/1/q")
 
 
-def test_the_story_goes_forward_in_time_whenever_it_becomes_known() -> None:
+def test_story_stays_sorted_when_events_arrive_late() -> None:
     rig = Rig().healthy()
     rig.server("n1", "down", "kill")
     rig.refused()
@@ -72,7 +72,7 @@ def test_the_story_goes_forward_in_time_whenever_it_becomes_known() -> None:
     assert time.runs[0][0] == f"{many.t:.3f}–{many.until:.1f}", "it was a while"
 
 
-def test_one_index_of_two_entries_has_its_term_in_the_story() -> None:
+def test_story_adds_the_term_to_an_ambiguous_index() -> None:
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.publish()
@@ -89,7 +89,7 @@ def test_one_index_of_two_entries_has_its_term_in_the_story() -> None:
     assert mentions(snapshotted(told(rig)), "n1", 7, 1)
 
 
-def test_the_legend_explains_every_kind_of_mark_that_is_there() -> None:
+def test_legend_explains_every_kind_of_mark_shown() -> None:
     rig = Rig().healthy()
     rig.server("n3", "down", "kill")
     legend = look(rig).legend
@@ -104,14 +104,14 @@ def test_the_legend_explains_every_kind_of_mark_that_is_there() -> None:
     assert all(e.title.endswith(".") for e in look(rig).legend)
 
 
-def test_a_silent_server_was_heard_so_long_ago() -> None:
+def test_down_server_shows_time_since_last_message() -> None:
     rig = Rig().healthy()
     rig.server("n3", "down", "kill")
     rig.wait(1.4)
     assert mentions(texts(look(rig)), "1.4")
 
 
-def test_what_a_leader_without_wires_stored_is_in_its_report() -> None:
+def test_isolated_leaders_entries_come_from_its_report() -> None:
     """An isolated leader sends its appends to no peer, so they cannot be observed."""
     rig = Rig().healthy()
     rig.isolate("n1")
@@ -131,7 +131,7 @@ def test_what_a_leader_without_wires_stored_is_in_its_report() -> None:
     assert (entry.guess, entry.messages, entry.asked) == (False, 1, 1)
 
 
-def test_entries_of_other_kinds_are_no_publishes() -> None:
+def test_consumer_entries_are_not_publishes() -> None:
     rig = Rig().healthy()
     rig.append(ops=["delivered", "ack"], count=2)
     snapshotted(mark(look(rig), "entry/7/1").title)
@@ -143,7 +143,7 @@ def test_entries_of_other_kinds_are_no_publishes() -> None:
 # --- links --------------------------------------------------------------------------------------
 
 
-def test_what_a_wall_holds_up_is_counted() -> None:
+def test_messages_lost_in_a_partition_are_counted() -> None:
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.heartbeat()
@@ -158,7 +158,7 @@ def test_what_a_wall_holds_up_is_counted() -> None:
 
 
 @pytest.mark.parametrize("servers", [2, 3, 4, 5, 6, 7])
-def test_a_wall_stands_between_any_two_parts(servers: int) -> None:
+def test_wall_is_drawn_for_any_partition(servers: int) -> None:
     for part in range(1, servers):
         rig = Rig(servers).healthy(3)
         rig.isolate(*rig.names[:part])
@@ -172,7 +172,7 @@ def test_a_wall_stands_between_any_two_parts(servers: int) -> None:
         assert len(crossed) == part * (servers - part)
 
 
-def test_one_wire_that_is_held_leaves_the_others() -> None:
+def test_held_link_does_not_affect_other_links() -> None:
     rig = Rig().healthy()
     rig.link("n1", "n3", "held")
     rig.beat(2)
@@ -187,7 +187,7 @@ def test_one_wire_that_is_held_leaves_the_others() -> None:
     )
 
 
-def test_a_slow_wire_shows_where_a_message_is() -> None:
+def test_delayed_link_shows_message_position() -> None:
     rig = Rig().healthy()
     rig.link("n1", "n3", "delayed", 2.0)
     rig.wait(1)
@@ -210,7 +210,7 @@ def flight(scene: Scene, a: str, b: str) -> Flight:
     return found
 
 
-def test_messages_are_requests_and_answers() -> None:
+def test_appends_and_replies_are_drawn_differently() -> None:
     rig = Rig().healthy()
     rig.wait(2)
     index, last = rig.last("n1")
@@ -229,7 +229,7 @@ def test_messages_are_requests_and_answers() -> None:
     assert "NaN" not in svg
 
 
-def test_what_is_not_told_singly_has_its_count() -> None:
+def test_aggregated_appends_show_their_count() -> None:
     rig = Rig().healthy()
     rig.wait(2)
     rig.say("append", "n1", "n2", index=600, last_term=1, entries=1, ops=["message"], count=312, commit=600)

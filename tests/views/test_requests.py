@@ -157,7 +157,7 @@ def texts(scene: Scene) -> list[str]:
     return ["".join(t for t, _ in m.runs) for m in walk(scene.marks) if isinstance(m, Text)]
 
 
-def hold(story: Story) -> Scene:
+def check_story(story: Story) -> Scene:
     """Check the picture and return its scene. Summary and table must contain no times or inbox names."""
     scene = check(requests, story.state, timed=True)
     compared = story.words() + requests.table(story.state).text()
@@ -169,7 +169,7 @@ def hold(story: Story) -> Scene:
 # --- outcomes --------------------------------------------------------------------------------
 
 
-def test_answered_refused_and_timed_out() -> None:
+def test_answered_no_responders_and_timeout() -> None:
     story = three_outcomes()
     answered, refused, late = story.state.requests
     assert story.state.outcomes == {"answered": 1, "no responders": 1, "timeout": 1}
@@ -180,7 +180,7 @@ def test_answered_refused_and_timed_out() -> None:
     assert (late.outcome, late.responders, late.answers, late.late) == ("timeout", ["price-3"], 0, 1)
     assert late.by == "", "a late reply answers nothing"
     assert mentions(snapshotted(requests.describe(story.state)), 3, 1, "stock.get")
-    scene = hold(story)
+    scene = check_story(story)
     assert mentions(snapshotted(scene.sentence), 3, "1.8")
     said = texts(scene)
     assert mentions(said, "1.8", "price-2", "1.1")
@@ -194,12 +194,12 @@ def test_answered_refused_and_timed_out() -> None:
     assert marks["req/c/1/1"].state["inbox"] == "_INBOX.Xy.1", "the inbox's name is for who inspects it"
 
 
-def test_time_runs_down_to_scale_and_waits_are_folded() -> None:
+def test_time_axis_is_to_scale_and_collapses_waits() -> None:
     story = price()
     story.ask("price.get", pick="price-1", work=0.0011)
     story.ask("price.get", pick="price-1", work=0.0017)
     story.ask("price.get", pick="price-1", work=0.3)
-    marks = keyed(hold(story))
+    marks = keyed(check_story(story))
     bars = [marks[f"req/c/1/{i}/busy/price-1"].h for i in (1, 2, 3)]
     assert bars[0] == pytest.approx(1.1 * 46, abs=0.1) and bars[1] == pytest.approx(1.7 * 46, abs=0.1)
     assert bars[2] == 54 and marks["gap/c/1/3/0"].state["seconds"] == pytest.approx(0.3)
@@ -217,7 +217,7 @@ def test_many_repliers_the_first_wins() -> None:
     story.ask("help.please", work={"help-1": 0.002, "help-2": 0.0007, "help-3": 0.005})
     assert story.last.by == "help-2" and (story.last.answers, story.last.discarded) == (1, 2)
     assert mentions(snapshotted(story.words()), 1, 2)
-    said = texts(hold(story))
+    said = texts(check_story(story))
     assert mentions(said, "help-2")
 
 
@@ -228,13 +228,13 @@ def test_many_repliers_all_are_gathered() -> None:
     story.ask("help.please", work={"help-1": 0.002, "help-2": 0.0007, "help-3": 0.005}, wants=3)
     assert (story.last.answers, story.last.discarded, story.last.late) == (3, 0, 0)
     assert story.last.by == "help-2"
-    assert mentions(texts(hold(story)), "help-2")
+    assert mentions(texts(check_story(story)), "help-2")
     assert mentions(snapshotted(story.words()), 3)
-    said = texts(hold(story))
+    said = texts(check_story(story))
     assert mentions(said, 3, "5.7")
     story.ask("help.please", work={"help-1": 0.002, "help-2": None, "help-3": 0.9}, wants=3)
     assert (story.last.outcome, story.last.answers, story.last.late) == ("timeout", 1, 1)
-    hold(story)
+    check_story(story)
 
 
 def test_a_queue_group_answers_once() -> None:
@@ -243,51 +243,51 @@ def test_a_queue_group_answers_once() -> None:
         story.ask("price.get")
         assert len(story.last.responders) == 1 and story.last.answers == 1
     assert mentions(snapshotted(story.words()), 4)
-    hold(story)
+    check_story(story)
 
 
-def test_a_timeout_says_who_has_it() -> None:
+def test_timeout_names_the_receiver() -> None:
     story = price()
     story.ask("price.get", pick="price-2", work=None)
     snapshotted(story.words())
-    said = texts(hold(story))
+    said = texts(check_story(story))
     assert mentions(said, "price-2")
 
 
 def test_without_a_trace_the_servers_moment_is_inferred() -> None:
-    scene = hold(_with(price(traced=False), "price.get"))
+    scene = check_story(_with_requests(price(traced=False), "price.get"))
     assert mentions(snapshotted(scene.sentence[0][0]), 1, "1.8")
     marks = keyed(scene)
     assert "inferred" in marks["req/c/1/1/in"].classes and marks["req/c/1/1/in"].title.startswith("≈")
-    marks = keyed(hold(_with(price(), "price.get")))
+    marks = keyed(check_story(_with_requests(price(), "price.get")))
     assert "inferred" not in marks["req/c/1/1/in"].classes
 
 
-def _with(story: Story, *subjects: str) -> Story:
+def _with_requests(story: Story, *subjects: str) -> Story:
     for subject in subjects:
         story.ask(subject)
     return story
 
 
-def test_a_responder_that_is_not_the_labs() -> None:
+def test_external_responder_is_named() -> None:
     story = Story()
     story.sub("terminal", "time")
     story.ask("time", known=False)
     assert (story.last.responders, story.last.by, story.last.answers) == (["terminal"], "terminal", 1)
-    hold(story)
+    check_story(story)
 
 
-def test_the_server_itself_answers() -> None:
+def test_reply_from_the_server_is_counted() -> None:
     """A JetStream publish is a request to the server; no client receives it."""
     story = Story(of=("orders.new",))
     story.tell(Pub(id="c/1/1", client="web", subject="orders.new", reply="_INBOX.a", timeout=5))
     story.tell(Recv(id="", client="web", sid=2, subject="_INBOX.a"), 1.001)
     story.tell(End(of="request", id="c/1/1", client="web", outcome="answered", count=1, took=0.001), 1.001)
     assert story.last.answers == 1
-    hold(story)
+    check_story(story)
 
 
-def test_an_answer_that_says_it_failed() -> None:
+def test_error_reply_shows_its_description() -> None:
     story = Story()
     story.sub("price-1", "price")
     story.tell(Pub(id="c/1/1", client="web", subject="price", reply="_INBOX.a", timeout=5))
@@ -298,7 +298,7 @@ def test_an_answer_that_says_it_failed() -> None:
     story.tell(told, 1.003)
     assert story.last.answers == 1 and story.state.outcomes == {"error": 1}
     assert mentions(snapshotted(story.words()), 1)
-    said = texts(hold(story))
+    said = texts(check_story(story))
     assert any("500 no" in text for text in said), said
 
 
@@ -307,22 +307,22 @@ def test_still_waiting_and_abandoned() -> None:
     story.ask("price.get", pick="price-1", work=None, ends=False)
     assert story.state.outcomes == {"waiting": 1}
     assert mentions(snapshotted(story.words()), 1)
-    assert mentions(texts(hold(story)), "price-1")
+    assert mentions(texts(check_story(story)), "price-1")
     story.tell(Conn(client="web", state="closed"))
     assert story.state.outcomes == {"abandoned": 1}
-    assert mentions(" ".join(texts(hold(story))), "web")
+    assert mentions(" ".join(texts(check_story(story))), "web")
 
 
 def test_requests_at_the_same_time_have_a_band_each() -> None:
     story = price()
     story.ask("price.get", timeout=0.2, work=None, pause=-0.1)
     story.ask("price.get", who="shop")
-    scene = hold(story)
+    scene = check_story(story)
     assert "meanwhile" in texts(scene)
     assert {"line/requester/web", "line/requester/shop"} <= keyed(scene).keys()
 
 
-def test_what_is_no_request() -> None:
+def test_plain_publishes_dry_runs_and_js_api_are_ignored() -> None:
     story = price()
     story.tell(Pub(id="c/1/1", client="web", subject="price.get"))
     story.tell(Pub(id="c/1/2", client="web", subject="price.get", reply="replies.here"))
@@ -331,10 +331,10 @@ def test_what_is_no_request() -> None:
     story.tell(End(of="trace", id="c/1/1", outcome="delivered", count=1))
     assert story.state.requests == [] and story.state.total == 0
     snapshotted(story.words())
-    hold(story)
+    check_story(story)
 
 
-def test_of_narrows_by_subject_pattern_or_requester() -> None:
+def test_filter_by_subject_pattern_or_requester() -> None:
     for of, subjects in [
         (("price.*",), ["price.get"]),
         (("shop",), ["stock.get"]),
@@ -351,7 +351,7 @@ def test_of_narrows_by_subject_pattern_or_requester() -> None:
     assert mentions(snapshotted(story.words()), "price.get")
 
 
-def test_no_arrow_goes_through_words() -> None:
+def test_arrows_do_not_cross_labels() -> None:
     story = Story()
     for name in ("helper-1", "helper-2"):
         story.sub(name, "help.please")
@@ -367,18 +367,18 @@ def test_no_arrow_goes_through_words() -> None:
         assert not struck, (arrow.key, struck)
 
 
-def test_requests_of_others_are_not_denied() -> None:
+def test_empty_summary_allows_for_external_requests() -> None:
     story = Story()
     story.tell(Conn(client="theirs", place="n1"))
     snapshotted(requests.describe(story.state)[0])
 
 
-def test_nothing_yet_is_a_sentence() -> None:
+def test_summary_before_first_request() -> None:
     story = Story()
-    hold(story)
+    check_story(story)
     story.tell(Server(name="n1", state="down"))
     snapshotted(story.words())
-    hold(story)
+    check_story(story)
 
 
 # --- the picture -----------------------------------------------------------------------------
@@ -426,16 +426,16 @@ STORIES: dict[str, Callable[[], Story]] = {
     "six helpers": lambda: helpers(6),
     "twelve helpers": lambda: helpers(12),
     "sixty helpers": lambda: helpers(60),
-    "six in a group": lambda: _with(price(6), "price.get", "price.get"),
+    "six in a group": lambda: _with_requests(price(6), "price.get", "price.get"),
     "simultaneous": simultaneous,
     "hostile": hostile,
 }
 
 
 @pytest.mark.parametrize("name", STORIES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = STORIES[name]()
-    scene = hold(story)
+    scene = check_story(story)
     assert len(msgspec.json.encode(scene)) < 256_000
     again = requests.start(story.state.of)
     for event in story.log:
@@ -444,7 +444,7 @@ def test_the_picture_holds(name: str) -> None:
     assert "<script" not in to_svg(scene)
 
 
-def test_a_state_from_a_keyframe_goes_on_the_same() -> None:
+def test_replay_from_a_keyframe_gives_the_same_state() -> None:
     story = three_outcomes()
     for cut in range(len(story.log)):
         state: State = requests.start()
@@ -456,7 +456,7 @@ def test_a_state_from_a_keyframe_goes_on_the_same() -> None:
         assert state == story.state
 
 
-def test_every_moment_of_a_request_has_a_picture() -> None:
+def test_picture_is_valid_after_every_event() -> None:
     story = three_outcomes()
     state: State = requests.start()
     for event in story.log:
@@ -476,7 +476,7 @@ def test_older_requests_are_counted_by_outcome() -> None:
     )
 
 
-def test_hovering_a_request_lights_its_hops() -> None:
+def test_hovering_a_request_highlights_its_hops() -> None:
     marks = keyed(requests.draw(three_outcomes().state))
     for i in (1, 2, 3):
         lit = marks[f"req/c/1/{i}"].light
@@ -485,7 +485,7 @@ def test_hovering_a_request_lights_its_hops() -> None:
         assert named and all(marks[key].light == [f"req/c/1/{i}"] for key in named)
 
 
-def test_new_messages_travel_once_and_old_ones_rest() -> None:
+def test_only_new_messages_are_animated() -> None:
     story = price()
     story.ask("price.get", pick="price-2")
     flights = requests.draw(story.state).flights
@@ -496,26 +496,26 @@ def test_new_messages_travel_once_and_old_ones_rest() -> None:
     assert len(requests.draw(helpers(60).state).flights) <= 8
 
 
-def test_legend_counts_the_signs() -> None:
+def test_legend_counts_the_symbols() -> None:
     scene = requests.draw(three_outcomes().state)
     snapshotted({item.word: item.count for item in scene.legend})
     signs = [m for m in walk(scene.marks) if isinstance(m, Rect) and m.classes == "dead fill"]
     assert len(signs) == 3, "the verdict's, the refused one's, the late one's"
 
 
-def test_buttons_are_lines_a_person_would_type() -> None:
+def test_buttons_repeat_the_requests() -> None:
     controls = requests.draw(three_outcomes().state).controls
     assert [a.line for a in controls] == ["nats request price.get ''", "nats request stock.get ''"]
 
 
-def test_the_verdict_and_the_mark_tell_the_same_time() -> None:
+def test_no_responders_time_comes_from_the_503() -> None:
     story = price()
     story.tell(Pub(id="c/1/1", client="web", subject="a", reply="_INBOX.a", timeout=1), 1.0)
     story.tell(Recv(id="", client="web", sid=1, subject="_INBOX.a", status="503"), 1.0006)
     end = End(of="request", id="c/1/1", client="web", outcome="no responders", took=0.009)
     story.tell(end, 1.009)
     assert story.last.took == 0.009
-    assert mentions(texts(hold(story)), "0.6")
+    assert mentions(texts(check_story(story)), "0.6")
 
 
 def test_state_stays_small() -> None:
@@ -531,7 +531,7 @@ def test_state_stays_small() -> None:
     assert state.outcomes == {"answered": 80, "no responders": 300}
     assert len(state.of_inbox) <= KEPT * (REPLIES + 1)
     assert len(msgspec.msgpack.encode(state)) < 400_000
-    hold(story)
+    check_story(story)
     story = Story()
     story.tell(Pub(id="c/1/1", client="web", subject="a", reply="_INBOX.a", timeout=1))
     for i in range(1_000):
@@ -586,7 +586,7 @@ EVENTS = st.one_of(
 
 @seeded(80)
 @given(st.lists(st.tuples(EVENTS, st.sampled_from([0.0, 1e-5, 4e-4, 3e-3, 0.2, 90.0])), max_size=60))
-def test_any_order_of_events_leaves_a_picture(events: list[tuple[Event, float]]) -> None:
+def test_random_events_give_a_valid_picture(events: list[tuple[Event, float]]) -> None:
     state = requests.start()
     t = 0.0
     published = 0
@@ -663,7 +663,7 @@ def test_real_requests() -> None:
     check(requests, state, timed=True)
 
 
-def test_a_group_is_a_name_on_a_subject() -> None:
+def test_same_queue_name_on_two_subjects_is_two_groups() -> None:
     story = Story()
     story.sub("pricing", "price.get", "NATS-RPLY-22")
     story.sub("sleepy", "price.slow", "NATS-RPLY-22")
@@ -673,7 +673,7 @@ def test_a_group_is_a_name_on_a_subject() -> None:
     assert len({key.rpartition("/")[2] for key in brackets if key.count("/") == 2}) == 2, brackets
 
 
-def test_an_outside_responder_that_returns_the_trace_header_is_one_reply() -> None:
+def test_echoed_trace_header_counts_as_one_reply() -> None:
     story, inbox = Story(), "_INBOX.a.1"
     for event in (
         Pub(id="m", client="web", subject="price.get", reply=inbox, timeout=1, traced=True),
@@ -693,7 +693,7 @@ def test_a_timeout_without_a_known_receiver() -> None:
     story = price(1, traced=False)
     story.ask("price.get", work=None, known=False)
     assert (story.last.outcome, story.last.responders) == ("timeout", [])
-    hold(story)
+    check_story(story)
 
 
 def test_a_closed_subscription_is_forgotten() -> None:
@@ -703,7 +703,7 @@ def test_a_closed_subscription_is_forgotten() -> None:
     assert set(story.last.among) == {"price-2"}
 
 
-def test_a_passed_on_trace_dates_the_reply_of_an_outside_responder() -> None:
+def test_echoed_trace_timestamps_an_external_reply() -> None:
     story, inbox = Story(), "_INBOX.a.1"
     story.tell(Pub(id="m", client="web", subject="price.get", reply=inbox, timeout=1, traced=True))
     story.tell(Recv(id="", client="web", sid=9, subject=inbox), 1.003)

@@ -31,7 +31,7 @@ from tests.views.routings import Story, shop, texts, way
 # --- summary and table ------------------------------------------------------------------------
 
 
-def test_nothing_yet_is_a_sentence() -> None:
+def test_summary_before_first_message() -> None:
     assert mentions(snapshotted(Story(up=False).words), "%natslab up")
     empty = Story()
     snapshotted(empty.words)
@@ -54,7 +54,7 @@ def test_nothing_yet_is_a_sentence() -> None:
     assert not scene.flights
 
 
-def test_who_got_it_and_why_not() -> None:
+def test_table_shows_receivers_and_mismatches() -> None:
     story = shop()
     story.pub("shop", "orders.eu.new")
     chosen = [c for c in story.state.reached("orders.eu.new") if c.startswith("w")]
@@ -82,14 +82,14 @@ def test_who_got_it_and_why_not() -> None:
         ("*.b", "a.c", "b c"),
     ],
 )
-def test_every_reason(pattern: str, subject: str, facts: str) -> None:
+def test_mismatch_reason_names_the_differing_tokens(pattern: str, subject: str, facts: str) -> None:
     story = Story().sub("a", pattern).sub("b", "zebra")
     story.pub("p", subject)
     assert mentions(story.row["a"][5], *facts.split())
     story.check()
 
 
-def test_nobody() -> None:
+def test_message_without_subscribers_is_shown_as_lost() -> None:
     story = Story().sub("audit", "payments.>").sub("other", "x")
     story.pub("shop", "orders.new")
     assert story.state.last is not None and story.state.last.outcome == "nobody"
@@ -102,7 +102,7 @@ def test_nobody() -> None:
     alone.check()
 
 
-def test_a_requester_is_told() -> None:
+def test_summary_of_request_with_no_responders() -> None:
     story = Story()
     story.pub("shop", "orders.new", reply="_INBOX.x.1")
     snapshotted(story.words)
@@ -157,7 +157,7 @@ def test_weights_declared_and_observed() -> None:
     assert story.state.received == {"old": 9, "new": 1}
 
 
-def test_lost_in_a_mapping() -> None:
+def test_message_dropped_by_a_mapping_is_lost() -> None:
     story = Story().snap("accountz", account_name="A", mappings={"a.b": [{"subject": "a.b", "weight": 50}]})
     story.sub("x", "a.*")
     story.pub("web", "a.b", to="")
@@ -168,7 +168,7 @@ def test_lost_in_a_mapping() -> None:
     assert "nowhere: lost" in texts(scene)
 
 
-def test_refused_in_the_servers_own_words() -> None:
+def test_denied_publish_quotes_the_server_error() -> None:
     words = 'Permissions Violation for Publish to "secret.x"'
     story = Story().sub("audit", "orders.>")
     story.pub("shop", "secret.x", refused=words)
@@ -177,7 +177,7 @@ def test_refused_in_the_servers_own_words() -> None:
     assert any(words in t for t in texts(story.check()))
 
 
-def test_no_echo_is_no_disagreement() -> None:
+def test_no_echo_is_not_a_trace_mismatch() -> None:
     story = Story().sub("chat", "room").sub("other", "room")
     id = story.pub("chat", "room", without="chat", end=False)
     words = "Not delivered because of no echo"
@@ -189,7 +189,7 @@ def test_no_echo_is_no_disagreement() -> None:
     story.check()
 
 
-def test_the_trace_and_the_matcher_differ() -> None:
+def test_trace_and_matcher_mismatch_is_flagged() -> None:
     story = Story().sub("audit", "orders.>").sub("billing", "orders.*")
     id = story.pub("shop", "orders.new", without="audit", end=False)
     story.add(Hop(id=id, step="egress", client="ghost", sub="payments.*"))
@@ -201,7 +201,7 @@ def test_the_trace_and_the_matcher_differ() -> None:
     assert way(scene, "way/leaf/payments.*").width == 3
 
 
-def test_a_subscribe_that_a_publish_overtook_is_no_disagreement() -> None:
+def test_subscribe_racing_a_publish_is_not_a_mismatch() -> None:
     story = Story().sub("early", "x")
     story.t += 1
     story.sub("racing", "x").sub("racing", "x", "q")
@@ -215,7 +215,7 @@ def test_a_subscribe_that_a_publish_overtook_is_no_disagreement() -> None:
     story.check()
 
 
-def test_a_stranger_that_is_noticed_after_it_received() -> None:
+def test_external_client_discovered_after_delivery() -> None:
     story = Story()
     id = story.pub("p", "x", end=False)
     story.add(Conn(client="theirs", no=0)).sub("theirs", "x")
@@ -225,7 +225,7 @@ def test_a_stranger_that_is_noticed_after_it_received() -> None:
     story.check()
 
 
-def test_late_and_left() -> None:
+def test_late_and_closed_subscriptions() -> None:
     story = Story().sub("once", "orders.>", limit=1).sub("stays", "orders.*")
     story.pub("shop", "orders.new")
     story.unsub("once").sub("late", "orders.>")
@@ -240,7 +240,7 @@ def test_late_and_left() -> None:
     assert story.state.received == {"once": 1, "stays": 2, "late": 1}
 
 
-def test_a_place_taken_again() -> None:
+def test_reused_sid_replaces_the_subscription() -> None:
     story = Story().sub("cli", "orders.>")
     story.pub("shop", "orders.new")
     story.unsub("cli").sub("cli", "payments.>")
@@ -249,7 +249,7 @@ def test_a_place_taken_again() -> None:
     assert story.state.reached("orders.new") == ["cli"]
 
 
-def test_away_and_back() -> None:
+def test_subscription_survives_a_reconnect() -> None:
     story = Story().add(Conn(client="a", no=1)).sub("a", "x").sub("b", "x")
     story.add(Conn(client="a", no=1, state="lost"))
     story.pub("p", "x", without="a")
@@ -272,7 +272,7 @@ def test_a_client_with_two_matching_subscriptions() -> None:
     story.check()
 
 
-def test_the_machinery_is_left_out_unless_asked_for() -> None:
+def test_internal_subjects_are_hidden_by_default() -> None:
     story = Story().sub("shop", "_INBOX.abc.*").sub("svc", "orders.new")
     story.pub("shop", "orders.new", reply="_INBOX.abc.1")
     story.pub("svc", "_INBOX.abc.1")
@@ -287,7 +287,7 @@ def test_the_machinery_is_left_out_unless_asked_for() -> None:
     assert asked.state.reached("_INBOX.abc.1") == ["shop"]
 
 
-def test_of_narrows_to_a_pattern() -> None:
+def test_filter_by_pattern() -> None:
     story = Story("orders.>").sub("a", ">")
     story.pub("p", "orders.new")
     story.pub("p", "payments.new")
@@ -307,7 +307,7 @@ def test_the_selected_message_is_shown() -> None:
     assert f"msg/{first}" in keys(story.check())
 
 
-def test_a_dry_run_would_reach() -> None:
+def test_dry_run_shows_receivers_without_counting() -> None:
     story = Story().sub("a", "x")
     story.pub("p", "x", dry=True)
     assert mentions(snapshotted(story.words), 1)
@@ -319,7 +319,7 @@ def test_a_dry_run_would_reach() -> None:
     story.check()
 
 
-def test_a_trace_of_which_a_part_is_missing() -> None:
+def test_incomplete_trace_is_not_a_mismatch() -> None:
     story = Story().sub("a", "x").sub("b", "x")
     story.pub("p", "x", without="b", end=False)
     assert story.state.last is None
@@ -330,7 +330,7 @@ def test_a_trace_of_which_a_part_is_missing() -> None:
     story.check()
 
 
-def test_across_accounts() -> None:
+def test_subscriber_in_another_account_is_not_a_mismatch() -> None:
     story = Story()
     for client, account in (("p", "A"), ("mine", "A"), ("theirs", "B")):
         story.add(Conn(client=client, no=1, account=account))
@@ -366,7 +366,7 @@ def test_bulk_is_counted_not_drawn() -> None:
     assert mentions(snapshotted(story.words), "orders.new", 1, 2)
 
 
-def test_receivers_that_tell_before_the_publisher_are_counted_too() -> None:
+def test_receipts_reported_before_publishes_are_counted() -> None:
     story = Story().sub("audit", "orders.>").many("loader", "orders.new", 500)
     story.t += 5
     for _ in range(42):
@@ -377,7 +377,7 @@ def test_receivers_that_tell_before_the_publisher_are_counted_too() -> None:
     assert story.row["audit"][4:] == ["600", "+100"]
 
 
-def test_what_a_stream_stores_is_counted() -> None:
+def test_stored_messages_are_counted() -> None:
     story = Story().sub("audit", "orders.>").sub("w1", "orders.*", "workers").sub("w2", "orders.*", "workers")
     story.snap("jsz", streams=[{"name": "ORDERS", "subjects": ["orders.>"], "messages": 4, "last_seq": 4}])
     story.t += 2
@@ -395,7 +395,7 @@ def test_what_a_stream_stores_is_counted() -> None:
     assert mentions(snapshotted(story.words), "ORDERS")
 
 
-def test_a_mirror_takes_nothing_from_a_publisher() -> None:
+def test_mirror_is_not_counted_as_a_destination() -> None:
     """A mirror's messages are reported like those of any stream, with their original subject."""
     story = Story().sub("audit", "x")
     streams = [{"name": "ORDERS", "subjects": ["orders.>"], "messages": 0, "last_seq": 0},
@@ -407,7 +407,7 @@ def test_a_mirror_takes_nothing_from_a_publisher() -> None:
     assert story.state.burst.stored == {"ORDERS": 1}
 
 
-def test_what_a_full_stream_refused_is_not_called_stored() -> None:
+def test_rejected_messages_are_not_reported_as_stored() -> None:
     full = {"name": "FULL", "subjects": ["full"]}
     story = Story().snap("jsz", streams=[full | {"messages": 1, "last_seq": 1}])
     story.t += 2
@@ -430,7 +430,7 @@ def test_what_a_full_stream_refused_is_not_called_stored() -> None:
     story.check()
 
 
-def test_a_stream_that_stored_nothing_is_no_missing_subscriber() -> None:
+def test_matching_stream_is_named_if_nothing_was_stored() -> None:
     streams = [{"name": "ORDERS", "subjects": ["orders.*"], "messages": 3, "last_seq": 3}]
     story = Story().add(Snap(what="jsz", place="n1", data={"streams": streams}))
     story.add(Pub(id="", client="shop", subject="orders.new"))
@@ -438,7 +438,7 @@ def test_a_stream_that_stored_nothing_is_no_missing_subscriber() -> None:
     story.check()
 
 
-def test_strangers_are_counted_by_the_server() -> None:
+def test_external_clients_use_the_servers_counts() -> None:
     story = Story().add(Conn(client="theirs", no=0)).sub("theirs", "x.*")
     story.pub("p", "x.y")
     conn = {"client": "theirs", "subscriptions": [{"sid": "1", "subject": "x.*", "msgs": 12}]}
@@ -448,7 +448,7 @@ def test_strangers_are_counted_by_the_server() -> None:
     story.check()
 
 
-def test_an_unknown_receiver_becomes_a_row_and_then_itself() -> None:
+def test_placeholder_row_becomes_the_subscription() -> None:
     story = Story()
     id = story.pub("p", "x", end=False)
     story.add(Hop(id=id, step="egress", client="stranger", sub="x"))
@@ -485,7 +485,7 @@ def test_a_hundred_thousand_messages_do_not_grow_the_state() -> None:
 # --- layout -----------------------------------------------------------------------------------
 
 
-def test_a_row_never_moves_with_the_message() -> None:
+def test_row_positions_do_not_depend_on_the_message() -> None:
     story = shop()
     story.pub("shop", "orders.eu.new")
     places = rows(story.check())
@@ -498,7 +498,7 @@ def rows(scene: Scene) -> dict[str, tuple[float, float]]:
     return {m.key: (m.x, m.y) for m in scene.marks if isinstance(m, Group) and m.key.startswith("sub/")}
 
 
-def test_children_stand_literal_then_star_then_rest() -> None:
+def test_literal_tokens_sort_before_wildcards() -> None:
     story = Story()
     for pattern in ("a.>", "a.*", "a.c", "a.b", "a"):
         story.sub(pattern, pattern)
@@ -521,7 +521,7 @@ def test_more_rows_than_fit_are_counted() -> None:
     assert len(routing.table(story.state).rows) == 32
 
 
-def test_a_dot_splits_where_the_ways_part() -> None:
+def test_each_receiver_gets_a_flight_from_the_publisher() -> None:
     story = Story().sub("a", "x.y").sub("b", "x.*").sub("c", "x.>")
     id = story.pub("p", "x.y")
     flights = story.check().flights
@@ -531,7 +531,7 @@ def test_a_dot_splits_where_the_ways_part() -> None:
     assert [f.key.split("/")[5] for f in flights] == ["a", "b", "c"]  # in the order of the trace
 
 
-def test_messages_that_come_together_fly_together() -> None:
+def test_simultaneous_messages_are_animated_together() -> None:
     story = Story().sub("a", "x")
     ids = []
     for _ in range(12):
@@ -543,7 +543,7 @@ def test_messages_that_come_together_fly_together() -> None:
     assert len(at) == 1  # a static image shows one dot at the receiver
 
 
-def test_hover_lights_the_way_to_the_root() -> None:
+def test_hover_highlights_the_path_to_the_root() -> None:
     story = shop()
     story.pub("shop", "orders.eu.new")
     scene = story.check()

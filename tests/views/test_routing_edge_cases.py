@@ -21,7 +21,7 @@ def mappings(story, **rules):
     return story.snap("accountz", account_name="A", mappings=reported)
 
 
-def outsider(story, client, subject, **connection):
+def add_external_client(story, client, subject, **connection):
     """Report an external client as the server lists it."""
     subscriptions = [{"sid": "1", "subject": subject, "msgs": 0}]
     story.add(Conn(client=client, place="n1")).add(
@@ -42,7 +42,7 @@ def accounts(story, **clients):
 
 
 def test_mqtt_subscribers_are_unknown_and_not_missed():
-    story = outsider(Story(), "sensor", "x", type="mqtt")
+    story = add_external_client(Story(), "sensor", "x", type="mqtt")
     assert mentions(snapshotted(story.words), 1)
     story.pub("p", "x")
     assert mentions(snapshotted(story.words), "MQTT") and "Δ" not in story.words
@@ -64,7 +64,7 @@ def test_the_journey_of_a_message_for_an_mqtt_client_is_not_a_loss():
     assert mentions(case.gap, "MQTT") and not case.losses
 
 
-def test_a_message_that_an_outside_client_passes_on_is_not_counted_twice():
+def test_forwarded_message_is_not_counted_twice():
     story = Story().sub("a", "x").sub("b", "y")
     message = story.pub("p", "x", end=False)
     story.add(Hop(id=message, step="in", client="a", subject="y"))
@@ -73,7 +73,7 @@ def test_a_message_that_an_outside_client_passes_on_is_not_counted_twice():
     assert story.state.last.receivers == ["a"]
 
 
-def test_subscribers_in_another_account_get_neither_traced_nor_counted_messages():
+def test_other_accounts_get_no_traced_or_bulk_messages():
     story = accounts(Story(), p="A", theirs="B", other="B").sub("theirs", "x").sub("other", "y")
     story.pub("p", "x", without="theirs")
     assert mentions(snapshotted(story.words), "theirs", "B")
@@ -84,7 +84,7 @@ def test_subscribers_in_another_account_get_neither_traced_nor_counted_messages(
     assert snapshotted(story.row["theirs"])[5] == reason
 
 
-def test_a_delivery_behind_an_import_is_shown_at_the_importers_subscription():
+def test_imported_delivery_uses_importers_subscription():
     story = accounts(Story(), p="A", theirs="B").sub("theirs", "from.a.*")
     message = story.pub("p", "y", end=False)
     story.add(Hop(id=message, step="export", account="B", subject="y", to="from.a.y"))
@@ -95,7 +95,7 @@ def test_a_delivery_behind_an_import_is_shown_at_the_importers_subscription():
     assert story.state.last.hops[-1].sub == "*"
 
 
-def test_an_attached_system_claims_only_what_its_traces_say():
+def test_attached_system_relies_only_on_traces():
     replay = Replay(routing, foreign=True)
     replay.add(
         Hop(id="m", step="in", client="shop", subject="x", place="n1"),
@@ -119,7 +119,7 @@ def test_counts_of_a_mapping_are_forgotten_when_it_changes():
     assert mappings(story, x=[("z", 100)]).state.branches == {}
 
 
-def test_mappings_and_destinations_without_room_are_counted():
+def test_hidden_mappings_and_destinations_are_counted():
     wide = [(f"to.{n}", 10 * n + 10) for n in range(BRANCHES + 2)]
     story = mappings(Story(), a=wide, **{f"s{n}": [(f"t{n}", 100)] for n in range(RULES)})
     story.pub("p", "a", to="to.0")
@@ -155,14 +155,14 @@ def test_bulk_and_traces_on_inboxes_are_hidden():
     assert (story.state.published, story.state.received) == (0, {}) and not story.state.wants("x", "_INBOX.a")
 
 
-def test_a_subscription_at_its_limit_is_no_disagreement():
+def test_subscription_at_its_limit_is_not_a_mismatch():
     story = Story().sub("once", "x", limit=1)
     story.pub("p", "x")
     story.pub("p", "x", without="once")
     assert mentions(snapshotted(story.row["once"][5]), 1) and "Δ" not in story.words
 
 
-def test_steps_and_rows_without_room_are_counted():
+def test_hidden_steps_and_rows_are_counted():
     story = Story().sub("a", "x.y")
     story.pub("p", "x.y.z.0.1", stores=tuple(f"S{n}" for n in range(20)))
     story.add(Server(name="n1", state="frozen"))
@@ -210,7 +210,7 @@ def test_late_parts_of_a_trace_join_their_message():
     assert (story.state.last.receivers, story.state.last.size, story.state.pending) == (["a"], 7, {})
 
 
-def test_a_limit_set_later_belongs_to_the_same_subscription_and_status_messages_do_not_count():
+def test_late_limit_and_status_message_keep_the_count():
     story = Story().sub("a", "x")
     assert story.state.received == {"a": 0}
     story.pub("p", "x")
@@ -220,8 +220,8 @@ def test_a_limit_set_later_belongs_to_the_same_subscription_and_status_messages_
     assert (subscription.limit, subscription.received, len(subscription.spans)) == (5, 1, 1)
 
 
-def test_reports_give_accounts_and_a_closed_outside_client_is_forgotten():
-    story = outsider(Story(), "sensor", "x", type="mqtt", account="B")
+def test_external_client_gets_account_and_is_forgotten():
+    story = add_external_client(Story(), "sensor", "x", type="mqtt", account="B")
     assert story.state.accounts["sensor"] == "B"
     story.add(Conn(client="sensor", state="closed"))
     assert (story.state.strangers, story.state.mqtt) == ([], [])
@@ -238,7 +238,7 @@ def test_only_the_leader_of_a_stream_updates_it():
     assert (story.state.streams["S"].subjects, story.state.streams["S"].servers) == (["new"], ["n1", "n2"])
 
 
-def test_a_mapping_is_counted_by_the_rule_of_the_server_that_applied_it():
+def test_mapping_uses_rule_of_the_server_that_applied_it():
     story = Story()
     for server, to in (("n1", "a"), ("n2", "b")):
         data = {"account_name": "A", "mappings": {"x": [{"subject": to, "weight": 100}]}}
@@ -249,7 +249,7 @@ def test_a_mapping_is_counted_by_the_rule_of_the_server_that_applied_it():
     assert story.state.rules["A"]["x"] == story.state.rules_at["n1"]["x"]
 
 
-def test_an_attached_system_lists_only_matching_subscriptions_of_a_traced_message():
+def test_attached_system_reports_no_trace_mismatch():
     replay = Replay(routing, foreign=True)
     for client, subject in (("left", "x"), ("other", "y")):
         replay.add(Conn(client=client, place="n1"), Sub(client=client, sid=1, subject=subject))
@@ -262,10 +262,10 @@ def test_subscriptions_without_any_server():
     Story(up=False).sub("a", "x").check()
 
 
-def test_what_outside_clients_may_have_sent_or_received_is_not_denied():
-    story = outsider(Story("x"), "theirs", "x", in_msgs=3)
+def test_summary_allows_for_external_client_traffic():
+    story = add_external_client(Story("x"), "theirs", "x", in_msgs=3)
     assert snapshotted(story.words) != Story("x").sub("theirs", "x").words
-    story = outsider(Story(), "theirs", "x")
+    story = add_external_client(Story(), "theirs", "x")
     story.add(Pub(id="", client="p", subject="x"))
     assert (
         snapshotted(story.words) != Story().sub("theirs", "x").add(Pub(id="", client="p", subject="x")).words

@@ -37,7 +37,7 @@ from tests.views.routings import Story, texts, way
 # --- from a real server -----------------------------------------------------------------------
 
 
-async def played(watched: Watched, *of: str) -> Story:
+async def replay_tape(watched: Watched, *of: str) -> Story:
     """Return a story with every event of the tape folded in."""
     await watched.settle()
     await watched.monitor.poll()
@@ -60,11 +60,11 @@ def test_a_real_fan_out() -> None:
                 await editor.publish("news.sport", b"goal")
             await editor.publish("news.weather", b"rain")
             await editor.sync()
-            story = await played(lab)
+            story = await replay_tape(lab)
             late = await lab.connect("late")
             await late.subscribe("news.>")
             await late.sync()
-            again = await played(lab)
+            again = await replay_tape(lab)
             snapshotted(again.row["late"][5])
             again.check()
             return story
@@ -111,7 +111,7 @@ def test_real_wildcards_agree_with_the_matcher() -> None:
             shop = await lab.connect("shop")
             for subject in subjects:
                 await shop.publish(subject, b"")
-            return await played(lab)
+            return await replay_tape(lab)
 
     story = run(go())
     for subject in subjects:
@@ -137,7 +137,7 @@ def test_a_real_queue_group_and_a_request() -> None:
             shop = await lab.connect("shop")
             for _ in range(20):
                 await shop.request("orders.eu.new", b"", timeout=TIMEOUT)
-            return await played(lab)
+            return await replay_tape(lab)
 
     story = run(go())
     assert sum(story.state.received.values()) == 20
@@ -164,7 +164,7 @@ def test_a_real_mapping() -> None:
                 await shop.publish("w.x", b"")
             await shop.publish("orders.old.new", b"")
             await shop.sync()
-            return await played(lab)
+            return await replay_tape(lab)
 
     story = run(go())
     assert mentions(snapshotted(story.words), "orders.eu.new", 1, 2, "audit", "orders.old.new")
@@ -200,7 +200,7 @@ def test_views_follow_a_message_to_its_new_subject(
     assert lab.view("stream", "SHOP").state.streams["SHOP"].per_subject == {"shop.sold": 1}
 
 
-def test_what_was_seen_of_a_mapping_is_forgotten_with_it(
+def test_mapping_counts_reset_when_the_mapping_changes(
     lab: Lab, go: Bench, mapped: Callable[[str], None]
 ) -> None:
     for to in ("price.v1", "price.v2"):
@@ -210,7 +210,7 @@ def test_what_was_seen_of_a_mapping_is_forgotten_with_it(
         assert lab.view("routing").state.branches["price"] == {to: 20}
 
 
-def test_weights_as_configured_and_as_seen(lab: Lab, go: Bench, mapped: Callable[[str], None]) -> None:
+def test_configured_and_observed_mapping_weights(lab: Lab, go: Bench, mapped: Callable[[str], None]) -> None:
     mapped("""
       "m.pay.>": [{destination: "m.v2.pay.>", weight: 30%}]
       m.mail: [{destination: m.mail, weight: 75%}]
@@ -244,7 +244,7 @@ def test_a_real_stream() -> None:
             await audit.sync()
             await shop.publish("orders.new", b"")
             await shop.sync()
-            return await played(lab)
+            return await replay_tape(lab)
 
     story = run(go())
     assert mentions(story.words, "orders.new", 1, "audit", "ORDERS")
@@ -270,7 +270,7 @@ def test_a_real_bulk() -> None:
             loader = await lab.connect("loader")
             await loader.publish_many("orders.new", b"x", 10_000)
             await asyncio.wait_for(all_there.wait(), TIMEOUT)
-            return await played(lab)
+            return await replay_tape(lab)
 
     story = run(go())
     assert story.state.published == 10_000
@@ -282,7 +282,7 @@ def test_a_real_bulk() -> None:
 # --- external clients ---------------------------------------------------------------------------
 
 
-def seen(lab: Lab) -> State:
+def checked_state(lab: Lab) -> State:
     """Check the lab's routing view and return its state."""
     state = lab.view("routing").state
     assert isinstance(state, State)
@@ -291,7 +291,7 @@ def seen(lab: Lab) -> State:
 
 
 @pytest.mark.live_pictures
-def test_an_outside_responder_that_sends_the_trace_header_back_is_one_receiver() -> None:
+def test_echoed_trace_header_counts_as_one_receiver() -> None:
     with Lab.up() as lab:
 
         async def go() -> State:
@@ -306,7 +306,7 @@ def test_an_outside_responder_that_sends_the_trace_header_back_is_one_receiver()
             await theirs.flush()
             await theirs.flush()  # one flush is not enough
             await web.request("svc", b"?", timeout=TIMEOUT)
-            state = seen(lab)
+            state = checked_state(lab)
             (asked,) = lab.view("requests").state.requests
             assert (asked.outcome, asked.responders, asked.answers, asked.by) == (
                 "answered",
@@ -324,7 +324,7 @@ def test_an_outside_responder_that_sends_the_trace_header_back_is_one_receiver()
     assert state.last is not None and state.last.receivers == ["theirs"]
 
 
-def test_what_a_trace_reached_was_there() -> None:
+def test_traced_deliveries_imply_subscriptions() -> None:
     story = Story().sub("a", "x")
     id = story.pub("p", "x", end=False)
     for _ in range(2):
@@ -335,7 +335,7 @@ def test_what_a_trace_reached_was_there() -> None:
 
 
 @pytest.mark.live_pictures
-def test_messages_from_outside_are_not_nothing() -> None:
+def test_messages_from_external_publishers_are_counted() -> None:
     with Lab.up() as lab:
 
         async def go() -> State:
@@ -356,7 +356,7 @@ def test_messages_from_outside_are_not_nothing() -> None:
             await theirs.flush()
             await theirs.flush()  # one flush is not enough
             await asyncio.wait_for(got.wait(), TIMEOUT)
-            state = seen(lab)
+            state = checked_state(lab)
             for client in (billing, theirs):
                 await client.close()
             return state
@@ -367,7 +367,7 @@ def test_messages_from_outside_are_not_nothing() -> None:
     assert routing.table(state).rows[0] == ["billing", "orders.*", "", "", "5", ""]
 
 
-def test_bulk_that_is_on_its_way_is_not_said_to_be_from_outside() -> None:
+def test_bulk_in_flight_is_not_reported_as_external() -> None:
     story = Story().sub("a", "x")
     story.add(Many(client="a", way="recv", subject="x", sid=1, count=500, t=2.0))
     assert mentions(snapshotted(story.words), 500)
@@ -381,7 +381,7 @@ def test_bulk_that_is_on_its_way_is_not_said_to_be_from_outside() -> None:
 
 
 @pytest.mark.live_pictures
-def test_whether_an_outside_client_got_what_was_not_traced_is_not_known() -> None:
+def test_untraced_delivery_to_external_client_is_unknown() -> None:
     with Lab.up() as lab:
 
         async def go() -> State:
@@ -392,7 +392,7 @@ def test_whether_an_outside_client_got_what_was_not_traced_is_not_known() -> Non
             await web.publish("big", b"x" * web.max_payload)  # no room for the trace header
             await web.flush()
             await web.flush()  # one flush is not enough
-            state = seen(lab)
+            state = checked_state(lab)
             for client in (web, theirs):
                 await client.close()
             return state
@@ -407,7 +407,7 @@ def test_whether_an_outside_client_got_what_was_not_traced_is_not_known() -> Non
     snapshotted(total[3])
 
 
-def test_of_what_was_not_traced_only_the_labs_own_receivers_are_sure() -> None:
+def test_only_lab_clients_confirm_untraced_deliveries() -> None:
     story = Story().sub("own", "x")
     story.add(Conn(client="theirs", no=0)).add(Sub(client="theirs", sid=1, subject="x", source="monitor"))
     story.add(Pub(id="", client="p", subject="x")).add(Recv(id="", client="own", sid=1, subject="x"))
@@ -426,7 +426,7 @@ def test_of_what_was_not_traced_only_the_labs_own_receivers_are_sure() -> None:
     story.check()
 
 
-def test_what_came_from_outside_meanwhile_is_not_of_the_counted_messages() -> None:
+def test_unrelated_receipts_do_not_count_for_a_publish() -> None:
     story = Story().sub("own", "help").sub("mapped", "new.jobs")
     for client, subject in (("own", "help"), ("mapped", "new.jobs")):
         story.add(Recv(id="", client=client, sid=1, subject=subject))
@@ -439,7 +439,7 @@ def test_what_came_from_outside_meanwhile_is_not_of_the_counted_messages() -> No
     assert story.row["mapped"][3] == "yes"
 
 
-def test_a_narrowed_view_is_about_its_own_publishers_only() -> None:
+def test_filtered_view_shows_only_matching_publishers() -> None:
     state = routing.start(("board.>",))
     for client, subject in (("talker", "order.test"), ("you", "board.traffic")):
         event = Pub(id=f"c/{client}/1", client=client, subject=subject, traced=True, t=1.0)

@@ -28,7 +28,7 @@ from tests.views.routings import Story, texts
 # --- several servers ----------------------------------------------------------------------------
 
 
-class Several(Story):
+class MultiServerStory(Story):
     """A story whose servers forward messages over routes, gateways and leafnodes."""
 
     def __init__(self, **servers: str) -> None:
@@ -36,13 +36,15 @@ class Several(Story):
         for name, cluster in servers.items():
             self.add(Server(name=name.replace("_", "-"), state="up", cluster=cluster))
 
-    def at(self, client: str, place: str, subject: str = "", queue: str = "") -> Several:
+    def at(self, client: str, place: str, subject: str = "", queue: str = "") -> MultiServerStory:
         self.add(Conn(client=client, place=place, no=1))
         if subject:
             self.sub(client, subject, queue)
         return self
 
-    def passes(self, publisher: str, subject: str, *ways: tuple[str, str, str], complete: bool = True) -> str:
+    def emit_trace(
+        self, publisher: str, subject: str, *ways: tuple[str, str, str], complete: bool = True
+    ) -> str:
         """Emit a traced message and return its ID. Hops are (server, via, recipient), in order."""
         self.ids += 1
         id, t = f"c/1/{self.ids}", self.t + 0.5
@@ -81,30 +83,30 @@ class Several(Story):
         return id
 
 
-def routed() -> Several:
+def routed() -> MultiServerStory:
     """Return a story with one message that enters at n1 and is forwarded over two routes."""
-    story = Several(n1="C1", n2="C1", n3="C1").at("shop", "n1").at("audit", "n1", "orders.>")
+    story = MultiServerStory(n1="C1", n2="C1", n3="C1").at("shop", "n1").at("audit", "n1", "orders.>")
     story.at("billing", "n2", "orders.*").at("w1", "n1", "orders.new", "workers").at(
         "w3", "n3", "orders.new", "workers"
     )
     ways = ("n1", "client", "audit"), ("n1", "route", "n2"), ("n1", "route", "n3")
-    story.passes("shop", "orders.new", *ways, ("n2", "client", "billing"), ("n3", "client", "w3"))
+    story.emit_trace("shop", "orders.new", *ways, ("n2", "client", "billing"), ("n3", "client", "w3"))
     return story
 
 
-def bridged() -> Several:
+def bridged() -> MultiServerStory:
     """Return a story with one message that is forwarded over routes, a gateway and a leafnode connection."""
-    story = Several(EAST_n1="EAST", EAST_n2="EAST", WEST_n1="WEST", WEST_n2="WEST", edge1="")
+    story = MultiServerStory(EAST_n1="EAST", EAST_n2="EAST", WEST_n1="WEST", WEST_n2="WEST", edge1="")
     story.at("shop", "EAST-n1").at("a", "EAST-n1", "x.>").at("b", "EAST-n2", "x.*").at("c", "WEST-n1", "x.y")
     story.at("d", "WEST-n2", "x.y").at("e", "edge1", "x.y")
     onward = [("route", "EAST-n2"), ("gateway", "WEST-n1"), ("leafnode", "edge1")]
     ways = [("EAST-n1", "client", "a"), *(("EAST-n1", via, to) for via, to in onward)]
     ways += [("EAST-n2", "client", "b"), ("WEST-n1", "client", "c"), ("WEST-n1", "route", "WEST-n2")]
-    story.passes("shop", "x.y", *ways, ("WEST-n2", "client", "d"), ("edge1", "client", "e"))
+    story.emit_trace("shop", "x.y", *ways, ("WEST-n2", "client", "d"), ("edge1", "client", "e"))
     return story
 
 
-def test_a_message_that_went_by_routes_has_a_line_for_each_server() -> None:
+def test_routed_message_has_a_line_per_server() -> None:
     story = routed()
     scene = check(routing, story.state)
     assert mentions(snapshotted(routing.describe(story.state)), "orders.new", 3, 4, "audit", "billing")
@@ -115,7 +117,7 @@ def test_a_message_that_went_by_routes_has_a_line_for_each_server() -> None:
     assert not routing.describe(story.state)[1].startswith("Δ")
 
 
-def test_ways_by_gateway_and_leafnode_look_different() -> None:
+def test_gateway_and_leafnode_hops_look_different() -> None:
     scene = check(routing, bridged().state)
     marks = keyed(scene)
     assert {"⇒ EAST-n2", "⇝ WEST-n1", "⤳ edge1", "⇒ WEST-n2"} <= set(texts(scene))
@@ -125,31 +127,31 @@ def test_ways_by_gateway_and_leafnode_look_different() -> None:
     assert mentions(snapshotted(routing.describe(bridged().state)[1]), "EAST-n1", 4)
 
 
-def test_a_message_that_stayed_and_one_that_did_not_come_everywhere() -> None:
+def test_note_names_servers_that_were_not_reached() -> None:
     story = routed()
-    story.passes("shop", "orders.new", ("n1", "client", "audit"), ("n1", "client", "w1"))
+    story.emit_trace("shop", "orders.new", ("n1", "client", "audit"), ("n1", "client", "w1"))
     check(routing, story.state)
     # Billing subscribes at n2, whose link is cut, so this is not a mismatch between trace and matcher.
     assert mentions(snapshotted(routing.describe(story.state)[1]), "n1", "n2")
     assert any(mentions(text, "billing", "n2") for text in texts(check(routing, story.state)))
-    story.passes("shop", "lost.x")
+    story.emit_trace("shop", "lost.x")
     assert mentions(snapshotted(routing.describe(story.state)[1]), "n1")
 
 
-def test_a_trace_of_which_a_servers_part_is_missing_is_drawn() -> None:
+def test_trace_with_a_missing_server_is_drawn() -> None:
     story = routed()
-    story.passes("shop", "orders.new", ("n1", "client", "audit"), ("n1", "route", "n2"), complete=False)
+    story.emit_trace("shop", "orders.new", ("n1", "client", "audit"), ("n1", "route", "n2"), complete=False)
     story.t += 3
-    story.passes("shop", "orders.new", ("n1", "client", "audit"), complete=False)
+    story.emit_trace("shop", "orders.new", ("n1", "client", "audit"), complete=False)
     check(routing, story.state)
 
 
 def test_many_deliveries_of_a_server_are_one_step() -> None:
-    story = Several(n1="C1", n2="C1").at("shop", "n1")
+    story = MultiServerStory(n1="C1", n2="C1").at("shop", "n1")
     for i in range(14):
         story.at(f"c{i}", "n2" if i > 5 else "n1", "x")
     ways = [("n1", "client", f"c{i}") for i in range(6)] + [("n1", "route", "n2")]
-    story.passes("shop", "x", *ways, *(("n2", "client", f"c{i}") for i in range(6, 14)))
+    story.emit_trace("shop", "x", *ways, *(("n2", "client", f"c{i}") for i in range(6, 14)))
     assert mentions(texts(check(routing, story.state)), "→ 6", "→ 8")
 
 
@@ -163,11 +165,9 @@ SOME_WAY = st.tuples(
 
 @seeded(25)
 @given(st.lists(SOME_WAY, max_size=14), st.booleans())
-def test_any_way_through_servers_leaves_a_picture(
-    steps: list[tuple[int, int, str, int]], complete: bool
-) -> None:
+def test_random_paths_give_a_valid_picture(steps: list[tuple[int, int, str, int]], complete: bool) -> None:
     names = [f"a-server-{i}" if i % 3 == 2 else f"n{i}" for i in range(9)]
-    story = Several(**dict.fromkeys((n.replace("-", "_") for n in names), "C1")).at("shop", names[0])
+    story = MultiServerStory(**dict.fromkeys((n.replace("-", "_") for n in names), "C1")).at("shop", names[0])
     for i in range(13):
         story.at(f"c{i}", names[i % 9], "x" if i % 2 else "x.y")
     ways, known = [], {names[0]}
@@ -184,14 +184,14 @@ def test_any_way_through_servers_leaves_a_picture(
         if way[0] in reach:
             kept.append(way)
             reach |= {way[2]} if way[1] != "client" else set()
-    story.passes("shop", "x", *kept, complete=complete)
+    story.emit_trace("shop", "x", *kept, complete=complete)
     story.t += 3
     story.pub("shop", "y")
     story.state.selection = "msg/c/1/1"
     check(routing, story.state)
 
 
-async def _placed(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, Any]:
+async def _connect_clients(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, Any]:
     """Connect and subscribe a client for each (name, server, subject), and return the clients by name."""
     clients = {}
     for name, server, subject in rows:
@@ -206,7 +206,7 @@ async def _placed(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, Any]:
 def test_a_real_message_through_routes() -> None:
     with Lab.up(servers=3) as lab:
         clients = lab.do(
-            _placed(
+            _connect_clients(
                 lab,
                 ("a", "n1", "orders.>"),
                 ("b", "n2", "orders.>"),
@@ -247,7 +247,7 @@ def test_a_real_message_through_routes() -> None:
 def test_a_real_message_through_leafnodes() -> None:
     with Lab.leafnodes(edges=("edge1", "edge2")) as lab:
         clients = lab.do(
-            _placed(
+            _connect_clients(
                 lab, ("a", "hub", "s.>"), ("b", "edge2", "s.*"), ("c", "edge1", "s.t"), ("probe", "edge1", "")
             )
         )

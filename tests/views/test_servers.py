@@ -17,7 +17,7 @@ from tests.views.pictures import check, snapshotted
 
 
 @pytest.mark.live_pictures
-def test_a_lab_tells_its_past_only_when_asked_and_a_restart_is_no_negative_rate(wait_for: Any) -> None:
+def test_history_loads_on_demand_and_survives_restart(wait_for: Any) -> None:
     with Lab.up() as lab:
         lab.look()
         go("bench pub a --msgs 5000")
@@ -33,7 +33,7 @@ def test_a_lab_tells_its_past_only_when_asked_and_a_restart_is_no_negative_rate(
         snapshotted(lab.view("servers", "n9").describe())
 
 
-def test_of_many_servers_the_one_in_trouble_is_shown() -> None:
+def test_server_with_a_problem_is_shown_among_many() -> None:
     state = servers.start(())
     for n in range(20):
         name = f"{n}<b>{'W' * 60}"

@@ -39,17 +39,17 @@ def ask(lab: Lab, subject: str, *bodies: bytes) -> None:
         lab.do(lab.do(lab.client("web")).request(subject, body, timeout=5))
 
 
-def seen(lab: Lab, *of: str) -> Any:
+def checked_state(lab: Lab, *of: str) -> Any:
     state = lab.view("services", *of).state
     check(services, state)
     return state
 
 
-def test_every_error_counts_and_looking_asks_nobody(lab: Lab) -> None:
+def test_all_errors_are_counted_without_stats_requests(lab: Lab) -> None:
     ann, called = lab.do(lab.connect("ann")), []
     serve(lab, ann, "tea", stats_handler=called.append)
     ask(lab, "tea.get", b"", b"raise", b"no", b"")
-    state = seen(lab, "tea")
+    state = checked_state(lab, "tea")
     assert mentions(snapshotted(services.describe(state)), "tea", 1, 4, 2, "ann")
     endpoint = state.services["tea"][0].endpoints["tea.get"]
     assert [failed for _, failed in endpoint.answers] == [False, True, True, False]
@@ -57,7 +57,7 @@ def test_every_error_counts_and_looking_asks_nobody(lab: Lab) -> None:
     assert (ann.stats["in_msgs"], called) == (4, [])
 
 
-def test_the_dead_keep_their_row_and_a_namesake_gets_its_own(lab: Lab) -> None:
+def test_dead_instance_and_successor_have_separate_rows(lab: Lab) -> None:
     serve(lab, lab.do(lab.connect("ben")), "soup")
     for _ in range(3):
         lab.do(lab.do(lab.client("web")).publish("soup.get", b"hang", reply="one.inbox"))
@@ -66,7 +66,7 @@ def test_the_dead_keep_their_row_and_a_namesake_gets_its_own(lab: Lab) -> None:
     again = serve(lab, lab.do(lab.connect("ben")), "soup", "2.0.0")
     ask(lab, "soup.get", b"")
     lab.do(again.stop())
-    rows = services.table(seen(lab, "soup.*")).rows
+    rows = services.table(checked_state(lab, "soup.*")).rows
     assert [" ".join(row[1:9]) for row in rows[:-1]] == [
         "ben 1.0.0 died soup.get q 3 0 3",
         "ben 2.0.0 stopped soup.get q 1 0 0",
@@ -77,23 +77,23 @@ def test_a_flood_to_two_queue_groups(lab: Lab, wait_for: Callable[..., float]) -
     both = [serve(lab, lab.do(lab.connect(group)), "cake", queue_group=group) for group in ("old", "new")]
     lab.do(lab.do(lab.client("web")).publish_many("cake.get", b"raise", 3000, reply="nobody"))
     wait_for(lambda: all(service.stats().endpoints[0].num_errors == 3000 for service in both), 60)
-    state = seen(lab, "cake")
+    state = checked_state(lab, "cake")
     assert services.table(state).rows[-1][6:9] == ["6000", "6000", "0"]
     assert mentions(services.describe(state)[1], "cake.get")
 
 
-def test_another_program_is_counted_when_somebody_asks_it(go: Bench, wait_for: Callable[..., float]) -> None:
+def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Callable[..., float]) -> None:
     lab = go.lab
     client = lab.do(nats.connect(**lab.login, name="far"))
     serve(lab, client, "mail", metadata={"token": "hush-hush"})
     ask(lab, "mail.get", b"", b"raise")
-    assert mentions(snapshotted(services.describe(seen(lab, "mail"))[0]), "mail", 1)
+    assert mentions(snapshotted(services.describe(checked_state(lab, "mail"))[0]), "mail", 1)
     answers = go("nats service stats mail").facts
-    summary = snapshotted(services.describe(seen(lab, "mail"))[0])
+    summary = snapshotted(services.describe(checked_state(lab, "mail"))[0])
     assert mentions(summary, "mail", 2, 1)
     assert "hush-hush" not in str(lab.tape.between(0, lab.tape.head))
     lab.do(client.close())
-    wait_for(lambda: seen(lab, "mail").services["mail"][0].gone == "stopped")
+    wait_for(lambda: checked_state(lab, "mail").services["mail"][0].gone == "stopped")
 
     alone = services.start(())  # built from the stats replies alone
     for instances in (answers, [], answers):
@@ -104,7 +104,7 @@ def test_another_program_is_counted_when_somebody_asks_it(go: Bench, wait_for: C
         assert "mean" in services.table(alone).text()
 
 
-def test_many_instances_long_names_and_answers_that_are_none() -> None:
+def test_many_instances_long_names_and_invalid_replies() -> None:
     def stats(n: int) -> dict[str, Any]:
         counts = {
             "num_requests": 999 * 10 ** (n % 7),

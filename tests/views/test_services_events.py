@@ -31,7 +31,7 @@ def endpoint(replay, client):
     return replay.state.instances[client].endpoints["tea.get"]
 
 
-def test_answers_errors_and_open_requests_are_timed_and_counted():
+def test_replies_errors_and_open_requests_are_counted():
     replay = serve(Replay(services), "ann")
     for _ in range(3):
         request(replay, "ann")

@@ -17,7 +17,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
 
-def seen(lab: Lab, *of: str) -> Any:
+def checked_state(lab: Lab, *of: str) -> Any:
     state = lab.view("slow", *of).state
     check(slow, state)
     return state
@@ -48,7 +48,7 @@ def test_a_burst_between_two_readings(go: Bench, name: str, limits: Any, count: 
         await client.drain()
 
     asyncio.run(burst())
-    state = seen(go.lab, name)
+    state = checked_state(go.lab, name)
     lane = state.lane(name)
     assert (lane.sent, lane.taken, lane.lost, lane.waiting) == (count, len(handled), len(errors), 0)
     assert lane.peak >= 10 and ceiling in slow.table(state).text()
@@ -56,25 +56,27 @@ def test_a_burst_between_two_readings(go: Bench, name: str, limits: Any, count: 
     assert mentions(slow.describe(state)[0], name, len(errors))
 
 
-def test_what_waits_is_lost_by_close(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
+def test_pending_messages_are_lost_on_close(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     async def leave() -> None:
         client = await go.lab.connect("idle")
         await client.subscribe("jobs")
         await client.sync()
         go("nats pub jobs x --count 7")
         await client.sync()
-        wait_for(lambda: [lane.waiting for lane in seen(go.lab, "jobs").lanes.values()] == [7])
-        assert slow.describe(seen(go.lab, "jobs"))[0] == snapshot
+        wait_for(lambda: [lane.waiting for lane in checked_state(go.lab, "jobs").lanes.values()] == [7])
+        assert slow.describe(checked_state(go.lab, "jobs"))[0] == snapshot
         await client.close()
 
     asyncio.run(leave())
-    state = seen(go.lab, "jobs")
+    state = checked_state(go.lab, "jobs")
     assert state.lane("idle").lost == 7
     assert slow.describe(state)[0] == snapshot
 
 
 @pytest.mark.parametrize("name", ["own", "stranger"])
-def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Callable[..., float]) -> None:
+def test_slow_consumer_disconnect_is_recorded_once(
+    go: Bench, name: str, wait_for: Callable[..., float]
+) -> None:
     lab, n1 = go.lab, go.lab.server("n1")
     camera = lab.do(lab.client("camera"))
 
@@ -85,7 +87,7 @@ def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Calla
         await client.flush()
         lab.do(camera.publish_many(name, bytes(10**6), 30))
         lab.settle()
-        lane = seen(lab, name).lane(name)
+        lane = checked_state(lab, name).lane(name)
         assert 10**6 < lane.waiting < lane.limit == n1.report("varz")["max_pending"] and not lane.cut
 
         alone = slow.start(())  # built from the server's report alone
@@ -94,24 +96,24 @@ def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Calla
         assert alone.lane(name).sent == 30 and not alone.lane(name).limit
 
         lab.do(camera.publish_many(name, bytes(10**6), 70))
-        wait_for(lambda: seen(lab, name).lane(name).cut)
+        wait_for(lambda: checked_state(lab, name).lane(name).cut)
         await client.close()
 
     asyncio.run(stand_still())
     (said,) = [c for c in n1.report("connz", state=1)["connections"] if c.get("name") == name]
-    (lane,) = [lane for lane in seen(lab, name).lanes.values() if lane.where == "server"]
+    (lane,) = [lane for lane in checked_state(lab, name).lanes.values() if lane.where == "server"]
     assert (lane.cut, lane.waiting, lane.sent) == (said["reason"], said["pending_bytes"], said["out_msgs"])
 
 
-def test_a_consumer_is_as_far_behind_as_the_server_says(go: Bench) -> None:
+def test_consumer_backlog_matches_the_server(go: Bench) -> None:
     go("js stream add JOBS --subjects work --max-msgs 20 --defaults")
     go("js consumer add JOBS ledger --pull --defaults")
     go("nats pub work x -J --count 9")
     go("js consumer next JOBS ledger --count 2 --hold")
-    lane = seen(go.lab, "JOBS").lane("ledger")
+    lane = checked_state(go.lab, "JOBS").lane("ledger")
     assert (lane.waiting, lane.unacked, lane.limit) == (7, 2, 20)
     go("js stream rm JOBS -f")
-    assert not seen(go.lab, "JOBS").lanes
+    assert not checked_state(go.lab, "JOBS").lanes
 
 
 def test_many_readers_with_long_names_over_a_long_time() -> None:

@@ -40,7 +40,7 @@ def test_no_reader_is_behind():
     assert not check(slow, state).marks
 
 
-def test_a_library_fills_drops_and_catches_up():
+def test_client_buffer_fills_drops_and_catches_up():
     state = slow.start(())
     backlog(state, 1.0, 4)
     check(slow, state)
@@ -49,7 +49,7 @@ def test_a_library_fills_drops_and_catches_up():
     assert mentions(summary(slow, state), "dash", 9, "error_cb")
 
 
-def test_what_waits_in_a_library_is_lost_when_it_ends():
+def test_client_buffer_is_lost_when_subscription_ends():
     state = slow.start(())
     backlog(state, 1.0, 3, pending_bytes=MB - 1, gone=True)
     assert mentions(summary(slow, state), "dash", 3)
@@ -92,7 +92,7 @@ def test_a_consumer_falls_behind_catches_up_and_is_deleted():
     assert not state.lanes
 
 
-def test_the_least_urgent_lane_makes_room(monkeypatch):
+def test_least_urgent_lane_is_evicted(monkeypatch):
     monkeypatch.setattr(importlib.import_module("natslab.views.slow.fold"), "LANES", 2)
     state = slow.start(())
     for name, pending in (("a", 5), ("b", 5), ("b", 0), ("c", 5)):

@@ -84,7 +84,7 @@ def totals(state):
 
 
 @pytest.mark.parametrize("view", ["acks", "stream"])
-def test_the_line_that_a_view_of_no_stream_offers_makes_one(desk: Desk, view: str) -> None:
+def test_suggested_command_creates_the_missing_stream(desk: Desk, view: str) -> None:
     line = offered(desk.says(view, "NEW"))
     desk.do(line)
     assert line not in desk.until(lambda state: state.streams["NEW"], view, "NEW")
@@ -93,7 +93,7 @@ def test_the_line_that_a_view_of_no_stream_offers_makes_one(desk: Desk, view: st
     assert offered(desk.until(lambda state: not state.streams["NEW"].exists, "stream", "NEW")) == line
 
 
-def test_a_marker_that_is_over_is_no_missing_marker(desk: Desk, snapshot) -> None:
+def test_expired_marker_is_not_reported_as_missing(desk: Desk, snapshot) -> None:
     def marker_expired(state):
         entry = state.buckets["SESSIONS"].keys["sue"].entries[-1]
         return (entry.op, entry.rev, entry.why) == ("marker", 2, "expired")
@@ -102,7 +102,7 @@ def test_a_marker_that_is_over_is_no_missing_marker(desk: Desk, snapshot) -> Non
     assert desk.until(marker_expired, "kv", "SESSIONS") == snapshot
 
 
-def test_a_limit_below_what_is_out(desk: Desk, snapshot) -> None:
+def test_max_ack_pending_lowered_below_pending_count(desk: Desk, snapshot) -> None:
     desk.do(
         "js stream add JOBS --subjects jobs --defaults",
         "js consumer add JOBS dd --pull --wait 1h --defaults",
@@ -118,7 +118,7 @@ def test_a_limit_below_what_is_out(desk: Desk, snapshot) -> None:
     assert desk.until(lambda s: totals(s).flight == 2, "acks", "JOBS") == snapshot
 
 
-def test_a_shelf_has_a_name_and_its_messages_are_no_counts(desk: Desk, snapshot) -> None:
+def test_per_subject_limit_names_subject_and_sequences(desk: Desk, snapshot) -> None:
     desk.do("js stream add LOGS --subjects logs.> --max-msgs-per-subject 3 --defaults")
     desk.do("nats pub logs.b x -J", "nats pub logs.a x -J --count 4")
     words = desk.until(lambda s: s.streams["LOGS"].removed == {2: "max_msgs_per_subject"}, "stream", "LOGS")
@@ -139,14 +139,14 @@ def test_a_filter_that_matches_nothing(desk: Desk, snapshot) -> None:
     assert offered(desk.until(lambda s: totals(s).stored == 1, "acks", "JOBS")) == "js consumer next JOBS dd"
 
 
-def test_every_view_is_named_where_views_are_named(desk: Desk) -> None:
+def test_help_and_recording_repr_list_every_view(desk: Desk) -> None:
     said = str(desk.do("natslab view --help"))
     assert not [name for name in names() if name not in said]
     recorded = repr(desk.lab.record())
     assert not [name for name in names() if f".view({name!r})" not in recorded]
 
 
-def test_what_was_purged_was_not_acked(desk: Desk, snapshot) -> None:
+def test_purged_messages_do_not_count_as_acked(desk: Desk, snapshot) -> None:
     desk.do(
         "js stream add JOBS --subjects jobs --defaults",
         "js consumer add JOBS dd --pull --defaults",
@@ -171,7 +171,7 @@ def test_what_was_purged_was_not_acked(desk: Desk, snapshot) -> None:
     counts((2, 3, 0, 0))
 
 
-def test_what_a_limit_took_away_was_not_acked(desk: Desk) -> None:
+def test_messages_evicted_by_limit_do_not_count_as_acked(desk: Desk) -> None:
     desk.do(
         "js stream add JOBS --subjects jobs --max-msgs 3 --defaults",
         "js consumer add JOBS dd --pull --defaults",
@@ -182,7 +182,7 @@ def test_what_a_limit_took_away_was_not_acked(desk: Desk) -> None:
     desk.until(lambda s: (totals(s).removed, totals(s).acked) == (2, 0), "acks", "JOBS")
 
 
-def test_what_a_deleted_consumer_had_not_read_was_not_acked(desk: Desk, snapshot) -> None:
+def test_removal_by_consumer_delete_is_not_an_ack(desk: Desk, snapshot) -> None:
     desk.do(
         "js stream add EV --subjects ev --retention interest --defaults",
         "js consumer add EV a --pull --defaults",
@@ -201,7 +201,7 @@ def test_what_a_deleted_consumer_had_not_read_was_not_acked(desk: Desk, snapshot
 
 
 @pytest.mark.parametrize("retention", ["work", "interest"])
-def test_a_term_is_no_ack(desk: Desk, retention: str, snapshot) -> None:
+def test_term_does_not_count_as_an_ack(desk: Desk, retention: str, snapshot) -> None:
     desk.do(
         f"js stream add JOBS --subjects jobs --retention {retention} --defaults",
         "js consumer add JOBS dd --pull --defaults",
@@ -214,7 +214,7 @@ def test_a_term_is_no_ack(desk: Desk, retention: str, snapshot) -> None:
     assert desk.stream_loses("JOBS", {"terminated": 1, "acked": 1})[0] == snapshot
 
 
-def test_what_falls_to_a_lowered_limit_makes_no_room(desk: Desk, snapshot) -> None:
+def test_lowered_limit_has_its_own_removal_reason(desk: Desk, snapshot) -> None:
     desk.do(
         "js stream add LOGS --subjects logs.> --defaults",
         "nats pub logs.a x -J --count 8",
@@ -232,7 +232,7 @@ def test_what_falls_to_a_lowered_limit_makes_no_room(desk: Desk, snapshot) -> No
 
 
 @pytest.mark.live_pictures
-def test_who_says_nothing_any_more_said_it_before(wait_for: Callable[..., float], snapshot) -> None:
+def test_views_note_a_frozen_or_down_server(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:
         desk = Desk(lab, wait_for)
         desk.do(
@@ -255,7 +255,7 @@ def test_who_says_nothing_any_more_said_it_before(wait_for: Callable[..., float]
 
 
 @pytest.mark.parametrize("name", [name for name in names() if name != "routing"])
-def test_an_empty_picture_of_a_frozen_server_says_that_it_is_frozen(name: str, snapshot) -> None:
+def test_empty_view_reports_a_frozen_server(name: str, snapshot) -> None:
     view = views.load(name)
     state = view.start(())
     state.servers = {"n1": "frozen"}

@@ -52,7 +52,7 @@ class Story:
         data = {"name": name, "config": dict(config), "state": state, "kept": kept}
         self.tell(Snap(what="stream", data=data), more.get("t"))
 
-    def made(self, name: str = "ORDERS", **config: Any) -> Stream:
+    def add_stream(self, name: str = "ORDERS", **config: Any) -> Stream:
         self.report(name, 0, 0, 0, **config)
         return self.state.streams[name]
 
@@ -77,7 +77,7 @@ class Story:
         }
         self.tell(Snap(what="consumer", data=data))
 
-    def hand(
+    def deliver(
         self, seq: int, consumer: str, client: str = "w1", name: str = "ORDERS", ack: bool = False
     ) -> None:
         self.tell(Deliver(stream=name, consumer=consumer, seq=seq, client=client, held=not ack))
@@ -98,18 +98,18 @@ class Story:
 # --- the state -------------------------------------------------------------------------------
 
 
-def test_one_message_told_twice_is_one() -> None:
+def test_message_reported_twice_is_stored_once() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, client="shop", headers=[("Nats-Msg-Id", "a")])
     story.store(1)
     assert orders.kept == [1] and orders.messages == 1
     assert (orders.slots[1].client, orders.slots[1].id) == ("shop", "a")
 
 
-def test_what_the_file_says_is_the_exact_time() -> None:
+def test_store_file_timestamp_takes_precedence() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, client="shop", t=1.5)
     story.store(1, t=1.2)
     assert orders.slots[1].t == 1.2
@@ -117,14 +117,14 @@ def test_what_the_file_says_is_the_exact_time() -> None:
 
 def test_order_of_arrival_does_not_matter() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(3, 1, 2)
     assert orders.kept == [1, 2, 3] and orders.first == 1 and orders.last == 3
 
 
 def test_a_message_that_is_gone_does_not_come_back() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.drop("no interest", 1)
     story.store(1, client="shop")
     assert not orders.kept and orders.messages == 0 and orders.came == 1
@@ -133,7 +133,7 @@ def test_a_message_that_is_gone_does_not_come_back() -> None:
 
 def test_reports_and_messages_in_any_order_agree_in_the_end() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.report("ORDERS", 3, 1, 3)
     assert orders.messages == 3 and orders.counted == 0
     story.store(1, 2, 3)
@@ -144,9 +144,9 @@ def test_reports_and_messages_in_any_order_agree_in_the_end() -> None:
     assert orders.messages == 2 and orders.removed == {1: "deleted"} and orders.reasons == {"deleted": 1}
 
 
-def test_a_report_that_leads_is_not_counted_twice() -> None:
+def test_removal_in_early_report_is_not_counted_twice() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, 2, 3)
     story.report("ORDERS", 2, 1, 3)
     assert orders.messages == 2 and orders.missing == -1
@@ -156,7 +156,7 @@ def test_a_report_that_leads_is_not_counted_twice() -> None:
 
 def test_a_disagreement_is_shown_once_it_lasts() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(1, 2, 3)
     story.report("ORDERS", 5, 1, 3)
     assert "differs/ORDERS" not in keyed(story.draw())
@@ -167,7 +167,7 @@ def test_a_disagreement_is_shown_once_it_lasts() -> None:
 
 def test_bulk_is_counted_and_its_newest_are_slots() -> None:
     story = Story()
-    orders = story.made(max_msgs=60_000)
+    orders = story.add_stream(max_msgs=60_000)
     for last in range(1000, 100_001, 1000):
         story.store(last, count=1000)
     assert orders.messages == 100_000 and orders.per_subject == {"orders.new": 100_000}
@@ -181,7 +181,7 @@ def test_bulk_is_counted_and_its_newest_are_slots() -> None:
 
 def test_many_single_messages_are_bounded() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(*range(1, 3 * SLOTS))
     assert len(orders.slots) <= SLOTS and orders.messages == 3 * SLOTS - 1 == orders.counted
     assert len(msgspec.msgpack.encode(story.state)) < 1_000_000
@@ -190,35 +190,35 @@ def test_many_single_messages_are_bounded() -> None:
     story.draw()
 
 
-def test_a_drop_of_which_the_message_is_not_known() -> None:
+def test_drop_without_a_sequence_is_counted() -> None:
     story = Story()
-    orders = story.made(max_msgs=100)
+    orders = story.add_stream(max_msgs=100)
     story.store(1000, count=1000, subject="")
     story.drop("max_msgs", 0, count=900)
     assert orders.messages == 100 and orders.reasons == {"max_msgs": 900}
 
 
-def test_deleted_and_made_again() -> None:
+def test_recreated_stream_starts_empty() -> None:
     story = Story("ORDERS")
-    story.made()
+    story.add_stream()
     story.store(1, 2)
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert mentions(story.words(), "ORDERS")
-    orders = story.made(max_msgs=5)
+    orders = story.add_stream(max_msgs=5)
     assert orders.exists and orders.messages == 0 and orders.came == 0
     story.store(1)
     assert mentions(story.words(), "ORDERS")
 
 
-def test_a_late_report_of_a_deletion_takes_nothing_of_the_new_stream() -> None:
+def test_late_deletion_report_keeps_the_new_stream() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(1, 2, 3)
     story.tell(Snap(what="advisory", data={"type": "stream_action", "stream": "ORDERS", "action": "delete"}))
     assert not story.state.streams["ORDERS"].exists
     story.store(1, client="shop")
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
-    orders = story.made(max_msgs=1)
+    orders = story.add_stream(max_msgs=1)
     assert orders.kept == [1] and orders.answers["orders.new"].seq == 1
     story.tell(Snap(what="advisory", data={"type": "stream_action", "stream": "ORDERS", "action": "delete"}))
     story.store(2, t=0.0)
@@ -226,9 +226,9 @@ def test_a_late_report_of_a_deletion_takes_nothing_of_the_new_stream() -> None:
     assert not story.state.streams["ORDERS"].exists
 
 
-def test_a_deleted_stream_is_gone_from_the_picture_of_all() -> None:
+def test_unfiltered_view_hides_a_deleted_stream() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert not story.state.shown
     story.draw()
@@ -236,7 +236,7 @@ def test_a_deleted_stream_is_gone_from_the_picture_of_all() -> None:
 
 def test_memory_is_lost_with_the_server() -> None:
     story = Story()
-    orders = story.made(storage="memory", kept="events")
+    orders = story.add_stream(storage="memory", kept="events")
     story.store(1, 2, client="shop")
     story.tell(Server(name="n1", state="down"))
     story.draw()
@@ -248,18 +248,18 @@ def test_memory_is_lost_with_the_server() -> None:
 
 def test_a_memory_stream_that_the_server_forgot_was_not_deleted() -> None:
     story = Story("ORDERS")
-    story.made(storage="memory", kept="events")
+    story.add_stream(storage="memory", kept="events")
     story.tell(Server(name="n1", state="up"))
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert mentions(story.words(), "ORDERS")
-    story.made(storage="memory", kept="events")
+    story.add_stream(storage="memory", kept="events")
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert mentions(story.words(), "ORDERS")
 
 
-def test_unseen_messages_of_a_memory_stream_are_no_disagreement() -> None:
+def test_unseen_memory_messages_are_not_a_mismatch() -> None:
     story = Story()
-    orders = story.made(storage="memory", kept="events")
+    orders = story.add_stream(storage="memory", kept="events")
     story.store(1, client="shop")
     story.report("ORDERS", 4, 1, 4, kept="events")
     assert orders.messages == 4 and orders.differs == 0
@@ -282,9 +282,11 @@ def test_unseen_messages_of_a_memory_stream_are_no_disagreement() -> None:
         ({"discard": "new", "max_bytes": 120}, 1, 3, False),
     ],
 )
-def test_the_gate(config: dict[str, Any], shelf: int, total: int, lets: bool) -> None:
+def test_discard_new_gate_opens_for_accepted_subjects(
+    config: dict[str, Any], shelf: int, total: int, lets: bool
+) -> None:
     story = Story()
-    orders = story.made(**config)
+    orders = story.add_stream(**config)
     story.store(1)
     story.store(2, 3, subject="orders.paid")
     story.report("ORDERS", total, 1, 3, bytes=120)
@@ -302,19 +304,19 @@ def test_the_gate(config: dict[str, Any], shelf: int, total: int, lets: bool) ->
 # --- summary and picture ---------------------------------------------------------------------
 
 
-def test_empty() -> None:
+def test_summary_of_missing_or_empty_stream() -> None:
     story = Story()
     assert mentions(story.words(), "%js stream add ORDERS --subjects 'orders.>' --defaults")
-    story.made()
+    story.add_stream()
     assert mentions(story.words(), "ORDERS", "orders.>")
     story = Story()
-    story.made("COPY", subjects=[], mirror={"name": "ORDERS"})
+    story.add_stream("COPY", subjects=[], mirror={"name": "ORDERS"})
     assert mentions(story.words(), "COPY", "ORDERS")
 
 
-def test_full_and_refusing() -> None:
+def test_full_stream_shows_rejected_publish() -> None:
     story = Story()
-    story.made(discard="new", max_msgs=3, max_age=60 * NS)
+    story.add_stream(discard="new", max_msgs=3, max_age=60 * NS)
     story.store(1, 2, 3, t=1.0)
     story.tell(
         Store(
@@ -329,18 +331,18 @@ def test_full_and_refusing() -> None:
     assert story.state.streams["ORDERS"].refused == 1
 
 
-def test_who_made_room() -> None:
+def test_summary_names_the_evicted_message() -> None:
     story = Story()
-    orders = story.made(max_msgs_per_subject=2)
+    orders = story.add_stream(max_msgs_per_subject=2)
     story.store(1, 2, 3)
     story.drop("max_msgs_per_subject", 1)
     assert mentions(story.words(), 3, "orders.new", 1)
     assert orders.removed == {1: "max_msgs_per_subject"}
 
 
-def test_duplicate() -> None:
+def test_duplicate_is_counted_and_marked() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, headers=[("Nats-Msg-Id", "a")], client="shop")
     story.store(1, duplicate=True, client="shop")
     assert orders.duplicates == 1 and orders.slots[1].twice == 1 and orders.messages == 1
@@ -351,7 +353,7 @@ def test_duplicate() -> None:
 
 def test_duplicate_of_a_message_that_was_not_seen_yet() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, duplicate=True, client="shop")  # the first publish did not wait for a PubAck
     story.store(1, headers=[("Nats-Msg-Id", "a")])
     assert orders.duplicates == 1 and orders.slots[1].twice == 1 and orders.messages == 1
@@ -361,7 +363,7 @@ def test_duplicate_of_a_message_that_was_not_seen_yet() -> None:
 def test_three_retentions_side_by_side() -> None:
     story = Story("LIMITS", "WORK", "INTEREST")
     for name, retention in (("LIMITS", "limits"), ("WORK", "workqueue"), ("INTEREST", "interest")):
-        story.made(name, retention=retention)
+        story.add_stream(name, retention=retention)
     story.consumer("w", "WORK")
     story.consumer("a", "INTEREST")
     story.consumer("b", "INTEREST")
@@ -369,9 +371,9 @@ def test_three_retentions_side_by_side() -> None:
         for name in ("LIMITS", "WORK", "INTEREST"):
             story.store(seq, name=name, subject="x")
     for seq in range(1, 11):
-        story.hand(seq, "w", name="WORK", ack=True)
+        story.deliver(seq, "w", name="WORK", ack=True)
         story.drop("acked", seq, name="WORK")
-        story.hand(seq, "a", name="INTEREST", ack=True)
+        story.deliver(seq, "a", name="INTEREST", ack=True)
     assert mentions(story.words(), "LIMITS", 20, "WORK", 10, "INTEREST")
     scene = story.draw()
     found = keyed(scene)
@@ -383,15 +385,15 @@ def test_three_retentions_side_by_side() -> None:
     assert found["msg/WORK/3@w"].state["state"] == "acked"
 
 
-def test_a_job_that_was_given_up_and_one_that_nobody_takes() -> None:
+def test_work_queue_with_exhausted_and_unmatched_jobs() -> None:
     story = Story()
-    story.made(retention="workqueue", subjects=["orders.>"])
+    story.add_stream(retention="workqueue", subjects=["orders.>"])
     story.consumer("w", filter_subject="orders.eu")
     story.store(1, 2, subject="orders.eu")
     story.store(3, subject="orders.asia")
-    story.hand(1, "w")
+    story.deliver(1, "w")
     story.tell(Ack(stream="ORDERS", consumer="w", seq=1, verb="exhausted"))
-    story.hand(2, "w", ack=True)
+    story.deliver(2, "w", ack=True)
     story.drop("acked", 2)
     # the floor passed the exhausted job
     story.consumer("w", delivered=2, floor=2, filter_subject="orders.eu")
@@ -399,21 +401,21 @@ def test_a_job_that_was_given_up_and_one_that_nobody_takes() -> None:
     assert story.state.streams["ORDERS"].readers["w"].hands[1].state == "exhausted"
 
 
-def test_a_held_job_can_be_answered() -> None:
+def test_held_job_has_ack_buttons() -> None:
     story = Story()
-    story.made(retention="workqueue")
+    story.add_stream(retention="workqueue")
     story.consumer("w")
     story.store(1, 2)
-    story.hand(1, "w")
+    story.deliver(1, "w")
     cell = keyed(story.draw())["msg/ORDERS/1@w"]
     assert [a.line for a in cell.actions][:2] == ["natslab ack ORDERS w 1", "natslab nak ORDERS w 1"]
     assert cell.light == ["msg/ORDERS/1"]
     assert mentions(story.words(), 1)
 
 
-def test_lines_behind_marks() -> None:
+def test_marks_offer_quoted_commands() -> None:
     story = Story()
-    story.made("O")
+    story.add_stream("O")
     story.store(7, name="O", subject="a b;'x")
     found = keyed(story.draw())
     assert found["msg/O/7"].actions[0].line == "js stream rmm O 7 -f"
@@ -425,7 +427,7 @@ def test_lines_behind_marks() -> None:
 
 def test_selection_rings_the_message_in_every_view() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(1, 2)
     for chosen in ("msg/ORDERS/2", "msg/ORDERS/2@billing"):
         story.state.selection = chosen
@@ -433,9 +435,9 @@ def test_selection_rings_the_message_in_every_view() -> None:
         assert "msg/ORDERS/2/ring" in found and "msg/ORDERS/1/ring" not in found
 
 
-def test_cursors() -> None:
+def test_consumer_cursor_follows_last_delivery() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(*range(1, 11))
     story.consumer("billing", delivered=6, floor=4)
     story.consumer("audit")
@@ -447,9 +449,9 @@ def test_cursors() -> None:
     story.draw()
 
 
-def test_a_consumer_of_nobody_we_know() -> None:
+def test_external_deliveries_come_from_the_state_file() -> None:
     story = Story()
-    orders = story.made(retention="workqueue")
+    orders = story.add_stream(retention="workqueue")
     story.consumer("w")
     story.store(1, 2, 3)
     data = {
@@ -468,9 +470,9 @@ def test_a_consumer_of_nobody_we_know() -> None:
     story.draw()
 
 
-def test_columns_leave_out_the_middle_and_say_so() -> None:
+def test_long_stream_collapses_its_middle_columns() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(*range(1, 1001))
     columns = columns_of(orders, 20)
     assert [c.first for c in columns[:3]] == [1, 2, 3]
@@ -482,7 +484,7 @@ def test_columns_leave_out_the_middle_and_say_so() -> None:
 
 def test_a_card_shows_what_is_in_the_message() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(1, payload=b"<b", client="shop")
     story.store(2, payload=b"\0\1")
     cards = keyed(story.draw())
@@ -490,16 +492,16 @@ def test_a_card_shows_what_is_in_the_message() -> None:
     assert "\0" not in cards["msg/ORDERS/2"].title
 
 
-def test_the_legend_counts_also_what_is_not_drawn() -> None:
+def test_legend_counts_messages_that_are_not_drawn() -> None:
     story = Story()
-    story.made(max_msgs=3)
+    story.add_stream(max_msgs=3)
     story.report("ORDERS", 3, 38, 40)
     assert 37 in [entry.count for entry in story.draw().legend]
 
 
 def test_a_long_gap_is_one_column() -> None:
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, 500)
     columns = columns_of(orders, 20)
     assert [(c.kind, c.first, c.last) for c in columns] == [
@@ -510,7 +512,7 @@ def test_a_long_gap_is_one_column() -> None:
     story.draw()
 
 
-def surface(story: Story) -> float:
+def fill_level(story: Story) -> float:
     """Return the y of message 1's fill level, measured downwards from its centre."""
     path = keyed(story.draw())["msg/ORDERS/1/level"]
     assert isinstance(path, Path)
@@ -519,19 +521,19 @@ def surface(story: Story) -> float:
 
 def test_levels_drain_with_age() -> None:
     story = Story()
-    story.made(max_age=10 * NS)
+    story.add_stream(max_age=10 * NS)
     story.store(1, t=1.0)
     story.tell(Server(name="n1", state="up"), 4.0)
-    before = surface(story)
+    before = fill_level(story)
     story.tell(Server(name="n1", state="up"), 9.0)
-    assert surface(story) > before
+    assert fill_level(story) > before
     story.tell(Server(name="n1", state="up"), 10.99)
     assert "msg/ORDERS/1/level" not in keyed(story.draw())
 
 
 def test_a_gap_of_several_subjects_goes_through_their_shelves() -> None:
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(*range(1, 60, 2))
     story.store(*range(2, 60, 2), subject="orders.paid")
     story.drop("deleted", *range(40, 58))
@@ -539,9 +541,9 @@ def test_a_gap_of_several_subjects_goes_through_their_shelves() -> None:
     assert isinstance(gap, Rect) and gap.h > 48
 
 
-def test_dot() -> None:
+def test_dot_has_mirror_edge_and_balanced_braces() -> None:
     story = Story()
-    story.made('O"R', mirror={"name": "SRC"})
+    story.add_stream('O"R', mirror={"name": "SRC"})
     story.consumer("c", 'O"R')
     text = stream.dot(story.state)
     assert text.count("{") == text.count("}") and '"stream/SRC" -> ' in text and "-> " in text
@@ -551,18 +553,18 @@ def test_dot() -> None:
     ("seconds", "words"),
     [(0.25, "250 ms"), (1.4, "1.4 s"), (60, "60 s"), (300, "5 min"), (3600, "1 h"), (86400 * 7, "7 d")],
 )
-def test_times(seconds: float, words: str) -> None:
+def test_duration_formatting(seconds: float, words: str) -> None:
     assert time_of(seconds) == words
 
 
-def test_sizes() -> None:
+def test_byte_size_formatting() -> None:
     assert [bytes_of(n) for n in (300, 10_035, 32768, 4 << 20)] == ["300 B", "9.8 KiB", "32 KiB", "4 MiB"]
 
 
 SUBJECTS = ["a", "b.c", "x" * 90, "עברית.א", "漢字.テスト", "tab\t.x", "<b>.&", "e\u0301" * 4]
 
 
-def any_story(seed: int) -> Iterator[Event]:
+def random_events(seed: int) -> Iterator[Event]:
     """Yield random events for up to four streams, including implausible ones."""
     dice = random.Random(seed)
     pick = dice.choice
@@ -623,16 +625,16 @@ def any_story(seed: int) -> Iterator[Event]:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_any_story_makes_a_picture(seed: int) -> None:
+def test_random_events_give_a_valid_picture(seed: int) -> None:
     story = Story(*(["S"] if seed % 3 == 0 else []))
-    for event in any_story(seed):
+    for event in random_events(seed):
         story.tell(event, story.state.now + 0.1)
     story.draw()
 
 
-def test_what_follows_from_a_file_is_not_counted_twice() -> None:
+def test_inferred_deliveries_are_not_counted_twice() -> None:
     story = Story("ORDERS")
-    story.made()
+    story.add_stream()
     story.store(*range(1, 9))
     story.consumer("billing", delivered=4, floor=2)
     billing = story.state.streams["ORDERS"].readers["billing"]
@@ -644,9 +646,9 @@ def test_what_follows_from_a_file_is_not_counted_twice() -> None:
     assert (billing.out, billing.due, billing.delivered) == (3, 3, 5)
 
 
-def test_the_time_left_stands_beside_the_sign_of_a_duplicate() -> None:
+def test_time_left_does_not_overlap_duplicate_symbol() -> None:
     story = Story("ORDERS")
-    story.made(max_age=60 * NS, duplicate_window=60 * NS)
+    story.add_stream(max_age=60 * NS, duplicate_window=60 * NS)
     story.store(1, 2, 3)
     story.store(1, duplicate=True)
     marks = {m.key: m for m in walk(stream.draw(story.state).marks)}
@@ -656,11 +658,11 @@ def test_the_time_left_stands_beside_the_sign_of_a_duplicate() -> None:
 
 
 @pytest.mark.parametrize("left", [1, 2, 3])
-def test_words_keep_apart_when_few_are_left_at_the_gate(left: int) -> None:
+def test_discard_label_avoids_the_max_age_marker(left: int) -> None:
     """With few messages left, the max_age marker reaches the right edge, where the discard label is."""
     story = Story("ORDERS")
     more = {"max_age": 60 * NS, "max_msgs": 30, "max_msgs_per_subject": 9, "duplicate_window": 5 * NS}
-    story.made(discard="new", **more)
+    story.add_stream(discard="new", **more)
     for seq in range(1, 20):
         story.store(seq, subject=f"orders.{'abc'[seq % 3]}", id=f"i{seq}", t=1.0)
     story.store(*range(20, 20 + left), subject="orders.a", id="last", t=30.0)

@@ -24,19 +24,19 @@ def states(orders):
 
 def test_a_memory_consumer_that_is_too_fast_has_no_state_file():
     story = Story()
-    orders = story.made(storage="memory", kept="events")
+    orders = story.add_stream(storage="memory", kept="events")
     story.store(1)
-    story.hand(1, "w")
+    story.deliver(1, "w")
     story.tell(Snap(what="pending", data={"stream": "ORDERS", "consumer": "w", "singly": False}))
     assert states(orders) == {1: "out"}
 
 
-def test_answers_change_a_readers_messages():
+def test_acks_update_a_consumers_message_states():
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.consumer("w", ack_policy="all")
     for seq in range(1, 5):
-        story.hand(seq, "w")
+        story.deliver(seq, "w")
     answer(story, "ack", 2)
     answer(story, "nak", 1)
     answer(story, "ack", 3, ignored=True)
@@ -51,10 +51,10 @@ def test_answers_change_a_readers_messages():
 
 def test_a_term_settles_earlier_messages_with_ack_all():
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.consumer("w", ack_policy="all")
     for seq in range(1, 4):
-        story.hand(seq, "w")
+        story.deliver(seq, "w")
     answer(story, "term", 2)
     assert states(orders) == {1: "acked", 2: "term", 3: "out"}
     assert (orders.readers["w"].floor, orders.readers["w"].out) == (2, 1)
@@ -72,9 +72,9 @@ def test_a_term_settles_earlier_messages_with_ack_all():
         ({"max_bytes": 100}, None, "max_bytes"),
     ],
 )
-def test_the_reason_for_an_unreported_removal_follows_from_the_limits(config, consumer, why):
+def test_removal_reason_is_inferred_from_the_limits(config, consumer, why):
     story = Story()
-    orders = story.made(**config)
+    orders = story.add_stream(**config)
     if consumer:
         story.consumer("w", **consumer)
     story.store(1, 2, 3)
@@ -85,7 +85,7 @@ def test_the_reason_for_an_unreported_removal_follows_from_the_limits(config, co
 @pytest.mark.parametrize("limit", ["max_msgs", "max_bytes"])
 def test_a_lowered_limit_is_taken_from_the_next_report(limit):
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(1, 2)
     story.drop(f"new {limit}", 1)
     story.report("ORDERS", 1, 2, 2, **{limit: 77})
@@ -95,7 +95,7 @@ def test_a_lowered_limit_is_taken_from_the_next_report(limit):
 
 def test_messages_that_are_only_counted():
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(0)
     story.drop("max_age", 0, count=5)
     assert (orders.messages, orders.hint) == (0, "max_age")
@@ -114,7 +114,7 @@ def test_memory_stays_bounded(monkeypatch):
     for name, value in {"SUBJECTS": 2, "SLOTS": 5, "LEAST": 5, "BLOCK": 1, "RANGES": 3}.items():
         monkeypatch.setattr(folding, name, value)
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     for seq, subject in enumerate("abc", 1):
         story.store(seq, subject=subject)
     assert orders.subjects == {"a": 1, "b": 1}
@@ -126,7 +126,7 @@ def test_memory_stays_bounded(monkeypatch):
 
 def test_only_the_newest_payloads_are_remembered():
     story = Story()
-    orders = story.made()
+    orders = story.add_stream()
     story.store(*range(1, TEXTS + 2), payload=b"hi")
     assert [orders.slots[seq].text for seq in (1, 2)] == ["", "hi"]
 
@@ -134,7 +134,7 @@ def test_only_the_newest_payloads_are_remembered():
 @pytest.mark.parametrize(("count", "why"), [(1, "ttl"), (2, "purged"), (3, "max_age")])
 def test_a_stream_that_was_emptied(count, why):
     story = Story()
-    story.made(sources=[{"name": "EU"}])
+    story.add_stream(sources=[{"name": "EU"}])
     story.store(*range(1, count + 1))
     story.drop(why, *range(1, count + 1))
     story.state.selection = "msg/ORDERS/1"
@@ -143,35 +143,35 @@ def test_a_stream_that_was_emptied(count, why):
 
 def test_an_interest_stream_waits_for_every_consumer():
     story = Story()
-    story.made(retention="interest")
+    story.add_stream(retention="interest")
     story.consumer("a")
     story.store(1, 2, 3)
     assert mentions(story.words(), "ORDERS", 3)
     story.consumer("b")
-    story.hand(1, "a", ack=True)
+    story.deliver(1, "a", ack=True)
     story.draw()
-    story.hand(1, "b", ack=True)
+    story.deliver(1, "b", ack=True)
     story.drop("acked", 1)
-    story.made("OTHER")
+    story.add_stream("OTHER")
     story.draw()
 
 
 def test_a_work_queue_shows_who_holds_which_jobs():
     story = Story()
-    story.made(retention="workqueue")
+    story.add_stream(retention="workqueue")
     story.store(*range(1, 7))
     story.draw()
     for seq, client in ((1, "ann"), (2, "ann"), (3, "bob"), (5, "bob")):
-        story.hand(seq, "w", client)
+        story.deliver(seq, "w", client)
     story.draw()
     for n in range(9):
         story.consumer(f"c{n}", filter_subject=f"orders.{n}")
     story.draw()
 
 
-def test_a_full_shelf_makes_room_in_a_full_stream():
+def test_per_subject_eviction_frees_space_in_full_stream():
     story = Story()
-    story.made(discard="new", max_msgs=2, max_msgs_per_subject=2)
+    story.add_stream(discard="new", max_msgs=2, max_msgs_per_subject=2)
     story.store(1, 2, client="shop")
     story.drop("max_msgs_per_subject", 1)
     story.draw()
@@ -181,7 +181,7 @@ def test_a_full_shelf_makes_room_in_a_full_stream():
 
 def test_the_table_names_the_message_that_pushed_one_out():
     story = Story()
-    story.made(max_msgs=2)
+    story.add_stream(max_msgs=2)
     story.store(1, 2, 3)
     story.drop("max_msgs", 1)
     story.draw()
@@ -190,7 +190,7 @@ def test_the_table_names_the_message_that_pushed_one_out():
 
 def test_more_subjects_than_shelves():
     story = Story()
-    story.made(discard="new", max_msgs=50)
+    story.add_stream(discard="new", max_msgs=50)
     for seq in range(1, 13):
         story.store(seq, subject=f"orders.s{seq}")
     shelves = [key for key in keyed(story.draw()) if key.startswith("shelf/") and key.count("/") == 2]
@@ -203,7 +203,7 @@ def test_more_streams_than_cards():
     story.draw()
     story.tell(Server(name="n1", state="up"))
     for n in range(9):
-        story.made(f"S{n}")
+        story.add_stream(f"S{n}")
     story.report("S0", 3, 1, 3, storage="memory", kept="events")
     assert mentions(keyed(story.draw())["more/streams"].runs[0][0], "S8")
     note = stream.describe(story.state)[1]
@@ -212,7 +212,7 @@ def test_more_streams_than_cards():
 
 def test_a_replay_has_no_flights():
     story = Story()
-    story.made()
+    story.add_stream()
     story.store(1, client="shop")
     assert stream.draw(story.state).flights
     story.state.mode = "replay"

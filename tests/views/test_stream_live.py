@@ -73,7 +73,7 @@ class Desk:
         check(stream, self.state(), timed=True)
         return self.stream(name)
 
-    def told(self, name: str = "ORDERS") -> dict[str, Any]:
+    def server_state(self, name: str = "ORDERS") -> dict[str, Any]:
         """Return the stream's state as the server reports it."""
 
         async def call() -> dict[str, Any]:
@@ -83,9 +83,9 @@ class Desk:
 
         return self.lab.do(call())
 
-    def agrees(self, name: str = "ORDERS") -> None:
+    def assert_matches_server(self, name: str = "ORDERS") -> None:
         """Assert that the view's counters equal the server's."""
-        told = self.told(name)
+        told = self.server_state(name)
         mine = self.stream(name)
         assert (mine.messages, mine.counted) == (told["messages"], told["messages"])
         assert mine.last == told["last_seq"] and mine.bytes == told["bytes"]
@@ -118,7 +118,7 @@ def test_max_msgs_discard_old(desk: Desk, snapshot) -> None:
     assert orders.removed == {1: "max_msgs", 2: "max_msgs", 3: "max_msgs"}
     assert orders.per_subject == {"orders.eu": 1, "orders.us": 4}
     assert desk.sentence() == snapshot
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 def test_max_msgs_discard_new(desk: Desk, snapshot) -> None:
@@ -130,7 +130,7 @@ def test_max_msgs_discard_new(desk: Desk, snapshot) -> None:
     assert (answer.what, answer.code, answer.count) == ("refused", 10077, 2)
     assert desk.sentence() == snapshot
     desk.pub("orders.eu", core=True)
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 def test_max_bytes(desk: Desk) -> None:
@@ -138,7 +138,7 @@ def test_max_bytes(desk: Desk) -> None:
     desk.pub("orders.eu", 12)
     orders = desk.until(lambda s: s.came == 12 and sum(s.reasons.values()) + s.messages == 12)
     assert set(orders.reasons) == {"max_bytes"} and 0 < orders.bytes <= 300
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 def test_max_age(desk: Desk, snapshot) -> None:
@@ -153,7 +153,7 @@ def test_max_age_of_messages_that_expired_before_they_were_read(desk: Desk) -> N
     desk.make("ORDERS", "orders.>", max_age=NS // 10)
     with desk.lab.measured():  # the stream's files are not read meanwhile
         desk.pub("orders.eu", 3)
-        desk.wait(lambda: desk.told()["first_seq"] == 4)
+        desk.wait(lambda: desk.server_state()["first_seq"] == 4)
     assert desk.until(lambda s: sum(s.reasons.values()) == 3).reasons == {"max_age": 3}
 
 
@@ -167,7 +167,7 @@ def test_a_subject_at_its_limit_still_gets_in(desk: Desk) -> None:
     desk.pub("orders.eu")
     orders = desk.until(lambda s: s.refused == 1 and s.reasons == {"max_msgs_per_subject": 1})
     assert orders.kept == [2, 3, 4, 5] and orders.answers["orders.eu"].seq == 5
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 def test_discard_new_per_subject(desk: Desk) -> None:
@@ -202,7 +202,7 @@ def test_delete_and_purge(desk: Desk) -> None:
     desk.do("js stream purge ORDERS --subject orders.us -f")
     orders = desk.until(lambda s: s.reasons.get("purged") == 5)
     assert orders.kept == [1, 2, 4, 5]
-    desk.agrees()
+    desk.assert_matches_server()
     desk.do("js stream purge ORDERS --seq 4 -f")
     assert desk.until(lambda s: s.reasons.get("purged") == 7).kept == [4, 5]
     desk.do("js stream purge ORDERS --keep 1 -f")
@@ -210,10 +210,10 @@ def test_delete_and_purge(desk: Desk) -> None:
     desk.do("js stream purge ORDERS -f")
     orders = desk.until(lambda s: s.reasons.get("purged") == 9)
     assert orders.messages == 0 and orders.first == 11
-    desk.agrees()
+    desk.assert_matches_server()
 
 
-def test_the_lines_behind_the_marks_work(desk: Desk) -> None:
+def test_mark_actions_delete_and_purge(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>")
     desk.pub("orders.eu", 2)
     desk.until(lambda s: s.messages == 2)
@@ -238,11 +238,11 @@ def test_a_work_queue(desk: Desk, snapshot) -> None:
     desk.do(keyed(scene)["msg/ORDERS/3@w"].actions[0].line)
     orders = desk.until(lambda s: s.reasons == {"acked": 3})
     assert orders.kept == [4, 5]
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 @pytest.mark.parametrize("consumers", [0, 1, 2])
-def test_interest(desk: Desk, consumers: int) -> None:
+def test_interest_stream_removes_after_all_acks(desk: Desk, consumers: int) -> None:
     desk.make("ORDERS", "ev", retention="interest")
     names = ["audit", "mail"][:consumers]
     for name in names:
@@ -263,7 +263,7 @@ def test_interest(desk: Desk, consumers: int) -> None:
 
         orders = desk.until(torn)
         assert orders.messages == (1 if last else 3)
-    desk.agrees()
+    desk.assert_matches_server()
 
 
 def test_ttl_of_one_message(desk: Desk) -> None:
@@ -288,7 +288,7 @@ def test_rollup(desk: Desk) -> None:
     assert orders.reasons == {"rollup": 3} and orders.kept == [4, 5]
 
 
-def test_deleted_and_made_again_on_a_server(desk: Desk) -> None:
+def test_recreated_stream_starts_empty(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>")
     desk.pub("orders.eu", 3)
     desk.until(lambda s: s.messages == 3)
@@ -300,7 +300,7 @@ def test_deleted_and_made_again_on_a_server(desk: Desk) -> None:
     assert orders.kept == [2] and orders.per_subject == {"orders.us": 1}
 
 
-def test_memory(desk: Desk, snapshot) -> None:
+def test_memory_stream_is_tracked_from_events(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "orders.>", storage="memory", max_msgs=3)
     desk.pub("orders.eu", 5)
     orders = desk.until(lambda s: s.messages == 3 and s.came == 5 and len(s.kept) == 3)
@@ -308,7 +308,7 @@ def test_memory(desk: Desk, snapshot) -> None:
     assert desk.lab.view("stream", "ORDERS").describe() == snapshot
 
 
-def test_a_hundred_thousand(desk: Desk) -> None:
+def test_100000_messages_are_counted_exactly(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>")
     desk.do("nats pub orders.eu hello --count 100000 --as shop -q")
     orders = desk.until(lambda s: s.messages == 100_000 and s.counted == 100_000)
@@ -317,7 +317,7 @@ def test_a_hundred_thousand(desk: Desk) -> None:
 
 
 @pytest.mark.live_pictures
-def test_a_server_that_dies_keeps_what_is_in_its_files(wait_for: Callable[..., float], snapshot) -> None:
+def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:
         desk = Desk(lab, wait_for)
         desk.make("ORDERS", "orders.>", max_msgs=4)

@@ -75,7 +75,7 @@ PICTURES: dict[str, Callable[[], Story]] = {
 
 
 @pytest.mark.parametrize("name", PICTURES)
-def test_the_picture_holds(name: str) -> None:
+def test_picture_is_valid(name: str) -> None:
     story = PICTURES[name]()
     for later in (0, 3):
         story.state.now += later
@@ -88,7 +88,7 @@ def test_the_picture_holds(name: str) -> None:
 # --- summary and picture ----------------------------------------------------------------------
 
 
-def test_one_server_has_its_clients_above_it_each_with_a_line() -> None:
+def test_single_server_has_a_line_to_each_client() -> None:
     story = alone()
     scene = check(topology, story.state)
     assert {"audit", "billing", "shop", "n1", "version 2.15.1"} <= set(texts(scene))
@@ -111,7 +111,7 @@ def test_a_cluster_is_a_mesh_and_its_meta_leader_has_a_second_ring() -> None:
     assert topology.leader_of(story.state, "") == "n2"
 
 
-def test_rates_come_from_successive_counts_and_end_when_nobody_counts() -> None:
+def test_rates_come_from_successive_counts_and_expire() -> None:
     story = cluster(2)
     wire = story.state.wires["n1>n2"]
     story.wire("n1", "n2", 500, 20)
@@ -125,7 +125,7 @@ def test_rates_come_from_successive_counts_and_end_when_nobody_counts() -> None:
     assert wire.rates(story.t) is None  # a new connection restarts its counters
 
 
-def test_an_isolated_server_stands_behind_a_wall() -> None:
+def test_isolated_server_is_drawn_behind_a_wall() -> None:
     story = isolated()
     scene = check(topology, story.state)
     marks = keyed(scene)
@@ -137,14 +137,14 @@ def test_an_isolated_server_stands_behind_a_wall() -> None:
     assert next(i.count for i in scene.legend if i.word == "cut") == 2
 
 
-def test_a_partition_without_a_majority_says_so() -> None:
+def test_partition_without_a_majority_is_reported() -> None:
     story = cluster(4).split(("n1", "n2"), ("n3", "n4"))
     assert mentions(snapshotted(topology.describe(story.state)), "n3", "n4", "n1", "n2", 4)
     parts = cluster(3).mesh(()).split(("n1",), ("n2", "n3")).link("n2", "n3", "cut")
     assert mentions(snapshotted(topology.describe(parts.state)[0]), "C1", 3, "n1", "n2", "n3")
 
 
-def test_a_wall_is_open_for_wires_that_are_whole() -> None:
+def test_wall_has_gaps_for_intact_links() -> None:
     story = scattered()
     marks = {m.key for m in walk(check(topology, story.state).marks)}
     assert {"wall/n1|n2", "wall/n3|n4", "wall/n4|n5"} <= marks
@@ -152,13 +152,13 @@ def test_a_wall_is_open_for_wires_that_are_whole() -> None:
     assert not any(k.endswith("/cross") for k in marks)  # held: nothing is lost
 
 
-def test_one_wire_that_is_cut_is_no_partition() -> None:
+def test_one_cut_link_is_not_a_partition() -> None:
     story = one_wire()
     assert topology.sides(story.state) == [["n1", "n2", "n3"]]
     assert mentions(snapshotted(topology.describe(story.state)), "n1", "n2")
 
 
-def test_a_killed_server_keeps_its_place_and_its_clients_look_for_another() -> None:
+def test_killed_server_keeps_position_and_clients_move() -> None:
     before = {b.key: (b.x, b.y) for b in topology.draw(busy().state).marks if b.key.startswith("srv/")}
     story = killed()
     scene = check(topology, story.state)
@@ -183,7 +183,7 @@ def test_a_removed_server_leaves_its_place_empty() -> None:
     assert "srv/n4" not in {m.key for m in check(topology, story.state).marks}
 
 
-def test_places_do_not_depend_on_the_order_of_events() -> None:
+def test_server_order_does_not_depend_on_event_order() -> None:
     names = [f"n{i}" for i in (10, 2, 1)]
     mixed = Story().server(*names, cluster="C1").mesh(sorted(names, key=lambda n: int(n[1:])))
     assert [m.key for m in topology.draw(mixed.state).marks if m.key.startswith("srv/")] == [
@@ -193,7 +193,7 @@ def test_places_do_not_depend_on_the_order_of_events() -> None:
     ]
 
 
-def test_a_leafnode_that_is_cut_off_says_what_no_longer_reaches_its_hub() -> None:
+def test_cut_off_leafnode_shows_affected_subjects() -> None:
     story = leafs(2, cut="edge1")
     scene = check(topology, story.state)
     assert mentions(snapshotted(topology.describe(story.state)), "edge1", "hub", "alarms", "sensors.1.>", 31)
@@ -205,7 +205,7 @@ def test_a_leafnode_that_is_cut_off_says_what_no_longer_reaches_its_hub() -> Non
     assert mentions(snapshotted(topology.describe(story.state)[0]), "edge1", "edge2", "hub", 6)
 
 
-def test_what_was_stored_before_the_cut_is_not_counted_however_late_it_is_told() -> None:
+def test_late_report_of_store_before_cut_is_not_counted() -> None:
     story = leafs(1)
     before = story.t
     story.link("edge1", "hub", "cut", "leafnode")
@@ -224,7 +224,7 @@ def test_what_was_stored_before_the_cut_is_not_counted_however_late_it_is_told()
     snapshotted(topology.describe(story.state)[1])
 
 
-def test_a_leafnode_says_whom_it_dials_and_its_wire_shows_the_subjects_there_is_room_for() -> None:
+def test_leafnode_link_shows_hub_and_subjects_that_fit() -> None:
     story = leafs(1)
     scene = check(topology, story.state)
     told = texts(scene)
@@ -238,7 +238,7 @@ def test_a_leafnode_says_whom_it_dials_and_its_wire_shows_the_subjects_there_is_
     assert "orders.eu.* ←" in texts(topology.draw(story.state))
 
 
-def test_a_server_that_says_another_cluster_stands_outside() -> None:
+def test_server_with_wrong_cluster_name_is_drawn_apart() -> None:
     story = cluster()
     for name in ("n1", "n2", "n3"):
         says = "CI" if name == "n3" else "C1"
@@ -257,7 +257,7 @@ def test_a_server_that_says_another_cluster_stands_outside() -> None:
     assert [g.name for g in groups_of(*shown_of(story.state))] == ["C1"]
 
 
-def test_before_the_first_leader_of_the_meta_group_there_is_an_election_and_no_alarm() -> None:
+def test_first_meta_election_is_not_an_alarm() -> None:
     story = Story().server("n1", "n2", "n3", cluster="C1").mesh(("n1", "n2", "n3"))
     story.tell(Snap(what="raft", place="n1", data={"group": "_meta_", "term": 0, "leader": ""}))
     snapshotted(topology.describe(story.state))
@@ -272,7 +272,7 @@ def test_before_the_first_leader_of_the_meta_group_there_is_an_election_and_no_a
     check(topology, alone.state)
 
 
-def test_numbers_at_the_wires_say_that_the_servers_own_talk_is_in_them() -> None:
+def test_link_rates_are_noted_to_include_system_traffic() -> None:
     check(topology, busy().state)
 
 
@@ -295,7 +295,7 @@ def test_two_of_three_clusters_are_a_majority_together() -> None:
     check(topology, story.state)
 
 
-def test_a_cut_off_leader_that_does_not_know_it_is_not_believed() -> None:
+def test_stale_leader_of_an_older_term_is_ignored() -> None:
     story = cluster()
     for name, term, leader in (("n1", 2, "n1"), ("n2", 1, "n2"), ("n3", 2, "n1")):
         data = {"group": "_meta_", "term": term, "leader": leader}
@@ -306,7 +306,7 @@ def test_a_cut_off_leader_that_does_not_know_it_is_not_believed() -> None:
     check(topology, story.state)
 
 
-def test_without_wires_of_the_lab_the_servers_own_reports_tell_of_routes() -> None:
+def test_routes_come_from_routez_without_proxied_links() -> None:
     story = Story().server("n1", "n2", "n3", cluster="C1")
     for name, others in (("n1", "23"), ("n2", "13"), ("n3", "12")):
         links = [{"to": f"n{i}", "type": "route", "in_msgs": 5, "out_msgs": 7} for i in others]
@@ -325,7 +325,7 @@ def test_without_wires_of_the_lab_the_servers_own_reports_tell_of_routes() -> No
     }
 
 
-def test_the_view_can_be_narrowed_to_a_server_or_a_cluster() -> None:
+def test_filter_by_server_or_cluster() -> None:
     for of, servers, wires in (
         ("EAST", 3, {"wire/EAST-n1>EAST-n2", "wire/EAST-n1>EAST-n3", "wire/EAST-n2>EAST-n3"}),
         ("n2", 3, {"wire/n1>n2", "wire/n2>n3"}),
@@ -339,7 +339,7 @@ def test_the_view_can_be_narrowed_to_a_server_or_a_cluster() -> None:
     assert mentions(snapshotted(topology.describe(story.state)), "nowhere", "C1")
 
 
-def test_buttons_are_lines_a_person_would_type() -> None:
+def test_marks_offer_fault_commands() -> None:
     marks = {m.key: m for m in topology.draw(busy().state).marks}
     assert [a.line for a in marks["srv/n1"].actions] == [
         "natslab kill n1",
@@ -367,7 +367,7 @@ def test_buttons_are_lines_a_person_would_type() -> None:
     assert down.controls[-1].line == "natslab restart n2"
 
 
-def test_messages_travel_along_the_ways_that_the_servers_traced() -> None:
+def test_messages_are_animated_along_traced_hops() -> None:
     flights = topology.draw(traced().state).flights
     assert mentions(snapshotted([f.title for f in flights]), "shop", "n1", "n2", "billing")
     assert [f.delay for f in flights] == [0.0, 0.33, 0.67]
@@ -388,7 +388,7 @@ def test_clients_are_names_then_dots_then_a_number() -> None:
     assert sum(k.endswith("/dot") for k in keys(30)) == 4
 
 
-def test_a_servers_list_of_clients_reconciles_what_events_told() -> None:
+def test_connz_report_reconciles_the_client_list() -> None:
     story = Story().server("n1")
     rows = [{"client": "stranger", "cid": 7}, {"client": "shop", "cid": 8}]
     story.tell(Snap(what="connz", place="n1", data={"connections": rows}))
@@ -404,7 +404,7 @@ def test_several_accounts_are_planes() -> None:
     assert not any(m.key.startswith("acct/") for m in topology.draw(busy().state).marks)
 
 
-def test_as_a_graph() -> None:
+def test_dot_has_clusters_and_cut_links() -> None:
     graph = topology.dot(isolated().state)
     assert '"n1" -- "n3" [label="cut", style=dashed];' in graph
     assert 'subgraph cluster_0 { label="C1";' in graph
@@ -501,7 +501,7 @@ def events(draw: st.DrawFn) -> Event:
 
 @seeded(60)
 @given(st.lists(events(), max_size=60), st.sampled_from([(), (), ("n1",), ("EAST",)]))
-def test_any_story_leaves_a_picture(told: list[Event], of: tuple[str, ...]) -> None:
+def test_random_events_give_a_valid_picture(told: list[Event], of: tuple[str, ...]) -> None:
     story = Story(*of)
     for event in told:
         story.tell(event, 0.1)

@@ -43,7 +43,7 @@ def test_a_server_that_left_the_meta_group_no_longer_names_a_leader():
     assert not topology.leader_of(story.state, "")
 
 
-def test_a_link_keeps_reported_subjects_and_counts_in_its_own_direction():
+def test_link_keeps_subjects_and_direction_of_rates():
     story = links(Story().server("hub", "leaf"), "leaf", "leafz", "hub", subjects=["a.>"])
     (wire,) = story.link("leaf", "hub", kind="leafnode").state.wires.values()
     assert (wire.a, wire.subjects) == ("leaf", {"leaf": ["a.>"]})
@@ -92,7 +92,7 @@ def test_a_rolling_upgrade_shows_versions_and_a_lame_duck():
     assert mentions(described(story), "%natslab thaw n1")
 
 
-def test_servers_without_links_and_links_that_part_nothing():
+def test_unlinked_servers_and_faults_without_partition():
     assert mentions(described(Story().server("a", "b")), 2)
     assert mentions(described(Story().server("a", "b", cluster="C1")), 2, "C1")
     story = cluster(4).link("n1", "n2", "cut").link("n3", "n4", "held")
@@ -121,7 +121,7 @@ def test_a_leafnode_that_lost_many_subjects_or_never_connected():
     assert mentions(described(waiting)[0], "edge", "hub")
 
 
-def test_leafnodes_that_dial_leafnodes_and_those_without_room():
+def test_chained_leafnodes_and_hidden_servers():
     story = (
         leafs(9).server("far").link("far", "edge1", kind="leafnode").link("edge2", "hub", "cut", "leafnode")
     )
@@ -157,7 +157,7 @@ def test_a_removed_server_takes_its_clients_and_reported_links_along():
     assert (story.state.clients, story.state.wires, story.state.nodes["n2"].since) == ({}, {}, story.t)
 
 
-def test_reports_move_outside_clients_and_give_their_accounts():
+def test_connz_updates_external_client_server_and_account():
     story = Story().server("n1", "n2")
     for place in ("n1", "n2"):
         rows = [{"client": "theirs", "account": "SHOP"}]
@@ -181,7 +181,7 @@ def test_the_inspector_of_a_leafnode_link_has_its_rates_and_account():
 
 
 @pytest.mark.parametrize("hubs", [("EAST-n1", "EAST-n2"), ("WEST-n2",)], ids="+".join)
-def test_leafnodes_of_a_supercluster_stand_beside_their_hubs(hubs):
+def test_supercluster_leafnodes_are_beside_their_hubs(hubs):
     story = supercluster(n=2)
     for n, hub in enumerate(hubs):
         story.server(f"edge{n}").link(f"edge{n}", hub, kind="leafnode").wire(f"edge{n}", hub, 9, 1)
@@ -190,7 +190,7 @@ def test_leafnodes_of_a_supercluster_stand_beside_their_hubs(hubs):
         assert (marks[f"srv/edge{n}"].x < marks[f"srv/{hub}"].x) == hub.startswith("EAST")
 
 
-def test_the_inspector_of_a_server_has_its_facts():
+def test_server_inspector_has_version_and_client_count():
     marks = keyed(topology.draw(supercluster(leaf=True, n=2).state))
     assert mentions(snapshotted(marks["srv/edge1"].state), "2.15.1", 8)
     snapshotted(marks["srv/EAST-n1"].state)

@@ -30,7 +30,7 @@ def test_before_the_first_report_and_after_an_empty_one(view):
     assert replay.rows == []
 
 
-def test_routing_shows_totals_then_rates_and_forgets_what_is_closed():
+def test_routing_shows_totals_then_rates_and_drops_closed():
     replay = attached(routing)
     for cid, client in enumerate(["billing", "billing#2", "audit", "cid 9", "desk"], 1):
         connect(replay, cid, client, "orders.>")
@@ -65,7 +65,7 @@ def test_queue_shows_members_of_few_groups_and_totals_of_many():
     replay.check(4, 5, "%natslab view queue jobs")
 
 
-def test_requests_separate_answered_clients_from_those_with_an_empty_inbox():
+def test_requests_separates_clients_without_replies():
     replay = connect(connect(attached(requests), 1, "web"), 2, "lonely")
     report(replay, 1, (1, INBOXES, 8), (1, SENT, 8), (2, INBOXES, 0), (2, SENT, 5)).check(1)
     assert [(row[0], row[3]) for row in replay.rows[1::2]] == [("web", "8"), ("lonely", "5")]

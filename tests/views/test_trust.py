@@ -17,7 +17,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
 
-def after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
+def logins_after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
     """Run the commands, ignoring client errors, and return each user's last login outcome and fault."""
     for line in lines:
         with contextlib.suppress(ClientError):
@@ -33,25 +33,28 @@ def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytes
     with Lab.up(auth="jwt") as lab:
         go("auth account add TEAM")
         assert not [event for event in lab.tape.between(0, lab.tape.head) if event.source == "logins"]
-        snapshotted(after(lab, "auth user add joe TEAM --credential j")["joe"])
-        assert snapshotted(after(lab, "pub a b --creds j --timeout 500ms")["joe"])[:1] == ("timeout",)
+        snapshotted(logins_after(lab, "auth user add joe TEAM --credential j")["joe"])
+        assert snapshotted(logins_after(lab, "pub a b --creds j --timeout 500ms")["joe"])[:1] == ("timeout",)
         (push,) = trust.draw(lab.view("trust").state).controls
-        snapshotted(after(lab, push.line)["joe"])
+        snapshotted(logins_after(lab, push.line)["joe"])
         listener = go("sub a --creds j")
-        assert after(lab, "auth user rm joe TEAM --revoke -f")["joe"] == ("connected", "")
+        assert logins_after(lab, "auth user rm joe TEAM --revoke -f")["joe"] == ("connected", "")
         assert mentions(snapshotted(trust.describe(lab.view("trust").state)), "TEAM")
         go(push.line)
         listener.wait()
-        assert after(lab)["joe"] == ("User Authentication Revoked", "revoked")
+        assert logins_after(lab)["joe"] == ("User Authentication Revoked", "revoked")
 
 
 def test_passwords_and_a_token() -> None:
     with Lab.up() as lab:
         gate = lab.token_server()
-        snapshotted(after(lab, "pub a b --user ann --password s3cret")["ann"][1])
-        assert after(lab, "natslab user add ann", "sub a --user ann")["ann"] == ("connected", "")
-        snapshotted(after(lab, f"pub a b -s {gate.url} --token s3cret")["(no name)"][1])
-        assert after(lab, f"pub a b -s {gate.url} --token {gate.token}")["(no name)"] == ("accepted", "")
+        snapshotted(logins_after(lab, "pub a b --user ann --password s3cret")["ann"][1])
+        assert logins_after(lab, "natslab user add ann", "sub a --user ann")["ann"] == ("connected", "")
+        snapshotted(logins_after(lab, f"pub a b -s {gate.url} --token s3cret")["(no name)"][1])
+        assert logins_after(lab, f"pub a b -s {gate.url} --token {gate.token}")["(no name)"] == (
+            "accepted",
+            "",
+        )
         assert not re.search(f"s3cret|{gate.token}", repr(lab.tape.between(0, lab.tape.head)))
     assert gate.server.state == "down"
 
@@ -59,13 +62,13 @@ def test_passwords_and_a_token() -> None:
 def test_a_configured_sys_is_shown_and_the_labs_own_is_not() -> None:
     with Lab.up() as lab:
         lab.configure("accounts { SYS { users: [{user: sys, password: tea}] } }")
-        shown = after(lab, "sub a --user sys --password tea")
+        shown = logins_after(lab, "sub a --user sys --password tea")
         assert shown["sys"] == ("connected", "")
         assert "natslab-sys" not in shown
 
 
 @pytest.mark.parametrize("operator", [{"id": "O" * 56, "name": "W" * 60}, None])
-def test_of_a_crowd_the_broken_are_shown(operator: dict[str, str] | None) -> None:
+def test_users_with_faults_are_shown_among_many(operator: dict[str, str] | None) -> None:
     names = [f"{'W' * 50}<{letter}>" for letter in "abcdefghi"]
     users = [
         {

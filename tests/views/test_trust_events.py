@@ -20,7 +20,7 @@ def signed(replay, account=TEAM, *users):
     return replay.snap("trust", Trust("n1", OPERATOR, [account], list(users)))
 
 
-def test_nothing_to_show():
+def test_empty_states_have_distinct_summaries():
     texts = set()
     for replay in (Replay(trust), Replay(trust, foreign=True), signed(Replay(trust, "NOPE"), TEAM, JOE)):
         assert replay.check() == {}

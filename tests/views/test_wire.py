@@ -16,7 +16,7 @@ from tests.views.pictures import check
 FRAMES = 50
 
 
-def seen(lab: Lab, *of: str) -> Any:
+def checked_state(lab: Lab, *of: str) -> Any:
     state = lab.view("wire", *of).state
     check(wire, state)
     return state
@@ -32,13 +32,13 @@ def seen(lab: Lab, *of: str) -> Any:
     ],
 )
 @pytest.mark.live_pictures
-def test_what_a_tap_reads(options: Any, expected: Any) -> None:
+def test_tap_reads_only_unencrypted_frames(options: Any, expected: Any) -> None:
     with Lab.up(**options) as lab:
         go("%natslab tap ann")
         heard = go("sub pay --as ben")
         go("pub pay '<b>card 4111 é' --as ann")
         heard.wait(count=1)
-        (ann,) = seen(lab).captures.values()
+        (ann,) = checked_state(lab).captures.values()
         assert (ann.tls, ann.readable, ann.secret) == expected
         assert ("card 4111" in ann.text) == (ann.tls == "none")
         assert lab.login.get("password", "eyJ") not in repr(lab.tape.between(0, lab.tape.head))
@@ -57,9 +57,9 @@ def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape(monkeypatch: pyt
         go(f"pub a {'x' * 500} --count {2 * FRAMES} --as ann")
         for one in listeners:
             one.wait(count=2 * FRAMES)
-        ann = seen(lab).capture("ann")
+        ann = checked_state(lab).capture("ann")
         assert ann.full and sum(row.count for row in ann.rows.values() if row.sent) <= FRAMES
-        assert len(seen(lab, "ann").captures) == 1
+        assert len(checked_state(lab, "ann").captures) == 1
 
 
 def test_a_secret_that_arrives_in_pieces_is_masked() -> None:

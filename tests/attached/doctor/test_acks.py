@@ -9,7 +9,7 @@ from tests.kit.foreign import until
 
 
 @LOGINS
-def test_no_acks_far_below_max_ack_pending(deployment, system):
+def test_missing_acks_are_found_far_below_max_ack_pending(deployment, system):
     deployment.start()
     run(add_stream(deployment, "ORDERS", 20))
     run(add_worker(deployment, "ORDERS", "billing", ignore, ack_wait=0.3))
@@ -19,7 +19,7 @@ def test_no_acks_far_below_max_ack_pending(deployment, system):
     assert attached.view("acks").describe().startswith("billing: ")
 
 
-def test_a_push_consumer_that_never_acks(deployment):
+def test_push_consumer_that_never_acks_is_reported(deployment):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS", 5))
     run(run(deployment.connect()).subscribe("to.billing", cb=ignore))
@@ -28,7 +28,7 @@ def test_a_push_consumer_that_never_acks(deployment):
 
 
 @pytest.mark.parametrize(("attempts", "handle"), [(3, lambda msg: msg.nak()), (1, ignore)])
-def test_every_message_reaches_max_deliver(deployment, attempts, handle):
+def test_reaching_max_deliver_is_reported(deployment, attempts, handle):
     async def fail_once(msg):
         await (msg.nak() if msg.metadata.sequence.stream == 2 else msg.ack())
 
@@ -41,7 +41,7 @@ def test_every_message_reaches_max_deliver(deployment, attempts, handle):
 
 @LOGINS
 @pytest.mark.parametrize("max_msgs", [-1, 200], ids=["growing", "at its limit"])
-def test_redeliveries_behind_a_filter(deployment, system, max_msgs):
+def test_redeliveries_of_a_filtered_consumer_are_reported(deployment, system, max_msgs):
     async def third_time(msg):
         await (msg.ack() if msg.metadata.num_delivered == 3 else msg.nak())
 
@@ -55,7 +55,7 @@ def test_redeliveries_behind_a_filter(deployment, system, max_msgs):
     expect(deployment.attach(system=system), ("redelivers", "billing", "trouble"))
 
 
-def test_one_message_holds_the_ack_floor(deployment):
+def test_stuck_ack_floor_is_reported(deployment):
     async def all_but_one(msg):
         if msg.metadata.sequence.stream != 3:
             await msg.ack()
@@ -76,7 +76,7 @@ def test_a_delayed_nak_is_only_a_note(deployment):
     expect(deployment.attach(), ("redelivers", "sender", "note"))
 
 
-def test_messages_that_expire_before_their_ack_wait(deployment):
+def test_missing_acks_are_found_when_messages_expire_first(deployment):
     deployment.start()
     run(add_stream(deployment, "ORDERS", flowing=["new"], max_age=1, duplicate_window=1))
     run(add_worker(deployment, "ORDERS", "billing", ignore, batch=1))

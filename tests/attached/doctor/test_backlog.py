@@ -13,7 +13,7 @@ from tests.kit.foreign import PASSWORD, go, until
 
 
 @LOGINS
-def test_filters_that_match_nothing(deployment, system):
+def test_filters_that_match_nothing_are_reported(deployment, system):
     deployment.start()
     run(add_stream(deployment, "ORDERS", flowing=["created"]))
     for name, subject in (("outside", "order.new"), ("typo", "orders.craeted"), ("rare", "orders.refunded")):
@@ -24,7 +24,7 @@ def test_filters_that_match_nothing(deployment, system):
 
 
 @LOGINS
-def test_subjects_that_no_consumer_covers(deployment, system):
+def test_subjects_without_a_consumer_are_reported(deployment, system):
     deployment.start()
     run(add_stream(deployment, "JOBS", flowing=["new", "paid"], retention="workqueue"))
     run(add_worker(deployment, "JOBS", "payer", batch=1, filter_subject="jobs.paid"))
@@ -37,7 +37,7 @@ def test_subjects_that_no_consumer_covers(deployment, system):
 
 
 @LOGINS
-def test_limits_that_evict_unread_messages(deployment, system):
+def test_eviction_of_unread_messages_is_reported(deployment, system):
     async def slowly(msg):
         await asyncio.sleep(0.2)
         await msg.ack()
@@ -53,7 +53,7 @@ def test_limits_that_evict_unread_messages(deployment, system):
     expect(deployment.attach(system=system), *expected)
 
 
-def test_a_backlog_that_grows_is_a_note_and_then_a_trouble(deployment, monkeypatch):
+def test_growing_backlog_escalates_from_note_to_problem(deployment, monkeypatch):
     async def slowly(msg):
         await asyncio.sleep(0.1)
         await msg.ack()
@@ -67,7 +67,7 @@ def test_a_backlog_that_grows_is_a_note_and_then_a_trouble(deployment, monkeypat
     expect(attached, ("falling behind", "billing", "trouble"))
 
 
-def test_consumers_that_cannot_deliver(deployment):
+def test_consumers_that_cannot_deliver_are_reported(deployment):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS", flowing=["new"]))
     run(js.add_consumer("ORDERS", durable_name="grouped", deliver_subject="to.crew", deliver_group="crew"))
@@ -78,7 +78,7 @@ def test_consumers_that_cannot_deliver(deployment):
     )
 
 
-def test_a_push_consumer_whose_client_ignores_flow_control(deployment):
+def test_ignored_flow_control_is_reported_as_not_delivering(deployment):
     deployment.start()
     js = run(add_stream(deployment, "FILES", 60, payload=bytes(200_000)))
     with deployment.socket() as client:
@@ -93,7 +93,7 @@ def test_a_push_consumer_whose_client_ignores_flow_control(deployment):
         until(lambda: "not delivering" in {finding.rule for finding in attached.look().troubles}, pause=0.3)
 
 
-def test_a_work_queue_that_drops_jobs_at_its_limit_for_each_subject(deployment):
+def test_jobs_evicted_by_a_per_subject_limit_are_reported(deployment):
     async def slowly(msg):
         await msg.ack()
         await asyncio.sleep(0.2)
@@ -105,7 +105,7 @@ def test_a_work_queue_that_drops_jobs_at_its_limit_for_each_subject(deployment):
     expect(deployment.attach(), ("messages evicted", "jobs", "trouble"))
 
 
-def test_a_worker_that_pulls_from_a_deleted_consumer(deployment):
+def test_pulling_from_a_deleted_consumer_is_a_problem(deployment):
     async def pull():
         worker = await deployment.connect("worker")
         deployment.repeat(lambda: worker.request("$JS.API.CONSUMER.MSG.NEXT.JOBS.gone", b"1", 0.1), 0.1)
@@ -137,7 +137,7 @@ def test_paused_and_unread_consumers_are_notes(deployment):
     assert [finding.name for finding in findings if "max_batch" in finding.sentence] == ["picky"]
 
 
-def test_delayed_retries_that_fill_max_ack_pending(deployment):
+def test_retries_that_fill_max_ack_pending_are_reported(deployment):
     deployment.start()
     run(add_stream(deployment, "MAIL", flowing=["new"]))
     run(add_worker(deployment, "MAIL", "mailer", lambda msg: msg.nak(0.5), max_ack_pending=5, max_deliver=50))

@@ -9,7 +9,7 @@ from tests.kit.foreign import PASSWORD, until
 
 
 @LOGINS
-def test_failing_api_requests(deployment, system):
+def test_failing_api_requests_are_reported(deployment, system):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS"))
     attached = deployment.attach(system=system)
@@ -22,29 +22,29 @@ def test_failing_api_requests(deployment, system):
     expect(attached, ("API errors", "SHOP", "trouble"))
 
 
-def refuse(deployment, data):
+def send_until_closed(deployment, data):
     with deployment.socket() as connection:
         connection.sendall(data)
         while connection.recv(4096):
             pass
 
 
-def test_connections_that_the_server_closes(deployment):
+def test_connections_closed_by_the_server_are_reported(deployment):
     def connect(name, password=PASSWORD):
         login = {"user": "app", "pass": password, "name": name, "lang": "go", "verbose": False}
         return f"CONNECT {json.dumps(login)}\r\n".encode()
 
     deployment.start(conf="max_payload: 64KB")
     for _ in range(3):
-        refuse(deployment, connect("rotated", "old"))
-        refuse(deployment, connect("uploader") + b"PUB a 100000\r\n")
-    refuse(deployment, connect("typo", "wrong"))
+        send_until_closed(deployment, connect("rotated", "old"))
+        send_until_closed(deployment, connect("uploader") + b"PUB a 100000\r\n")
+    send_until_closed(deployment, connect("typo", "wrong"))
     levels = {"rotated": "trouble", "uploader": "trouble", "typo": "note"}
     rule = "closed by the server"  # not a message
     expect(deployment.attach(), *((rule, name, level) for name, level in levels.items()))
 
 
-def test_an_mqtt_client_that_reconnects(deployment):
+def test_reconnecting_mqtt_client_is_reported(deployment):
     deployment.start(conf=f'mqtt {{listen: "{deployment.address("e1", "mqtt")}"}}')
     fields = b"".join(len(text).to_bytes(2) + text for text in (b"fridge", b"app", PASSWORD.encode()))
     packet = b"\x00\x04MQTT\x04\xc2\x00\x3c" + fields
@@ -57,7 +57,7 @@ def test_an_mqtt_client_that_reconnects(deployment):
     assert ("reconnects", "fridge") in {(finding.rule, finding.name) for finding in attached.look().troubles}
 
 
-def test_a_server_without_accounts_counts_slow_consumers_and_admits_the_rest(deployment):
+def test_slow_consumers_are_counted_without_a_system_account(deployment):
     deployment.start(conf='write_deadline: "100ms"', accounts=False, jetstream=None)
     attached = deployment.attach("", None)
     assert any("closed connections" in phrase for phrase in attached.look().unchecked)
@@ -70,7 +70,7 @@ def test_a_server_without_accounts_counts_slow_consumers_and_admits_the_rest(dep
     expect(attached, ("slow consumer", "$G", "trouble"))
 
 
-def test_missing_keys_are_no_trouble(deployment):
+def test_api_errors_from_missing_keys_are_only_a_note(deployment):
     async def look_up():
         js = await add_stream(deployment, "CACHE", max_msgs_per_subject=1)
         deployment.repeat(lambda: js.get_last_msg("CACHE", "cache.missing"))
@@ -81,7 +81,7 @@ def test_missing_keys_are_no_trouble(deployment):
 
 
 @LOGINS
-def test_streams_that_answer_the_wrong_requests(deployment, system):
+def test_captured_requests_and_missing_pubacks_are_reported(deployment, system):
     async def answer(msg):
         await msg.respond(b"42")
 
@@ -99,7 +99,7 @@ def test_streams_that_answer_the_wrong_requests(deployment, system):
     expect(deployment.attach(system=system), *expected)
 
 
-def test_a_script_that_publishes_and_leaves_is_only_a_note(deployment, monkeypatch):
+def test_short_lived_publisher_is_only_a_note(deployment, monkeypatch):
     monkeypatch.setattr(clients, "SCRIPT_INTERVAL", 0.0)
     deployment.start()
     attached = deployment.attach()
@@ -112,7 +112,7 @@ def test_a_script_that_publishes_and_leaves_is_only_a_note(deployment, monkeypat
     expect(attached, ("reconnects", "script", "note"), ("reconnects", "crasher", "trouble"))
 
 
-def test_publishes_that_a_stream_drops_as_duplicates(deployment):
+def test_publishes_dropped_as_duplicates_are_a_note(deployment):
     async def start():
         js = await add_stream(deployment, "ORDERS")
         deployment.repeat(lambda: js.publish("orders.new", b"x", headers={"Nats-Msg-Id": "same"}), 0.005)
@@ -122,7 +122,7 @@ def test_publishes_that_a_stream_drops_as_duplicates(deployment):
     expect(deployment.attach(), ("not stored", "client", "note"))
 
 
-def test_a_client_whose_responder_has_gone(deployment):
+def test_requests_whose_responder_has_gone_are_a_note(deployment):
     async def answer(msg):
         await msg.respond(b"42")
 

@@ -18,7 +18,7 @@ def start_with_limited_user(deployment, *denied):
     )
 
 
-def test_subjects_that_a_login_may_not_ask_are_named(deployment):
+def test_denied_request_subjects_are_listed_as_gaps(deployment):
     denied = ("$SYS.REQ.ACCOUNT.PING.CONNZ", "$JS.API.CONSUMER.LIST.*")
     start_with_limited_user(deployment, *denied)
     js = run(deployment.connect(user="ann")).jetstream()
@@ -38,7 +38,7 @@ def test_no_sample_is_taken_while_the_streams_are_unknown(deployment):
     assert mentions(caught.value, "$JS.API.STREAM.LIST")
 
 
-def test_samples_that_are_refused(deployment, snapshot):
+def test_invalid_sample_arguments_are_rejected(deployment, snapshot):
     deployment.start()
     attached = deployment.attach("app")
     for name, (subjects, options) in {
@@ -51,7 +51,7 @@ def test_samples_that_are_refused(deployment, snapshot):
         assert stable(caught.value) == snapshot(name=name)
 
 
-def test_large_accounts_are_read_in_part_and_say_so(deployment, monkeypatch, snapshot):
+def test_partially_read_account_is_reported_as_a_gap(deployment, monkeypatch, snapshot):
     monkeypatch.setattr(connections, "MAX_CONNECTIONS", 1)
     monkeypatch.setattr(jetstream, "STREAMS_PER_POLL", 1)
     deployment.start()
@@ -67,7 +67,7 @@ def test_large_accounts_are_read_in_part_and_say_so(deployment, monkeypatch, sna
     ]
 
 
-def test_a_reply_that_is_no_service_statistics_is_ignored(deployment):
+def test_invalid_service_stats_reply_is_ignored(deployment):
     async def answer(msg):
         await msg.respond(b'{"id": 5}')
         await msg.respond(b'{"id": "7", "name": "calc"}')
@@ -78,7 +78,7 @@ def test_a_reply_that_is_no_service_statistics_is_ignored(deployment):
     until(lambda: attached.look() and list(attached.survey.latest.services) == ["7"])
 
 
-def test_a_server_that_stops_is_silent_and_later_forgotten(deployment, monkeypatch):
+def test_stopped_server_is_shown_as_down_then_forgotten(deployment, monkeypatch):
     for name, other in (("e1", "e2"), ("e2", "e1")):
         deployment.start(name, deployment.cluster(name, other), jetstream=None)
     attached = deployment.attach()
@@ -96,7 +96,7 @@ def test_no_sample_is_taken_with_only_the_system_account(deployment):
     assert mentions(caught.value, "--system")
 
 
-def test_a_command_that_the_login_may_not_send_causes_no_violation(deployment):
+def test_denied_command_causes_no_permissions_violation(deployment):
     start_with_limited_user(deployment, "$JS.API.STREAM.INFO.*")
     run(run(deployment.connect(user="ann")).jetstream().add_stream(name="ORDERS"))
     deployment.attach("ann", system=None)

@@ -28,7 +28,7 @@ from tests.kit.foreign import go, until
         ({"shop": "jetstream {max_mem: 200KB}"}, "memory", "SHOP", None),
     ],
 )
-def test_storage_that_refuses_publishes(deployment, settings, storage, name, system):
+def test_storage_is_reported_nearly_full_then_full(deployment, settings, storage, name, system):
     deployment.start(**settings)
     js = run(add_stream(deployment, "ORDERS", 35, payload=bytes(5000), storage=storage))
     attached = deployment.attach(system=system)
@@ -40,7 +40,7 @@ def test_storage_that_refuses_publishes(deployment, settings, storage, name, sys
     go(finding.line)
 
 
-def test_limits_that_are_reached_by_design(deployment):
+def test_limits_reached_by_design_are_not_reported(deployment):
     deployment.start(jetstream="max_file_store: 100KB")
     js = run(add_stream(deployment, "RING", 200, payload=bytes(1000), max_bytes=95_000))
     run(add_stream(deployment, "ARCHIVE", 20, max_msgs=10, storage="memory"))
@@ -66,7 +66,7 @@ def test_a_full_work_queue_is_backpressure_while_it_is_drained(deployment):
 
 @LOGINS
 @pytest.mark.parametrize(("limit", "name"), [("max_streams", "SHOP"), ("max_consumers", "ORDERS")])
-def test_a_limit_on_creation_is_a_trouble_once_requests_fail(deployment, system, limit, name):
+def test_creation_limit_is_a_problem_once_requests_fail(deployment, system, limit, name):
     deployment.start(shop=f"jetstream {{{limit}: 1}}")
     js = run(add_stream(deployment, "ORDERS"))
     run(js.add_consumer("ORDERS", durable_name="first"))
@@ -82,7 +82,7 @@ def test_a_limit_on_creation_is_a_trouble_once_requests_fail(deployment, system,
     expect(attached, ("at limit", name, "trouble"))
 
 
-def test_limits_of_connections_subscriptions_and_pull_requests(deployment):
+def test_connection_subscription_and_pull_limits_are_reported(deployment):
     deployment.start(conf="max_connections: 5, max_subscriptions: 10")
     js = run(add_stream(deployment, "ORDERS"))
     run(js.add_consumer("ORDERS", durable_name="crowded", max_waiting=2))
@@ -96,7 +96,7 @@ def test_limits_of_connections_subscriptions_and_pull_requests(deployment):
     expect(deployment.attach(), *(("full", name, "trouble") for name in ("e1", "greedy", "crowded")))
 
 
-def test_limits_in_an_account_jwt():
+def test_connection_limit_in_an_account_jwt_is_reported():
     with Lab.up(auth="jwt", watch=False) as lab:
         go("natslab account add TEAM --connections 2")
         go("natslab user add joe --account TEAM")
@@ -106,7 +106,7 @@ def test_limits_in_an_account_jwt():
         assert [(finding.rule, finding.name) for finding in findings] == [("full", "TEAM")]
 
 
-def test_a_tier_that_is_full(tmp_path, monkeypatch):
+def test_full_jetstream_tier_is_reported(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with Lab.up(auth="jwt", watch=False) as lab:
         go("auth account add TEAM")
@@ -124,7 +124,7 @@ def test_a_tier_that_is_full(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize(("days", "level"), [(-1, "trouble"), (2, "note"), (90, None)])
-def test_certificate_expiry(deployment, tmp_path, days, level):
+def test_certificate_expiry_level_depends_on_days_left(deployment, tmp_path, days, level):
     end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)
     pem = tmp_path / "server.pem"
     trustme.CA().issue_cert("127.0.0.1", not_after=end).private_key_and_cert_chain_pem.write_to_path(pem)
@@ -133,7 +133,7 @@ def test_certificate_expiry(deployment, tmp_path, days, level):
     expect(deployment.attach(), *([("expiry", "e1", level)] if level else []))
 
 
-def test_an_inbox_leak_but_not_many_subscriptions(deployment):
+def test_inbox_leak_is_reported_but_many_subjects_are_not(deployment):
     async def start():
         leaky, bridge = await deployment.connect("leaky"), await deployment.connect("bridge")
         js, numbers = await add_stream(deployment, "ORDERS", storage="memory"), itertools.count()
@@ -154,7 +154,7 @@ def test_an_inbox_leak_but_not_many_subscriptions(deployment):
     )
 
 
-def test_a_connection_leak_but_not_a_pool(deployment, monkeypatch):
+def test_connection_leak_is_reported_but_a_pool_is_not(deployment, monkeypatch):
     async def start():
         for _ in range(12):
             await deployment.connect("pool")

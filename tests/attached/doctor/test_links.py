@@ -20,7 +20,7 @@ from tests.kit import deployment as kit
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 
 
-def test_a_route_that_never_connects(deployment):
+def test_route_that_never_connects_is_reported(deployment):
     deployment.start("e1", deployment.cluster("e1", "e1", "e2", "e3"), jetstream=None)
     deployment.start("e2", deployment.cluster("e2", "e1"), jetstream=None)
     attached = deployment.attach()
@@ -30,7 +30,7 @@ def test_a_route_that_never_connects(deployment):
     expect(attached)
 
 
-def test_a_gateway_that_never_connects(deployment):
+def test_gateway_that_never_connects_is_reported(deployment):
     deployment.start("e1", deployment.gateway("e1", "e1", "w1"), jetstream=None)
     attached = deployment.attach()
     expect(attached, ("gateway down", "W1", "trouble"))
@@ -38,7 +38,7 @@ def test_a_gateway_that_never_connects(deployment):
     expect(attached)
 
 
-def test_a_refused_leafnode_from_both_ends(deployment):
+def test_rejected_leafnode_is_reported_from_both_ends(deployment):
     deployment.start("hub", deployment.hub("hub"), jetstream=None)
     deployment.start("edge", deployment.leaf("hub", [("app", "SHOP")], "wrong"), jetstream=None)
     (finding,) = expect(deployment.attach(on="edge"), ("leafnode down", "edge", "trouble"))
@@ -60,7 +60,7 @@ def test_an_inbound_leafnode_does_not_hide_a_missing_remote(deployment):
 
 
 @LOGINS
-def test_mirrors_and_sources_that_copy_nothing(deployment, system):
+def test_lost_origin_and_mirror_ahead_are_reported(deployment, system):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS", 500))
     run(add_stream(deployment, "NEWS", flowing=["new"]))
@@ -82,7 +82,7 @@ def test_mirrors_and_sources_that_copy_nothing(deployment, system):
     assert {row[0] for row in rows[1:3]} == {"FAR", "COPY"}
 
 
-def test_a_source_whose_origin_was_recreated(deployment):
+def test_source_with_a_recreated_origin_is_reported_stalled(deployment):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS", 2000))
     run(js.add_stream(name="ALL", sources=[StreamSource("ORDERS")], max_age=3600))
@@ -92,7 +92,7 @@ def test_a_source_whose_origin_was_recreated(deployment):
     expect(deployment.attach(), ("copy stalled", "ALL", "trouble"))
 
 
-def test_links_with_only_the_three_basic_reports(deployment, monkeypatch):
+def test_links_are_inferred_from_the_three_basic_reports(deployment, monkeypatch):
     monkeypatch.setattr(kit, "WATCHER", re.sub(r"\*\.(ROUTEZ|GATEWAYZ|LEAFZ)", r"none.\1", kit.WATCHER))
     monkeypatch.setattr(kit, "WATCHER", kit.WATCHER.replace("SERVER.*.", "SERVER.PING.", 3))
     deployment.start("e1", deployment.gateway("e1", "w1", "gone") + deployment.hub("e1"), jetstream=None)
@@ -107,12 +107,12 @@ def test_links_with_only_the_three_basic_reports(deployment, monkeypatch):
 
 
 @pytest.mark.parametrize(("deadline", "rule"), [("10m", "not reading"), ("200ms", "server errors")])
-def test_a_leafnode_that_stops_reading(deployment, deadline, rule):
+def test_leafnode_that_stops_reading_is_reported(deployment, deadline, rule):
     deployment.start("e1", deployment.hub("e1") + f'write_deadline: "{deadline}"', jetstream=None)
     deployment.start("edge", deployment.leaf("e1", [("app", "SHOP")]), jetstream=None)
     run(run(deployment.connect(on="edge")).subscribe("ticks", cb=ignore))
     feed, attached = run(deployment.connect()), deployment.attach()
-    until(lambda: run(answers(feed, "ticks")))
+    until(lambda: run(has_subscriber(feed, "ticks")))
     deployment.processes["edge"].send_signal(signal.SIGSTOP)
     for _ in range(40):
         run(feed.publish("ticks", os.urandom(500_000)))
@@ -121,7 +121,7 @@ def test_a_leafnode_that_stops_reading(deployment, deadline, rule):
     until(lambda: [finding.rule for finding in attached.look().troubles] == [rule], pause=0.3)
 
 
-async def answers(client, subject):
+async def has_subscriber(client, subject):
     """Return whether the server knows of a subscriber to the subject."""
     try:
         await client.request(subject, timeout=0.1)
@@ -139,7 +139,7 @@ def add_replicated_stream(shop, **limits):
     until(create)
 
 
-def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
+def test_offline_and_missing_replicas_are_reported(tmp_path, monkeypatch):
     monkeypatch.setattr(replication, "ELECTION_GRACE", 3.0)
     monkeypatch.setattr(replication, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 3) as shop:
@@ -160,7 +160,7 @@ def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
         )
 
 
-def test_a_cluster_member_without_the_gateway(deployment):
+def test_cluster_member_without_the_gateway_is_reported(deployment):
     def member(name, other):
         return deployment.cluster(name, other, cluster="E1")
 
@@ -170,7 +170,7 @@ def test_a_cluster_member_without_the_gateway(deployment):
     expect(deployment.attach(), ("gateway down", "e2", "trouble"))
 
 
-def test_two_leafnode_links_into_one_cluster(deployment):
+def test_two_leafnode_links_into_one_cluster_are_a_loop(deployment):
     for name, other in (("e1", "e2"), ("e2", "e1")):
         deployment.start(name, deployment.cluster(name, other) + deployment.hub(name), jetstream=None)
     urls = (f"nats://app:{PASSWORD}@{deployment.address(name, 'leaf')}" for name in ("e1", "e2"))
@@ -180,14 +180,14 @@ def test_two_leafnode_links_into_one_cluster(deployment):
     expect(deployment.attach(on="edge"), ("leafnode loop", "edge", "note"))
 
 
-def test_a_source_whose_filter_is_outside_its_origin(deployment):
+def test_source_filter_outside_its_origin_is_reported(deployment):
     deployment.start()
     js = run(add_stream(deployment, "ORDERS", 3))
     run(js.add_stream(name="EU", sources=[StreamSource("ORDERS", filter_subject="order.eu")]))
     expect(deployment.attach(), ("filter matches nothing", "EU", "trouble"))
 
 
-def test_a_leafnode_with_the_name_of_its_hub(deployment):
+def test_leafnode_with_its_hubs_name_is_kept_apart(deployment):
     deployment.start("e1", deployment.hub("e1") + "cluster {name: HUB}", jetstream="domain: hub")
     conf = deployment.leaf("e1") + "cluster {name: STORE}, server_name: e1"
     deployment.start("twin", conf, jetstream="domain: store")
@@ -202,7 +202,7 @@ def test_a_leafnode_with_the_name_of_its_hub(deployment):
     assert len(go("server request jetstream --streams")) == 2
 
 
-def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
+def test_replica_that_lost_a_block_is_reported(tmp_path):
     with Foreign(tmp_path, 3) as shop:
         add_replicated_stream(shop, max_bytes=110_000)
 
@@ -228,7 +228,7 @@ def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
         assert victim in findings[0].sentence
 
 
-def test_a_stream_that_sources_what_it_also_listens_to(deployment):
+def test_messages_both_sourced_and_captured_are_reported(deployment):
     deployment.start("e1", deployment.hub("e1"), jetstream="domain: hub")
     deployment.start("edge", deployment.leaf("e1"), jetstream="domain: edge")
     run(run(deployment.jetstream("edge")).add_stream(name="LOCAL", subjects=["all.*"], max_age=3600))
@@ -248,7 +248,7 @@ def test_an_election_is_a_note():
         assert (finding.rule, finding.level) == ("leader changes", "note")
 
 
-def test_an_import_of_what_is_no_longer_exported(tmp_path, monkeypatch):
+def test_import_of_a_removed_export_is_reported(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     with Lab.up(auth="jwt", watch=False) as lab:
         for command in (

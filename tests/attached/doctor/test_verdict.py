@@ -12,7 +12,7 @@ from tests.attached.doctor.kit import add_stream
 from tests.kit.foreign import go, until
 
 
-def test_a_clean_result_says_what_it_covers(deployment):
+def test_clean_result_lists_what_was_and_was_not_checked(deployment):
     deployment.start()
     run(add_stream(deployment, "ORDERS"))
     both = go(f"natslab doctor {deployment.url('viewer')} --system {deployment.url('watcher')} --wait 1500ms")
@@ -25,7 +25,7 @@ def test_a_clean_result_says_what_it_covers(deployment):
         assert all(phrase in text for phrase in (*both.overview.checked, *both.overview.unchecked))
 
 
-def test_quiet_alerts_point_to_the_doctors_findings(deployment):
+def test_alerts_view_mentions_findings_when_no_alert_fires(deployment):
     deployment.start()
     run(add_stream(deployment, "ORDERS", 5, max_msgs=3, discard="new"))
     attached = deployment.attach()

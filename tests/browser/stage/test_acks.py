@@ -15,7 +15,7 @@ CELL = "msg/ORDERS/2@billing"
 BUTTON = "card/ORDERS/2@billing/+ACK"
 
 
-def held() -> acks.State:
+def make_acks_state() -> acks.State:
     """Return an acks state with five stored messages, two of which are delivered and held."""
     state = acks.start()
     data = {
@@ -44,8 +44,8 @@ def held() -> acks.State:
     return state
 
 
-def test_a_cell_opens_its_card_and_the_card_acts(open_stage):
-    state = held()
+def test_clicking_a_message_opens_a_card_with_ack_button(open_stage):
+    state = make_acks_state()
     stage = open_stage(full(acks.draw(state)))
     stage.mark(CELL).click()
     assert stage.sent("select") == [{"op": "select", "key": CELL}]

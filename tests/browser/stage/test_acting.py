@@ -39,7 +39,7 @@ def delta(seq: int, *marks: Mark, at: dict[str, Any] | None = None, **given: Any
     return {"op": "delta", "seq": seq, "set": msgspec.to_builtins(marks), "cursor": at or cursor(), **given}
 
 
-def test_a_button_does_its_line_by_click_and_by_enter(open_stage):
+def test_button_runs_its_command_on_click_and_enter(open_stage):
     stage = open_stage(full(scene(ACK)))
     stage.mark(ACK.key).click()
     assert stage.sent("act") == [{"op": "act", "key": ACK.key, "i": 0}]
@@ -53,7 +53,7 @@ def test_a_button_does_its_line_by_click_and_by_enter(open_stage):
     assert len(stage.sent("act")) == 2, "one acts in the present only"
 
 
-def test_a_line_that_takes_a_while_says_so_and_then_what_went_wrong(open_stage):
+def test_slow_command_shows_progress_then_its_error(open_stage):
     stage = open_stage(full(scene(ACK)), setup=SIMULATED_CLOCK)
     notice = stage.page.locator(".nl-notice")
     stage.mark(ACK.key).click()
@@ -69,7 +69,7 @@ def test_a_line_that_takes_a_while_says_so_and_then_what_went_wrong(open_stage):
     assert "runs" not in notice.inner_text()
 
 
-def test_g_hides_what_is_not_there(open_stage):
+def test_g_key_toggles_ghost_and_bet_marks(open_stage):
     stage = open_stage(
         full(scene(dot("here", 100), dot("gone", 200, "edge ghost"), dot("said", 300, "bet edge")))
     )
@@ -80,7 +80,7 @@ def test_g_hides_what_is_not_there(open_stage):
     assert stage.mark("gone").is_visible()
 
 
-def test_f_walks_through_the_legend(open_stage):
+def test_f_key_cycles_through_legend_filters(open_stage):
     legend = [Legend("flight fill", "circle", "delivered", 1), Legend("done fill", "circle", "acked", 1)]
     stage = open_stage(full(scene(dot("a", 100), dot("b", 200, "fill done"), legend=legend)))
     stage.root.focus()
@@ -103,13 +103,13 @@ PAIRS = [
 
 
 @pytest.mark.parametrize(("selection", "key", "lit"), PAIRS)
-def test_a_selection_lights_the_same_in_python_and_on_the_stage(open_stage, selection, key, lit):
+def test_selection_matches_in_python_and_browser(open_stage, selection, key, lit):
     assert selected(selection, key) is lit
     stage = open_stage(full(scene(dot(key, 300)), at=cursor(selection=selection)))
     assert stage.page.locator(".nl-ring-selected").count() == int(lit)
 
 
-def test_the_life_of_a_thing_is_a_bar_in_its_card(open_stage):
+def test_inspector_shows_a_marks_lifecycle_bar(open_stage):
     life = [
         (1.0, 3.0, "flight", "attempt 1 was out"),
         (3.0, 3.0, "retry", "<b>nak</b>, come back in 1 s"),
@@ -130,7 +130,7 @@ def test_the_life_of_a_thing_is_a_bar_in_its_card(open_stage):
     assert wide[0] == pytest.approx(4 * wide[1], rel=0.01)
 
 
-def test_a_kernel_that_does_not_answer_has_ended(open_stage):
+def test_unresponsive_kernel_is_shown_as_ended(open_stage):
     stage = open_stage(full(scene(ACK)), setup=SIMULATED_CLOCK)
     pill = stage.page.locator(".nl-pill")
     stage.page.evaluate("window.m.part()")
@@ -147,7 +147,7 @@ def test_a_kernel_that_does_not_answer_has_ended(open_stage):
     assert "cell" in stage.page.locator(".nl-waiting").inner_text()
 
 
-def test_a_recording_says_what_it_is(open_stage):
+def test_recording_is_labelled_as_recorded(open_stage):
     at = {"over": True, "recorded": True, "first": 40}
     stage = open_stage(full(scene(ACK), at=cursor(**at)))
     assert stage.page.locator(".nl-pill").inner_text() == "RECORDED"
@@ -160,7 +160,7 @@ def test_a_recording_says_what_it_is(open_stage):
     assert stage.sent("mode")[-1] == {"op": "mode", "mode": "live"}
 
 
-def test_a_level_moves_evenly_until_the_next_frame(open_stage):
+def test_level_animates_evenly_until_the_next_frame(open_stage):
     def level(height: float) -> Rect:
         return Rect(key="level", x=100, y=200 - height, w=20, h=height, classes="fill flight level")
 
@@ -183,7 +183,7 @@ def test_a_level_moves_evenly_until_the_next_frame(open_stage):
     assert seen[-1] > 50, "it is not there before the next frame could come"
 
 
-def test_two_stages_of_one_page_have_their_own_textures(open_stage):
+def test_two_renderers_have_distinct_pattern_ids(open_stage):
     stage = open_stage(full(scene(dot("a", 100))))
     stage.page.evaluate(
         """() => {

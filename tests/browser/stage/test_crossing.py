@@ -58,7 +58,7 @@ def delta(seq: int, *marks: Mark, at: dict[str, Any] | None = None) -> dict[str,
 
 
 @pytest.mark.parametrize("width", [900, 1300])
-def test_a_line_across_wires_does_to_each_what_crossing_does(open_stage, width):
+def test_drag_across_links_cuts_each_of_them(open_stage, width):
     stage = open_stage(full(scene(*WIRES)), width=width)
     page = stage.page
     drag(stage, (200, 240), (700, 240), up=False)
@@ -83,7 +83,7 @@ def test_a_line_across_wires_does_to_each_what_crossing_does(open_stage, width):
     assert "n1 n2" not in notice.inner_text(), "what went wrong, and of which line"
 
 
-def test_escape_gives_up_and_the_end_of_the_drag_opens_nothing(open_stage):
+def test_escape_cancels_drag_and_release_opens_no_menu(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     drag(stage, (200, 240), (460, 130), up=False)  # it ends on a server
     assert stage.page.locator(".nl-crossed").count() == 1
@@ -98,7 +98,7 @@ def test_escape_gives_up_and_the_end_of_the_drag_opens_nothing(open_stage):
     assert stage.sent() == [m for m in stage.sent() if m["op"] == "hello"]
 
 
-def test_a_click_and_a_shaking_hand_open_the_menu_as_before(open_stage):
+def test_tiny_drag_counts_as_a_click(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     drag(stage, (450, 350), (456, 350))
     assert stage.page.locator(".nl-menu").is_visible()
@@ -106,7 +106,7 @@ def test_a_click_and_a_shaking_hand_open_the_menu_as_before(open_stage):
     assert stage.sent("act") == []
 
 
-def test_what_cannot_be_crossed_is_left_alone(open_stage):
+def test_drag_ignores_cut_links_and_paused_views(open_stage):
     stage = open_stage(full(scene(wire("n1|n2", "M420 140L250 330", cut=True), *WIRES[1:])))
     drag(stage, (200, 240), (700, 240))
     assert stage.sent("act") == [CUT[1]]
@@ -118,7 +118,7 @@ def test_what_cannot_be_crossed_is_left_alone(open_stage):
     assert stage.sent("act") == []
 
 
-def test_the_line_follows_what_changes_under_it(open_stage):
+def test_drag_preview_follows_scene_updates(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     drag(stage, (200, 240), (700, 240), up=False)
     stage.emit(delta(2, wire("n1|n2", "M420 140L250 330", cut=True)))
@@ -129,7 +129,7 @@ def test_the_line_follows_what_changes_under_it(open_stage):
     assert stage.sent("act") == []
 
 
-def test_what_is_zoomed_is_moved_and_cut_with_shift(open_stage):
+def test_zoomed_view_pans_on_drag_and_cuts_with_shift(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     stage.root.focus()
     stage.page.keyboard.press("+")
@@ -146,7 +146,7 @@ def test_what_is_zoomed_is_moved_and_cut_with_shift(open_stage):
     assert stage.page.locator(".nl-world").get_attribute("transform") == moved
 
 
-def test_the_row_of_keys_says_what_a_line_does_where_it_does_anything(open_stage):
+def test_key_help_mentions_drag_only_with_cuttable_links(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     stage.root.focus()
     row = stage.page.locator(".nl-keys")
@@ -155,7 +155,7 @@ def test_the_row_of_keys_says_what_a_line_does_where_it_does_anything(open_stage
     assert "crosses" not in row.inner_text()
 
 
-def test_an_end_in_the_middle_of_a_line_leaves_nothing_behind(open_stage):
+def test_disposal_during_a_drag_runs_no_command(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     drag(stage, (200, 240), (700, 240), up=False)
     stage.page.evaluate("window.end()")

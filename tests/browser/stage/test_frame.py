@@ -27,15 +27,15 @@ MOVE = "document.querySelector('.nl-world').getAttribute('transform')"
 SCALE = f"Number((/scale\\(([\\d.]+)/.exec({MOVE}) ?? [0, 1])[1])"
 
 
-def lights(key: str, x: float, y: float = 120, **given: Any) -> Circle:
+def make_light(key: str, x: float, y: float = 120, **given: Any) -> Circle:
     return Circle(key=key, x=x, y=y, r=7.5, classes="fill flight", title=f"Light {key}. Lit.", **given)
 
 
 def board(**given: Any) -> Scene:
     marks: list[Mark] = [
-        lights("msg/1@w1", 100, state={"seq": 1, "subject": "orders.new"}, actions=[ACK]),
-        lights("msg/1@w2", 140),
-        lights("msg/10@w1", 180, light=["link"]),
+        make_light("msg/1@w1", 100, state={"seq": 1, "subject": "orders.new"}, actions=[ACK]),
+        make_light("msg/1@w2", 140),
+        make_light("msg/10@w1", 180, light=["link"]),
         Path(key="link", d="M180 120H300", classes="edge line"),
         Group(
             key="srv/n1",
@@ -60,7 +60,7 @@ def board(**given: Any) -> Scene:
     )
 
 
-def opened(open_stage: Any, **given: Any) -> Any:
+def open_board(open_stage: Any, **given: Any) -> Any:
     stage = open_stage(full(board(), at=given.pop("at", None)), TRACK, **given)
     stage.forget()
     return stage
@@ -73,8 +73,8 @@ def update(seq: int, at: dict[str, Any], **given: Any) -> dict[str, Any]:
 # --- keys -------------------------------------------------------------------------------------
 
 
-def test_keys_speak_to_the_kernel(open_stage):
-    stage = opened(open_stage)
+def test_playback_keys_send_messages_to_the_kernel(open_stage):
+    stage = open_board(open_stage)
     stage.root.focus()
     press = stage.page.keyboard.press
     for key in (" ", "ArrowLeft", "ArrowRight", "Shift+ArrowLeft", "Shift+ArrowRight", "[", "t", "T"):
@@ -108,8 +108,8 @@ def test_keys_speak_to_the_kernel(open_stage):
     assert stage.sent() == [{"op": "mode", "mode": "paused"}, {"op": "mode", "mode": "live"}]
 
 
-def test_keys_it_uses_stay_in_the_view_and_others_pass(open_stage):
-    stage = opened(open_stage)
+def test_only_unhandled_keys_propagate(open_stage):
+    stage = open_board(open_stage)
     stage.page.evaluate(
         "window.leaked = []; document.addEventListener('keydown', e => window.leaked.push(e.key))"
     )
@@ -122,8 +122,8 @@ def test_keys_it_uses_stay_in_the_view_and_others_pass(open_stage):
     assert stage.page.evaluate("leaked.at(-1)") == "l", "without the focus no key is ours"
 
 
-def test_walking_the_marks_and_inspecting_one(open_stage):
-    stage = opened(open_stage)
+def test_keyboard_navigates_and_inspects_marks(open_stage):
+    stage = open_board(open_stage)
     focused = "document.activeElement.dataset?.key ?? document.activeElement.className"
     stage.root.focus()
     walk = []
@@ -158,14 +158,14 @@ def test_walking_the_marks_and_inspecting_one(open_stage):
     assert stage.page.evaluate("document.activeElement === document.body")
 
 
-def test_the_inspector_follows_its_mark_and_goes_with_it(open_stage):
-    stage = opened(open_stage)
+def test_inspector_updates_and_closes_with_its_mark(open_stage):
+    stage = open_board(open_stage)
     stage.mark("msg/1@w1").click()
     card = stage.page.get_by_role("dialog")
     frame, box = stage.root.bounding_box(), card.bounding_box()
     assert box["x"] >= frame["x"]
     assert box["y"] + box["height"] <= frame["y"] + frame["height"], "always inside the frame"
-    changed = lights("msg/1@w1", 100, state={"seq": 2})
+    changed = make_light("msg/1@w1", 100, state={"seq": 2})
     stage.emit(update(2, cursor(), set=msgspec.to_builtins([changed])))
     assert card.locator("dd").all_text_contents() == ["2"]
     stage.emit(update(3, cursor(), **{"del": ["msg/1@w1"]}))
@@ -173,10 +173,10 @@ def test_the_inspector_follows_its_mark_and_goes_with_it(open_stage):
     assert stage.page.evaluate("document.activeElement.classList.contains('natslab')")
 
 
-def test_the_inspector_covers_as_little_as_it_can(open_stage):
+def test_inspector_avoids_covering_marks(open_stage):
     """With a row of marks directly below the selected one, the card opens above it."""
-    row = [lights(f"msg/{i}", 200 + 40 * i, y=330) for i in range(8)]
-    marks = [lights("msg/x", 400, y=290), *row]
+    row = [make_light(f"msg/{i}", 200 + 40 * i, y=330) for i in range(8)]
+    marks = [make_light("msg/x", 400, y=290), *row]
     stage = open_stage(full(Scene(view="test", title="Test", height=600, marks=marks)))
     stage.mark("msg/x").click()
     card, box = stage.page.get_by_role("dialog"), stage.mark("msg/x").bounding_box()
@@ -190,8 +190,8 @@ def test_the_inspector_covers_as_little_as_it_can(open_stage):
     assert card.bounding_box()["y"] > box["y"], "with nothing in its way it stands below"
 
 
-def test_acting_is_possible_only_live(open_stage):
-    stage = opened(open_stage)
+def test_actions_are_disabled_unless_live(open_stage):
+    stage = open_board(open_stage)
     kill = stage.page.get_by_role("button", name="Kill n1")
     assert kill.get_attribute("title") == "natslab kill n1"
     kill.click()
@@ -203,8 +203,8 @@ def test_acting_is_possible_only_live(open_stage):
     assert stage.page.get_by_role("dialog").get_by_role("button", name="Ack it").is_disabled()
 
 
-def test_what_an_action_answers_is_shown(open_stage):
-    stage = opened(open_stage, setup=SIMULATED_CLOCK)
+def test_action_error_is_shown_as_an_alert(open_stage):
+    stage = open_board(open_stage, setup=SIMULATED_CLOCK)
     stage.emit({"op": "said", "line": "natslab kill n1", "error": "n1 is down already."})
     alert = stage.page.get_by_role("alert")
     assert "n1 is down already." in (alert.text_content() or "")
@@ -217,8 +217,8 @@ def test_what_an_action_answers_is_shown(open_stage):
 DIMMED = "[...document.querySelectorAll('.nl-picture .nl-dim')].map(e => e.dataset.key)"
 
 
-def test_pointing_at_a_mark_lights_what_belongs_to_it(open_stage):
-    stage = opened(open_stage)
+def test_hover_highlights_related_marks(open_stage):
+    stage = open_board(open_stage)
     stage.mark("msg/10@w1").hover()
     stage.wait("document.querySelector('.nl-dim')")
     assert stage.page.evaluate(DIMMED) == ["msg/1@w1", "msg/1@w2", "srv/n1", "words"]
@@ -229,7 +229,7 @@ def test_pointing_at_a_mark_lights_what_belongs_to_it(open_stage):
 
 
 def test_a_selection_rings_every_mark_of_the_entity(open_stage):
-    stage = opened(open_stage)
+    stage = open_board(open_stage)
     stage.emit(update(2, cursor(selection="msg/1")))
     rings = "[...document.querySelectorAll('.nl-ring-selected')].map(e => Number(e.getAttribute('cx')))"
     assert stage.page.evaluate(rings) == [100, 140], "msg/10 is another message"
@@ -239,8 +239,8 @@ def test_a_selection_rings_every_mark_of_the_entity(open_stage):
     assert ring.evaluate("e => e.tagName") == "rect"
 
 
-def test_zoom_by_keys_and_wheel_and_a_plain_wheel_scrolls_the_page(open_stage):
-    stage = opened(open_stage, height=200)
+def test_keys_and_ctrl_wheel_zoom_but_plain_wheel_scrolls(open_stage):
+    stage = open_board(open_stage, height=200)
     stage.root.focus()
     stage.page.keyboard.press("+")
     assert stage.page.evaluate(SCALE) == pytest.approx(1.25)
@@ -267,8 +267,8 @@ def test_zoom_by_keys_and_wheel_and_a_plain_wheel_scrolls_the_page(open_stage):
 # --- scrubber ---------------------------------------------------------------------------------
 
 
-def test_the_scrubber_says_where_the_view_is(open_stage):
-    stage = opened(open_stage)
+def test_scrubber_shows_mode_and_position(open_stage):
+    stage = open_board(open_stage)
     pill, banner = stage.page.locator(".nl-pill"), stage.page.locator(".nl-banner")
     assert pill.text_content() == "LIVE"
     assert stage.page.locator(".nl-time").text_content() == "01:47.412"
@@ -293,7 +293,7 @@ def test_the_scrubber_says_where_the_view_is(open_stage):
 
 
 def test_a_click_and_a_drag_on_the_track_seek(open_stage):
-    stage = opened(open_stage)
+    stage = open_board(open_stage)
     box = stage.page.locator(".nl-track").bounding_box()
     y = box["y"] + box["height"] / 2
     # 100 s with one collapsed gap of 41 s, which is 44 px wide; the remaining width covers 59 s.
@@ -316,8 +316,8 @@ def test_a_click_and_a_drag_on_the_track_seek(open_stage):
     stage.wait("document.querySelector('.nl-bubble').textContent === '00:30.000  ✕ n1 is down'")
 
 
-def test_idle_time_is_folded_into_a_button(open_stage):
-    stage = opened(open_stage)
+def test_idle_time_is_collapsed_into_a_button(open_stage):
+    stage = open_board(open_stage)
     idle = stage.page.locator(".nl-idle")
     assert idle.text_content() == "41 s"
     box = stage.page.locator(".nl-track").bounding_box()
@@ -329,8 +329,8 @@ def test_idle_time_is_folded_into_a_button(open_stage):
 # --- table and legend -------------------------------------------------------------------------
 
 
-def test_the_table_and_the_picture_point_at_each_other(open_stage):
-    stage = opened(open_stage)
+def test_table_rows_and_marks_highlight_each_other(open_stage):
+    stage = open_board(open_stage)
     stage.page.get_by_role("button", name="Table").click()
     assert stage.sent() == [{"op": "table", "open": True}]
     rows = [["1", "orders.new", "w1"], ["1", "orders.new", "w2"], ["10", "orders.new", "w1"]]
@@ -358,8 +358,8 @@ def test_the_table_and_the_picture_point_at_each_other(open_stage):
     assert not stage.page.locator(".nl-table").is_visible()
 
 
-def test_a_click_or_enter_on_a_head_sorts_the_table(open_stage):
-    stage = opened(open_stage)
+def test_column_header_sorts_the_table(open_stage):
+    stage = open_board(open_stage)
     page = stage.page
     page.get_by_role("button", name="Table").click()
     rows = [
@@ -408,8 +408,8 @@ def test_a_click_or_enter_on_a_head_sorts_the_table(open_stage):
     assert stage.sent() == [], "the order is nobody's business but the reader's"
 
 
-def test_the_legend_filters(open_stage):
-    stage = opened(open_stage)
+def test_legend_entry_filters_marks(open_stage):
+    stage = open_board(open_stage)
     button = stage.page.get_by_role("button", name="Legend")
     entry = stage.page.get_by_role("button", name="show only done 1")
     entry.click()
@@ -428,8 +428,8 @@ def test_the_legend_filters(open_stage):
     assert button.get_attribute("aria-pressed") == "true"
 
 
-def test_an_entry_of_the_legend_says_in_a_sentence_what_it_means(open_stage):
-    stage = opened(open_stage)
+def test_legend_entry_has_a_tooltip(open_stage):
+    stage = open_board(open_stage)
     entry = stage.page.get_by_role("button", name="show only in flight 3")
     assert entry.get_attribute("aria-description") == "En route."
     bubble = stage.page.locator(".nl-bubble")
@@ -440,7 +440,7 @@ def test_an_entry_of_the_legend_says_in_a_sentence_what_it_means(open_stage):
 
 
 def test_patterns_can_be_switched_on(open_stage):
-    stage = opened(open_stage)
+    stage = open_board(open_stage)
     fill = "getComputedStyle(document.querySelector('[data-key=\"msg/1@w1\"]')).fill"
     plain = stage.page.evaluate(fill)
     stage.page.get_by_role("switch", name="patterns").click()
@@ -465,14 +465,14 @@ def test_patterns_can_be_switched_on(open_stage):
         ("", "light", False),
     ],
 )
-def test_the_host_decides_the_theme_and_the_system_where_none_does(open_stage, body, system, dark):
+def test_theme_comes_from_the_host_or_else_the_system(open_stage, body, system, dark):
     stage = open_stage(full(board()), body=body, system=system)
     ground = stage.page.evaluate("getComputedStyle(document.querySelector('.natslab')).backgroundColor")
     assert ground == ("rgb(17, 17, 17)" if dark else "rgb(255, 255, 255)")
 
 
 def test_the_theme_follows_the_host_live(open_stage):
-    stage = opened(open_stage)
+    stage = open_board(open_stage)
     stage.page.evaluate("document.body.dataset.jpThemeLight = 'false'")
     stage.wait("document.querySelector('.natslab').classList.contains('dark')")
     stage.page.evaluate("delete document.body.dataset.jpThemeLight")
@@ -483,8 +483,8 @@ def test_the_theme_follows_the_host_live(open_stage):
 
 
 @pytest.mark.parametrize("width", [320, 560, 700, 900, 1400])
-def test_it_fits_its_container(open_stage, width):
-    stage = opened(open_stage, width=width)
+def test_view_fits_its_container(open_stage, width):
+    stage = open_board(open_stage, width=width)
     stage.root.focus()
     stage.page.evaluate("nextFrame(3)")
     assert stage.page.evaluate("document.documentElement.scrollWidth <= innerWidth")
@@ -536,11 +536,11 @@ window.requestAnimationFrame = f => request(t => { window.frames++; f(t); });
 """
 
 
-def test_the_end_of_a_view_leaves_nothing_behind(open_stage):
-    stage = opened(open_stage, setup=COUNT)
+def test_disposal_removes_listeners_observers_and_nodes(open_stage):
+    stage = open_board(open_stage, setup=COUNT)
     stage.mark("msg/1@w1").click()
     stage.page.keyboard.press("t")
-    moving = msgspec.to_builtins([lights("msg/1@w2", 800)])
+    moving = msgspec.to_builtins([make_light("msg/1@w2", 800)])
     stage.emit(update(2, cursor(), set=moving, head={"said": "Something new."}))
     assert stage.page.evaluate("listening.size") > 20
     assert stage.page.evaluate("watching.size") == 3
@@ -556,16 +556,16 @@ def test_the_end_of_a_view_leaves_nothing_behind(open_stage):
     assert stage.errors == []
 
 
-def test_a_still_view_asks_for_no_frames(open_stage):
-    stage = opened(open_stage, setup=COUNT)
+def test_idle_view_requests_no_animation_frames(open_stage):
+    stage = open_board(open_stage, setup=COUNT)
     stage.settled()
     stage.page.evaluate("window.frames = 0")
     stage.page.wait_for_timeout(200)
     assert stage.page.evaluate("window.frames") == 0
 
 
-def test_ten_thousand_updates_leave_no_more_than_one(open_stage):
-    stage = opened(open_stage)
+def test_ten_thousand_updates_leak_no_dom_nodes(open_stage):
+    stage = open_board(open_stage)
     counts = stage.page.evaluate(
         """async () => {
              let seq = 1;
@@ -621,7 +621,7 @@ FLUENT = """async (busy) => {
 }"""
 
 
-def test_ten_frames_a_second_of_64_kb_stay_fluent(open_stage):
+def test_ten_64_kb_updates_per_second_stay_smooth(open_stage):
     stage = open_stage(full(Scene(view="test", title="Test", height=600, marks=[])), TRACK)
     seen = []
     for _ in range(4):
@@ -636,8 +636,8 @@ def test_ten_frames_a_second_of_64_kb_stay_fluent(open_stage):
         pytest.fail(f"frames a second at rest and at work: {seen}")
 
 
-def test_a_lab_that_is_gone_is_not_live(open_stage):
-    stage = opened(open_stage)
+def test_stopped_lab_is_shown_as_ended(open_stage):
+    stage = open_board(open_stage)
     stage.emit(update(2, cursor(over=True)))
     assert stage.page.locator(".nl-pill").text_content() == "ENDED"
     assert stage.page.get_by_role("button", name="Kill n1").is_disabled()
@@ -647,7 +647,7 @@ def test_a_lab_that_is_gone_is_not_live(open_stage):
     assert "are live" not in banner
 
 
-def test_it_can_go_beside_the_notebook_only_where_somebody_listens(open_stage):
+def test_dock_button_needs_a_host_that_supports_it(open_stage):
     stage = open_stage(full(board()))
     button = stage.root.get_by_role("button", name="Show beside the notebook")
     assert button.count() == 0  # other hosts never see it
@@ -660,7 +660,7 @@ def test_it_can_go_beside_the_notebook_only_where_somebody_listens(open_stage):
     assert stage.page.evaluate("window.asked") == [{"view": board().view, "of": []}]
 
 
-def test_a_host_may_wish_for_less_motion_and_larger_type(open_stage):
+def test_host_can_request_reduced_motion_and_larger_text(open_stage):
     stage = open_stage(full(board()))
     unit = "e => parseFloat(e.style.getPropertyValue('--u'))"
     assert stage.root.evaluate(unit) == 1
@@ -678,7 +678,7 @@ def test_a_host_may_wish_for_less_motion_and_larger_type(open_stage):
     stage.page.evaluate("() => document.documentElement.style.removeProperty('--natslab-scale')")
 
 
-def test_one_view_fills_the_screen_and_its_menu_stays_in_sight(open_stage):
+def test_fullscreen_view_and_menu_fit_the_viewport(open_stage):
     stage = open_stage(full(board()), height=500)
     page = stage.page
     stage.root.focus()
@@ -706,7 +706,7 @@ def test_one_view_fills_the_screen_and_its_menu_stays_in_sight(open_stage):
     assert stage.errors == []
 
 
-def test_pages_may_hold_the_textures_of_several_notebooks(open_stage):
+def test_separate_imports_have_distinct_pattern_ids(open_stage):
     stage = open_stage(full(board()))
     stage.page.evaluate(
         """async code => {

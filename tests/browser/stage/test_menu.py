@@ -33,7 +33,7 @@ def delta(seq: int, *marks: Any, at: dict[str, Any] | None = None, **given: Any)
     return {"op": "delta", "seq": seq, "set": msgspec.to_builtins(marks), "cursor": at or cursor(), **given}
 
 
-def told(picture: Scene, **given: Any) -> dict[str, Any]:
+def scene_with_burst(picture: Scene, **given: Any) -> dict[str, Any]:
     message = full(picture, **given)
     message["scene"]["burst"] = msgspec.to_builtins(picture.burst) if picture.burst else None
     return message
@@ -57,7 +57,7 @@ def track(**more: Any) -> dict[str, Any]:
 # --- the menu -----------------------------------------------------------------------------------
 
 
-def test_a_click_shows_what_can_be_done_and_a_row_does_it(open_stage):
+def test_click_opens_menu_and_item_runs_its_action(open_stage):
     stage = open_stage(full(scene(NODE)))
     menu = stage.page.locator(".nl-menu")
     assert menu.is_hidden()
@@ -70,7 +70,7 @@ def test_a_click_shows_what_can_be_done_and_a_row_does_it(open_stage):
     assert menu.is_hidden()
 
 
-def test_the_keyboard_opens_walks_and_chooses(open_stage):
+def test_menu_is_operable_by_keyboard(open_stage):
     stage = open_stage(full(scene(NODE)))
     menu, keys = stage.page.locator(".nl-menu"), stage.page.keyboard
     stage.mark("srv/n1").focus()
@@ -96,7 +96,7 @@ def test_the_keyboard_opens_walks_and_chooses(open_stage):
     assert len(stage.sent("act")) == 2
 
 
-def test_its_last_row_looks_closer(open_stage):
+def test_last_menu_item_opens_the_inspector(open_stage):
     stage = open_stage(full(scene(NODE)))
     stage.mark("srv/n1").click()
     stage.page.keyboard.press("i")
@@ -109,7 +109,7 @@ def test_its_last_row_looks_closer(open_stage):
     assert stage.page.locator(".nl-menu").is_visible()
 
 
-def test_in_the_past_nothing_can_be_done(open_stage):
+def test_menu_actions_are_disabled_while_paused(open_stage):
     stage = open_stage(full(scene(NODE), at=cursor("paused", n=50, t=60.0)))
     stage.mark("srv/n1").click()
     kill = stage.page.locator(".nl-menu [data-act='0']")
@@ -120,7 +120,7 @@ def test_in_the_past_nothing_can_be_done(open_stage):
     assert stage.page.locator(".nl-menu [data-act='-1']").is_enabled()
 
 
-def test_it_follows_its_mark_and_goes_with_it(open_stage):
+def test_menu_updates_and_closes_with_its_mark(open_stage):
     stage = open_stage(full(scene(NODE)))
     menu = stage.page.locator(".nl-menu")
     stage.mark("srv/n1").click()
@@ -137,7 +137,7 @@ def test_it_follows_its_mark_and_goes_with_it(open_stage):
     assert not stage.errors
 
 
-def test_foreign_text_stays_text(open_stage):
+def test_menu_escapes_untrusted_text(open_stage):
     nasty = "<img src=x onerror=alert(1)>"
     stage = open_stage(full(scene(msgspec.structs.replace(NODE, actions=[Action(nasty, nasty, "K", "<b>")]))))
     stage.mark("srv/n1").click()
@@ -148,7 +148,7 @@ def test_foreign_text_stays_text(open_stage):
 # --- seeking ------------------------------------------------------------------------------------
 
 
-def test_a_mark_that_tells_of_a_moment_leads_back_to_it(open_stage):
+def test_mark_with_an_event_number_seeks_to_it(open_stage):
     line = Rect(key="line/4", x=400, y=100, w=200, h=20, classes="fill panel2", title="n1 is dead.", at=37)
     stage = open_stage(full(scene(line)))
     stage.mark("line/4").click()
@@ -162,8 +162,8 @@ def test_a_mark_that_tells_of_a_moment_leads_back_to_it(open_stage):
 # --- slow motion --------------------------------------------------------------------------------
 
 
-def test_slow_motion_starts_by_itself_once_and_only_for_what_is_new(open_stage):
-    stage = open_stage(told(scene(burst=BURST)))
+def test_slow_motion_autostarts_once_per_new_burst(open_stage):
+    stage = open_stage(scene_with_burst(scene(burst=BURST)))
     assert stage.sent("slow") == [], "it was over before anybody looked"
     button = stage.page.locator(".nl-slow")
     assert "election 4" in button.get_attribute("title")
@@ -182,21 +182,21 @@ def test_slow_motion_starts_by_itself_once_and_only_for_what_is_new(open_stage):
     assert button.is_hidden()
 
 
-def test_slow_motion_disturbs_nobody(open_stage):
-    stage = open_stage(told(scene(NODE)))
+def test_slow_motion_does_not_interrupt_the_user(open_stage):
+    stage = open_stage(scene_with_burst(scene(NODE)))
     stage.mark("srv/n1").click()
     stage.emit(offer(2, BURST))
     assert stage.sent("slow") == [], "a menu is open"
-    stage = open_stage(told(scene(NODE)), calm=True)
+    stage = open_stage(scene_with_burst(scene(NODE)), calm=True)
     stage.emit(offer(2, BURST))
     assert stage.sent("slow") == [], "no motion is wanted"
-    stage = open_stage(told(scene(NODE), at=cursor("paused", n=50, t=60.0)))
+    stage = open_stage(scene_with_burst(scene(NODE), at=cursor("paused", n=50, t=60.0)))
     stage.emit(offer(2, BURST, at=cursor("paused", n=50, t=60.0)))
     assert stage.sent("slow") == [], "somebody looks at the past"
 
 
-def test_slow_motion_starts_by_itself_only_before_somebody(open_stage):
-    stage = open_stage(told(scene(NODE)))
+def test_slow_motion_autostarts_only_when_visible(open_stage):
+    stage = open_stage(scene_with_burst(scene(NODE)))
     hide = "share => document.querySelector('.nl').style.marginTop = `${innerHeight * share}px`"
     stage.page.evaluate(hide, 0.9)
     stage.page.evaluate("intersectionsReported()")
@@ -208,7 +208,7 @@ def test_slow_motion_starts_by_itself_only_before_somebody(open_stage):
     assert stage.sent("slow") == [{"op": "slow", "auto": True}]
 
 
-def test_slow_motion_is_said_to_be_that_in_every_view(open_stage):
+def test_slow_motion_shows_a_banner(open_stage):
     at = cursor("replay", n=15, t=47.0, speed=0.002, shows="election 4 of <ORDERS>")
     stage = open_stage(full(scene(NODE), at=at))
     banner = stage.page.locator(".nl-banner")

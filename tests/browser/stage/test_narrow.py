@@ -48,7 +48,7 @@ def picture(servers: int = 3, width: int = NARROW) -> Scene:
     return raft.draw(rig.state)
 
 
-def resized(stage: StagePage, width: int) -> list[dict[str, object]]:
+def resize(stage: StagePage, width: int) -> list[dict[str, object]]:
     """Resize the renderer to `width` pixels, and return the "hello" messages that it sends."""
     stage.forget()
     stage.page.set_viewport_size({"width": width + 60, "height": 900})
@@ -59,7 +59,7 @@ def resized(stage: StagePage, width: int) -> list[dict[str, object]]:
 
 @pytest.mark.parametrize("servers", [3, 5, 7])
 @pytest.mark.parametrize("width", [440, 450, 530, 700])
-def test_all_of_a_narrow_picture_is_seen(open_stage, width, servers):
+def test_narrow_layout_is_fully_visible(open_stage, width, servers):
     stage = open_stage(full(picture(servers)), width=width)
     assert stage.sent("hello") == [{"op": "hello", "narrow": True}]
     stage.root.focus()
@@ -71,7 +71,7 @@ def test_all_of_a_narrow_picture_is_seen(open_stage, width, servers):
     assert stage.errors == []
 
 
-def test_the_stage_draws_what_the_still_shows(open_stage):
+def test_renderer_draws_the_same_marks_as_the_svg(open_stage):
     scene = picture()
     stage = open_stage(full(scene), width=450)
     stage.settled()
@@ -94,25 +94,25 @@ def test_the_stage_draws_what_the_still_shows(open_stage):
     }
 
 
-def test_another_width_asks_for_another_picture_and_does_not_waver(open_stage):
+def test_resize_switches_layout_with_hysteresis(open_stage):
     stage = open_stage(full(picture()), width=450)
     for width, said in (
         (700, None), (735, None), (760, {"op": "hello"}), (725, None), (710, {"op": "hello", "narrow": True}),
         (730, None), (900, {"op": "hello"}),
     ):  # fmt: skip
-        assert resized(stage, width) == ([said] if said else []), width
+        assert resize(stage, width) == ([said] if said else []), width
     stage.emit(full(picture(width=WIDTH), seq=2))
     stage.settled()
     box = stage.page.evaluate("document.querySelector('.nl-picture').getAttribute('viewBox')")
     assert box.split()[:3] == ["0", "44", str(WIDTH)]
     assert stage.page.evaluate(OUTSIDE) == []
-    resized(stage, 450)
+    resize(stage, 450)
     stage.emit(full(picture(), seq=3))
     stage.settled()
     assert stage.page.evaluate(OUTSIDE) == []
 
 
-def test_a_view_that_is_always_wide_scrolls(open_stage):
+def test_view_without_a_narrow_layout_scrolls(open_stage):
     stage = open_stage(full(picture(width=WIDTH)), width=450)
     stage.settled()
     wide = stage.page.evaluate("document.querySelector('.nl-picture').getBoundingClientRect().width")

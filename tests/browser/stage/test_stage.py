@@ -59,7 +59,7 @@ def test_every_key_and_class_of_the_scene_is_drawn(open_stage):
     assert stage.errors == []
 
 
-def test_a_changed_mark_moves_and_is_not_made_anew(open_stage):
+def test_changed_mark_is_animated_not_recreated(open_stage):
     stage = open_stage(full(scene(brick("a", 50), brick("b", 80))), setup=SIMULATED_CLOCK)
     stage.page.evaluate("document.querySelector('[data-key=a]').mine = true")
     seen = stage.page.evaluate(
@@ -81,7 +81,7 @@ def test_a_changed_mark_moves_and_is_not_made_anew(open_stage):
     assert stage.attribute("b", "x") == "80"
 
 
-def test_groups_are_joined_by_key_too(open_stage):
+def test_group_children_are_updated_by_key(open_stage):
     def group(*marks: Mark) -> Group:
         return Group(key="g", marks=list(marks))
 
@@ -123,7 +123,7 @@ def test_a_path_morphs_only_into_a_path_of_the_same_shape(open_stage):
     assert stage.page.locator(".nl-picture path.nl-gone").count() == 0
 
 
-def test_marks_leave_come_back_and_keep_their_order(open_stage):
+def test_removed_and_readded_marks_follow_the_given_order(open_stage):
     stage = open_stage(full(scene(brick("a", 1), brick("b", 30), brick("c", 60))))
     stage.emit(
         {**delta(2), "del": ["b"], "order": ["a", "c"]},
@@ -143,7 +143,7 @@ def test_a_mark_that_changes_its_kind_is_replaced(open_stage):
     assert stage.page.evaluate("document.querySelector('[data-key=a]').tagName") == "circle"
 
 
-def test_arrow_heads_are_shown_only_while_nothing_moves(open_stage):
+def test_arrowheads_are_shown_only_while_paused(open_stage):
     arrow = Path(key="w", d="M10 100L200 100", classes="edge flight", width=2.5, arrow=True)
     stage = open_stage(full(scene(arrow)))
     head = stage.page.locator("[data-key=w] .nl-head")
@@ -180,7 +180,7 @@ def test_a_flight_travels_once_then_rests(open_stage):
     assert again == [710] * 5
 
 
-def test_copies_of_one_message_are_one_dot_until_their_ways_part(open_stage):
+def test_message_copies_overlap_until_their_paths_split(open_stage):
     stage = open_stage(full(scene()), setup=SIMULATED_CLOCK)
     flights = [
         flight("near", d="M100 200H400V150", x=400, y=150, group="m", t1=1.5),
@@ -204,7 +204,7 @@ def test_copies_of_one_message_are_one_dot_until_their_ways_part(open_stage):
     assert all(a == b for a, b in on_trunk)
 
 
-def test_a_flight_that_is_gone_still_arrives(open_stage):
+def test_removed_flight_finishes_its_animation(open_stage):
     stage = open_stage(full(scene()), setup=SIMULATED_CLOCK)
     stage.emit(delta(2, flights=msgspec.to_builtins([flight("f")])), {**delta(3), "gone": ["f"]})
     assert stage.mark("f").count() == 1
@@ -213,7 +213,7 @@ def test_a_flight_that_is_gone_still_arrives(open_stage):
     assert stage.mark("f").count() == 0
 
 
-def test_a_lost_flight_stops_on_its_way_with_a_cross(open_stage):
+def test_lost_flight_stops_midway_with_a_cross(open_stage):
     stage = open_stage(full(scene()))
     lost = flight("f", end="lost", stop=0.5, x=400, y=200, classes="dead fill")
     xs = stage.page.evaluate(PLACES, [delta(2, flights=msgspec.to_builtins([lost])), "f", 40])
@@ -227,7 +227,7 @@ def test_while_paused_flights_are_at_rest(open_stage):
     assert stage.page.evaluate(PLACES, [message, "f", 3]) == [710] * 3
 
 
-def test_in_a_replay_flights_are_as_slow_as_it_is(open_stage):
+def test_flight_duration_scales_with_replay_speed(open_stage):
     """In slow motion a flight takes its real duration divided by the speed, but at least half a second."""
     replay = cursor("replay", speed=0.01)
 
@@ -248,7 +248,7 @@ def test_in_a_replay_flights_are_as_slow_as_it_is(open_stage):
     assert travel_time(lone) == pytest.approx(500, abs=20), "what it waits for was here before"
 
 
-def test_a_hollow_dot_keeps_its_outline_and_a_sign_stands_in_it(open_stage):
+def test_hollow_dot_keeps_its_outline_and_shows_its_sign(open_stage):
     hollow = flight("f", classes="flight edge base-ground", sign="+")
     stage = open_stage(full(scene(flights=[hollow]), at=cursor("paused")))
     assert stage.page.evaluate(
@@ -258,7 +258,7 @@ def test_a_hollow_dot_keeps_its_outline_and_a_sign_stands_in_it(open_stage):
     assert stage.mark("f").locator("circle").count() == 2
 
 
-def test_nothing_moves_off_screen(open_stage):
+def test_offscreen_view_is_not_animated(open_stage):
     stage = open_stage(full(scene(brick("a", 50))), height=400)
     stage.page.evaluate("document.body.style.paddingTop = '3000px'")
     stage.page.evaluate("intersectionsReported()")
@@ -292,7 +292,7 @@ HOSTILE = [
 ]
 
 
-def test_hostile_text_stays_text(open_stage):
+def test_hostile_text_is_escaped_everywhere(open_stage):
     marks: list[Mark] = []
     for i, text in enumerate(HOSTILE):
         marks.append(
@@ -343,13 +343,13 @@ def test_hostile_text_stays_text(open_stage):
     assert stage.mark("k5/t").text_content() == "a\ufffdb\ufffdc\u202ed"
 
 
-def test_classes_of_a_scene_cannot_be_the_stages_own(open_stage):
+def test_reserved_and_invalid_classes_are_dropped(open_stage):
     classes = "flight nl-card natslab a;b{} <x> ../x X9 fill expression(1)"
     stage = open_stage(full(scene(Rect(key="a", x=1, y=60, w=9, h=9, classes=classes))))
     assert stage.attribute("a", "class") == "flight fill"
 
 
-def test_numbers_that_are_none_do_not_break_the_picture(open_stage):
+def test_invalid_numbers_do_not_break_rendering(open_stage):
     message = full(scene(brick("a", 50)))
     message["scene"]["marks"] += [
         {"kind": "rect", "key": "x", "x": "1;alert(1)", "y": None, "w": -5, "h": 1e400, "width": "9"},
@@ -367,7 +367,7 @@ def test_numbers_that_are_none_do_not_break_the_picture(open_stage):
 # --- missed frames ----------------------------------------------------------------------------
 
 
-def test_it_says_hello_and_asks_again_when_a_frame_was_missed(open_stage):
+def test_missed_frame_requests_a_full_scene_once(open_stage):
     stage = open_stage()
     assert stage.sent() == [{"op": "hello"}]
     stage.emit(full(scene(brick("a", 1)), seq=7))
@@ -385,7 +385,7 @@ def test_it_says_hello_and_asks_again_when_a_frame_was_missed(open_stage):
     assert stage.mark("c").count() == 0, "an old frame must not be shown twice"
 
 
-def test_two_views_of_one_model(open_stage):
+def test_two_renderers_can_share_one_model(open_stage):
     stage = open_stage(full(scene(brick("a", 1))))
     stage.page.evaluate(
         """() => {
@@ -414,7 +414,7 @@ def test_painting_is_reported_only_when_measured(open_stage):
 # --- text -------------------------------------------------------------------------------------
 
 
-def test_the_sentence_is_announced_politely(open_stage):
+def test_summary_is_announced_in_a_throttled_live_region(open_stage):
     stage = open_stage(full(scene(sentence=[("One.", "")])), setup=SIMULATED_CLOCK)
     log = stage.page.locator("[role=log]")
     assert log.get_attribute("aria-live") == "polite"
@@ -433,7 +433,7 @@ def test_a_text_mark_keeps_its_spaces(open_stage):
     assert stage.attribute("t", "xml:space") == "preserve"
 
 
-def test_a_stage_that_cannot_follow_says_so(open_stage):
+def test_lagging_renderer_reports_that_it_is_behind(open_stage):
     """Frames that queue up in the browser become more and more stale, so the kernel must send fewer."""
     stage = open_stage(full(scene(brick("a", 100))), setup=SIMULATED_CLOCK)
     for seq in range(2, 6):

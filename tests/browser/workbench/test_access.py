@@ -35,19 +35,19 @@ STILL = """async () => {
 }"""
 
 
-def serious(page: Page, *where: str) -> Any:
+def serious_violations(page: Page, *where: str) -> Any:
     return page.evaluate(RUN, {"include": [[w] for w in where]})
 
 
 @pytest.mark.usefixtures("own_page")
-def test_nothing_serious_in_any_theme(bench: Callable[..., Bench]) -> None:
+def test_no_serious_axe_violations_in_any_theme(bench: Callable[..., Bench]) -> None:
     if not AXE.is_file():
         pytest.skip("axe-core is not installed: cd labextension && npm ci")
     b = bench("access.ipynb", [START, MANY])
     page = b.page
     page.add_script_tag(path=str(AXE))
     expect(b.sorry).to_be_visible(timeout=20_000)
-    assert serious(page, ".natslab-panel") == []
+    assert serious_violations(page, ".natslab-panel") == []
     b.nb.run(0)
     b.nb.run(1)
     b.up()
@@ -62,7 +62,7 @@ def test_nothing_serious_in_any_theme(bench: Callable[..., Bench]) -> None:
             b.nb.theme(theme)
             page.mouse.move(5, 5)
             page.evaluate(STILL)
-            found = serious(
+            found = serious_violations(
                 page, ".natslab-panel", ".natslab-docked", ".natslab-status-item", ".cm-nats-plain"
             )
             assert found == [], theme
@@ -72,7 +72,7 @@ def test_nothing_serious_in_any_theme(bench: Callable[..., Bench]) -> None:
 
 
 @pytest.mark.usefixtures("own_page")
-def test_the_keyboard_reaches_everything_at_any_size(bench: Callable[..., Bench]) -> None:
+def test_panel_is_keyboard_operable_and_scales(bench: Callable[..., Bench]) -> None:
     b = bench("keys.ipynb", [START, "%natslab view routing"])
     page = b.page
     b.nb.run(0)

@@ -25,7 +25,9 @@ SVG = "application/vnd.natslab.view+json"
 
 
 @pytest.mark.usefixtures("own_page")
-def test_a_notebook_and_the_next_day(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
+def test_saved_views_are_static_until_the_cell_is_rerun(
+    bench: Callable[..., Bench], jupyter: Jupyter
+) -> None:
     b = bench("days.ipynb", CELLS)
     page = b.page
     # Type some common commands with the keyboard.

@@ -36,7 +36,7 @@ LAID_OUT = """async () => {
 RUN_IN_KERNEL = "code => window.kernel.requestExecute({code}).done.then(() => 0)"
 
 
-def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
+def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) -> None:
     filler = ["x = 1\n" * 30] * 4
     view, line = "%natslab view routing", "%natslab view requests --dock right"
     cells = [START, view, "%nats pub orders.new hello", line, "%natslab down", "%natslab up", STAGES]
@@ -121,7 +121,7 @@ def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
     assert b.nb.faults == []
 
 
-def test_a_view_follows_its_notebook_to_another_name_and_into_a_second_place(
+def test_docked_view_survives_notebook_clone_and_rename(
     bench: Callable[..., Bench],
 ) -> None:
     b = bench("before.ipynb", [START, "%natslab view routing --dock right", "%natslab down"])

@@ -22,7 +22,7 @@ SCRIPT = "%%nats script\nnats pub orders.new hello\nstream ls"
 REPLY = "%%nats reply help\ndef handle(msg): return 'OK'"
 
 
-def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> None:
+def test_editor_highlights_completes_and_flags_errors(bench: Callable[..., Bench]) -> None:
     cells = [START, LINES, CONFIG, CONF, BODY, SCRIPT, REPLY, "import time; time.sleep(600)", "x = 1"]
     b = bench("editing.ipynb", cells)
     page = b.page
@@ -80,7 +80,7 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     typed("%nats stre")
     page.keyboard.press("Tab")
     item = page.locator(".jp-Completer-item")
-    described(item.first, "stream", "what jetstream stores")
+    expect_completion(item.first, "stream", "what jetstream stores")
     page.keyboard.press("Enter")
     page.keyboard.type(" add X --subj")
     page.keyboard.press("Tab")
@@ -88,13 +88,13 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     expect(line).to_have_text("%nats stream add X --subjects")
     typed("%natslab kill ")
     page.keyboard.press("Tab")
-    described(item.first, "n1", "server, up")
+    expect_completion(item.first, "n1", "server, up")
     expect(item).to_have_count(1)  # words from the notebook are not offered as servers
     page.keyboard.press("Escape")
     expect(b.panel.get_by_text("kernel busy")).to_be_visible()
     assert b.nb.faults == []
 
 
-def described(item: Locator, word: str, says: str) -> Any:
+def expect_completion(item: Locator, word: str, says: str) -> Any:
     expect(item).to_contain_text(word)
     expect(item).to_contain_text(says, ignore_case=True)

@@ -27,7 +27,7 @@ KEPT = """
 """
 
 
-def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Bench], tmp_path: Path) -> None:
+def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_path: Path) -> None:
     finished = tmp_path / "finished"
     busy = f"import os, time\nwhile not os.path.exists({str(finished)!r}): time.sleep(0.05)"
     b = bench("buttons.ipynb", ["1", KEPT, busy])
@@ -87,7 +87,7 @@ def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Benc
     assert b.nb.faults == []
 
 
-def test_a_restart_a_dead_kernel_and_a_reload(bench: Callable[..., Bench]) -> None:
+def test_panel_recovers_from_reload_and_kernel_restart(bench: Callable[..., Bench]) -> None:
     b = bench("lives.ipynb", [START, "import os; os._exit(1)"])
     b.nb.run(0)
     b.up()
@@ -113,7 +113,7 @@ def test_a_restart_a_dead_kernel_and_a_reload(bench: Callable[..., Bench]) -> No
     assert b.nb.faults == []
 
 
-def test_each_notebook_its_own_lab(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
+def test_panel_shows_the_active_notebooks_lab(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
     jupyter.put("second.ipynb", ["%load_ext natslab\n%natslab up other"])
     b = bench("first.ipynb", [START])
     b.nb.run(0)
@@ -150,7 +150,7 @@ def test_each_notebook_its_own_lab(bench: Callable[..., Bench], jupyter: Jupyter
     b.up()
 
 
-def test_a_click_in_a_view_is_a_line_at_the_foot_until_another_lab_begins(
+def test_view_action_is_logged_and_marked_with_its_lab(
     bench: Callable[..., Bench],
 ) -> None:
     b = bench("foot.ipynb", [f"{START}\n%natslab view topology", "%natslab down\n%natslab up"])
@@ -170,7 +170,7 @@ def test_a_click_in_a_view_is_a_line_at_the_foot_until_another_lab_begins(
     expect(b.done).not_to_contain_text("of an earlier lab")
 
 
-def test_a_cell_that_is_there_to_fail_counts_and_one_that_somebody_adds_does_not(
+def test_progress_counts_failing_cells_but_not_added_ones(
     bench: Callable[..., Bench],
 ) -> None:
     b = bench("02-subjects-and-wildcards.ipynb")
@@ -197,7 +197,7 @@ def test_a_cell_that_is_there_to_fail_counts_and_one_that_somebody_adds_does_not
 
 
 @pytest.mark.usefixtures("own_page")
-def test_a_learners_copy_shows_its_minutes(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
+def test_learners_copy_shows_estimated_minutes(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
     book = with_minutes(lessons.read_author_edition("04-queue-groups.ipynb") or {})
     (jupyter.docs / "04-queue-groups.ipynb").write_text(json.dumps(book), encoding="utf-8")
     lesson, parts = bench("04-queue-groups.ipynb").row("lesson-04"), sections(book)
@@ -207,7 +207,7 @@ def test_a_learners_copy_shows_its_minutes(bench: Callable[..., Bench], jupyter:
     )
 
 
-def test_lessons_know_what_has_been_run(bench: Callable[..., Bench]) -> None:
+def test_lesson_progress_survives_a_reload(bench: Callable[..., Bench]) -> None:
     b = bench("00-meet-the-lab.ipynb")
     lesson = b.row("lesson-00")
     expect(lesson).to_contain_text("Meet the lab")

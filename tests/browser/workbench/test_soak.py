@@ -43,7 +43,7 @@ MB = 1_000_000
     [(150, 2), pytest.param(10_000, 60, marks=[pytest.mark.soak, pytest.mark.timeout(900)])],
 )
 @pytest.mark.usefixtures("own_page")
-def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks: int) -> None:
+def test_updates_and_docked_views_do_not_leak(bench: Callable[..., Bench], updates: int, docks: int) -> None:
     cells = [START, FAST, "updates(100)", f"updates({updates})"]
     b = bench(f"soak-{updates}.ipynb", cells)
     page = b.page

@@ -77,7 +77,7 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
 
 
 @pytest.mark.usefixtures("own_page")
-def test_lessons_come_to_a_jupyterlab_that_has_none(
+def test_panel_copies_lessons_when_there_are_none(
     bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path
 ) -> None:
     lessons = list(jupyter.docs.glob("[0-9]*.ipynb"))
@@ -99,7 +99,7 @@ def test_lessons_come_to_a_jupyterlab_that_has_none(
 
 
 @pytest.mark.usefixtures("own_page")
-def test_a_plain_jupyterlab_finds_what_was_handed_out(
+def test_panel_finds_a_distributed_course_folder(
     bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path
 ) -> None:
     first = list(jupyter.docs.glob("00-*.ipynb"))  # this file identifies the folder of all lessons

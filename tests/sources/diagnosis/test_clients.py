@@ -44,7 +44,7 @@ def closed(count, reason="Client Closed", apart=1, names=1, varz=(), **fields):
     mqtt=[closed(3, "Protocol Violation", type="mqtt"), CLOSED],
     slow=[closed(3, "Slow Consumer (Write Deadline)"), "slow consumer"],
 )
-def test_closed_connections(reports, expected, snapshot):
+def test_closed_connection_rules(reports, expected, snapshot):
     judge([clients.check_flapping, error_counters.check_closed_connections], reports, expected, snapshot)
 
 
@@ -93,7 +93,7 @@ def service(requests_, errors):
     near_miss=[shop(None, None, client("order.*"), sample=sample(["orders.new"])), "near miss"],
     heard_since=[shop(stream(), sample=sample(["orders.new"]))],
 )
-def test_clients(reports, expected, snapshot):
+def test_client_and_subject_rules(reports, expected, snapshot):
     judge(
         [
             clients.check_unanswered,
@@ -125,7 +125,7 @@ SHORT_REPLIES = {"in_msgs": (0, 50), "out_msgs": (0, 50), "out_bytes": (0, 2000)
     stored=[shop(stream(state__last_seq=(0, 50)), None, asker(**SHORT_REPLIES))],
     no_streams=[shop(None, None, asker(**SHORT_REPLIES))],
 )
-def test_requests(reports, expected, snapshot):
+def test_request_rules(reports, expected, snapshot):
     judge(
         [
             requests.check_captured_requests,
@@ -138,7 +138,7 @@ def test_requests(reports, expected, snapshot):
     )
 
 
-def test_the_verdict_waits_downgrades_and_merges():
+def test_verdict_delays_downgrades_and_merges_findings():
     full = stream(
         config__max_msgs=5, config__discard="new", state__messages=5, state__consumer_count=(200, 210)
     )
@@ -156,7 +156,7 @@ def test_the_verdict_waits_downgrades_and_merges():
     assert verdict.pending == 10, "the broken import is reported once it has lasted"
 
 
-def test_a_finding_in_another_domain_names_it():
+def test_finding_names_its_domain_or_account():
     key = ORDERS._replace(domain="edge")
     full = stream(config__max_msgs=5, config__discard="new", state__messages=5)
     (finding,) = RuleEngine().evaluate(shop(streams={key: full}))

@@ -119,7 +119,7 @@ FILTERED = at((1000, 2000), (100, 200), (1000, 2000)) | FILTER | {"ack_floor__co
         "ack floor stuck",
     ],
 )
-def test_acks(reports, expected, snapshot):
+def test_ack_rules(reports, expected, snapshot):
     judge([consumers.check_acks], reports, expected, snapshot)
 
 
@@ -191,7 +191,7 @@ QUEUE = {"config__retention": "workqueue", "config__max_msgs_per_subject": 5}
     falling_behind_own_threshold=[waiting(**BEHIND, **threshold("unprocessed-critical"))],
     stream_not_reported=[shop(None, consumer(**BEHIND))],
 )
-def test_messages_reach_a_consumer(reports, expected, snapshot):
+def test_consumer_delivery_rules(reports, expected, snapshot):
     judge([backlog.check_consumers], reports, expected, snapshot)
 
 
@@ -215,7 +215,7 @@ GROWING = {"num_pending": (10, 20)}
     paused_and_steady=[reader({}, num_pending=20, paused=True)],
     large=[reader({}, num_pending=6000, num_waiting=1), "backlog (note)"],
 )
-def test_unread_messages(reports, expected, snapshot):
+def test_unread_message_rules(reports, expected, snapshot):
     judge([backlog.check_unread], reports, expected, snapshot)
 
 

@@ -27,7 +27,7 @@ def meta(*names, leader=""):
     no_majority=[shop(meta=meta("n1")), "no meta leader"],
     led=[shop(meta=meta("n1", "n2", leader="n1"))],
 )
-def test_servers(reports, expected, snapshot):
+def test_server_down_and_meta_leader_rules(reports, expected, snapshot):
     judge([servers.check_servers_down, servers.check_meta_leader], reports, expected, snapshot)
 
 
@@ -71,7 +71,7 @@ BACKED_UP = {"pending_bytes": (100_000, 200_000), "out_bytes": (0, 100_000)}
     reading=[shop(None, None, client(**BACKED_UP | {"out_bytes": (0, 900_000)}))],
     backed_up_briefly=[shop(None, None, client(**BACKED_UP, span=2))],
 )
-def test_links(reports, expected, snapshot):
+def test_link_rules(reports, expected, snapshot):
     rules = [
         links.check_routes,
         links.check_gateways,
@@ -97,7 +97,7 @@ FAILING = {("SHOP", "", ""): entry(api__errors=(0, 90), api__total=(0, 100))}
     slow_consumers=[shop(account_stats={"n1": entry(slow_consumers=(1, 2))}), "slow consumer"],
     old_slow_consumers=[shop(account_stats={"n1": entry(slow_consumers=2)}), "slow consumer (note)"],
 )
-def test_error_counters(reports, expected, snapshot):
+def test_error_counter_rules(reports, expected, snapshot):
     rules = [
         error_counters.check_api_errors,
         error_counters.check_server_counters,

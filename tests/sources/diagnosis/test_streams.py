@@ -78,7 +78,7 @@ STREAMS = {"streams": 2, "limits__max_streams": 2}
     certificate_valid=[server(tls_cert_not_after=ago(-(10**7)))],
     jwt_expires=[account(expires=NOW + 3600), "expiry (note)"],
 )
-def test_limits(reports, expected, snapshot):
+def test_limit_and_expiry_rules(reports, expected, snapshot):
     judge([limits.check_headroom, limits.check_expiry], reports, expected, snapshot)
 
 
@@ -124,7 +124,7 @@ LEAF = {"external": {"api": "$JS.leaf.API"}}
     old_but_idle=[copy(state__last_ts=ago(100))],
     lag_grows=[copy(({"lag": 1000}, {"lag": 2000}), BUSY, state__last_seq=(100, 150)), "mirror behind"],
 )
-def test_mirrors_and_sources(reports, expected, snapshot):
+def test_mirror_and_source_rules(reports, expected, snapshot):
     judge([replication.check_origins], reports, expected, snapshot)
 
 
@@ -158,7 +158,7 @@ ELECTED = {"cluster__leader_since": (ago(500), ago(1))}
     leaderless_consumer=[shop(stream(), leaderless={BILLING: entry()}), "no leader"],
     leaderless_with_its_stream=[shop(leaderless={BILLING: entry()})],
 )
-def test_replicas(reports, expected, snapshot):
+def test_replica_rules(reports, expected, snapshot):
     rules = [
         replication.check_replicas,
         replication.check_elections,
@@ -177,7 +177,7 @@ def test_replicas(reports, expected, snapshot):
     source_lag=[shop(stream(sources=[{"name": "A", "lag": 9}], **threshold("lag-critical", 5))), "threshold"],
     not_a_number=[shop(stream(**threshold("msgs-warn", "many")))],
 )
-def test_own_thresholds(reports, expected, snapshot):
+def test_thresholds_from_metadata(reports, expected, snapshot):
     judge([thresholds.check_thresholds], reports, expected, snapshot)
 
 
@@ -202,7 +202,7 @@ def pool(old, new, **fields):
     connections_also_end=[pool(200, 5, closed={("n1", 0, ""): client(stop=ago(1))})],
     messages=[shop(stream(state__messages=(1, 9), state__bytes=(100, 900))), "no limits (note)"],
 )
-def test_leaks(reports, expected, snapshot):
+def test_leak_rules(reports, expected, snapshot):
     judge(
         [
             leaks.check_subscriptions,
