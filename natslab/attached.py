@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from natslab.metrics import Metrics
     from natslab.playback.view import View
 
-FRESH = 10.0  # seconds for which the last poll is fresh enough to draw a static image
+MAX_REPORT_AGE = 10.0  # seconds for which the last poll is fresh enough to draw a static image
 
 
 class Attached(Recording):
@@ -123,7 +123,7 @@ class Attached(Recording):
         if self._changed:
             self.look()
         elif self.survey.latest.seen:  # do not wait for a slow first poll
-            run(self.survey.poll(full=False, max_age=FRESH))
+            run(self.survey.poll(full=False, max_age=MAX_REPORT_AGE))
 
     def sample(self, *subjects: str, count: int = DEFAULT_COUNT, seconds: float = DEFAULT_SECONDS) -> Sample:
         """Subscribe briefly and return a sample of the messages on `subjects`, or on the prefixes in use.

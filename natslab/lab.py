@@ -65,13 +65,13 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_LONG = 30  # characters of a notebook's name that fit into a view's header
+_MAX_NAME_LENGTH = 30  # characters of a notebook's name that fit into a view's header
 
 
-def _called(name: str) -> str:
+def _display_name(name: str) -> str:
     """Return a lab's name in views: `name`, or for the default "lab" the notebook's name, if known."""
     notebook = Path(os.environ.get("JPY_SESSION_NAME", "")).stem
-    return notebook[:_LONG] if notebook and name == "lab" else name
+    return notebook[:_MAX_NAME_LENGTH] if notebook and name == "lab" else name
 
 
 class Lab:
@@ -119,9 +119,9 @@ class Lab:
         self._connecting = asyncio.Lock()
         self.recording: Block | None = None  # started by %natslab record
         self._views: dict[tuple[str, ...], View] = {}
-        self._followers = ServerSource(fleet, hub, tape)
-        self._wires = LinkSource(fleet, hub, tape)
-        self._reports = ClientSource(fleet, hub, tape)
+        self._server_source = ServerSource(fleet, hub, tape)
+        self._link_source = LinkSource(fleet, hub, tape)
+        self._client_source = ClientSource(fleet, hub, tape)
         self._traces = TraceSource(fleet, hub, tape)
         self._monitor = Monitor(fleet, hub, tape)
         self._monitor.rerouting.add(self._traces.flush)
@@ -130,13 +130,13 @@ class Lab:
         self._streams = StreamSource(fleet, hub, tape, self._monitor)
         self._acks = AckSource(fleet, hub, tape, self._monitor)
         self._advisories = AdvisorySource(fleet, hub, tape, self._acks, self._monitor)
-        self._reports.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
+        self._client_source.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
         self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
         self.served: Metrics | None = None
         hub.explain_violation = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
-        self._started: list[Any] = []
+        self._sources: list[Any] = []
 
     # --- up and down ------------------------------------------------------------------------
 
@@ -319,7 +319,7 @@ class Lab:
         cls, topology: Topology, name: str, watch: bool, on_progress: Callable[[str], None]
     ) -> Lab:
         """Start the servers and sources, and return the lab once it is ready; clean up on failure."""
-        tape = Tape(lab=_called(name))
+        tape = Tape(lab=_display_name(name))
         on_progress(f"nats-server {topology.version} is fetched" if topology.version else "")
         try:
             fleet = await Fleet.start(topology)
@@ -331,7 +331,7 @@ class Lab:
             # Start the sources concurrently, so that the tape shows the servers getting ready.
             ready = asyncio.ensure_future(fleet.wait_ready(on_progress))
             try:
-                await lab._open()
+                await lab._start_sources()
                 await ready
             finally:
                 ready.cancel()
@@ -340,16 +340,16 @@ class Lab:
             raise
         return lab
 
-    async def _open(self) -> None:
+    async def _start_sources(self) -> None:
         """Start the login source and, if the lab is watched, all other event sources."""
         await self._logins.start()  # refused logins are explained even with watch=False
         if self._watch:
             clustered = bool(self.fleet.topology.clusters)
             sources: tuple[Any, ...] = (
-                self._followers,
-                self._wires,
+                self._server_source,
+                self._link_source,
                 *([self._raft] if clustered else []),
-                self._reports,
+                self._client_source,
                 self._traces,
                 self._acks,
                 self._advisories,
@@ -358,7 +358,7 @@ class Lab:
             )
             for source in sources:
                 await source.start()
-                self._started.append(source)
+                self._sources.append(source)
 
     async def _close(self) -> None:
         """Stop the metrics, jobs, sources, clients and servers, and close the tape."""
@@ -367,13 +367,13 @@ class Lab:
         for job in list(self.jobs.values()):
             job.stop()
         # The server-state source starts first and stops last, so that the tape records the shutdown.
-        for source in reversed(self._started[1:]):
+        for source in reversed(self._sources[1:]):
             await source.stop()
         await self._logins.stop()
         await self.hub.close()
         await self._taps.stop()
         await self.fleet.stop()
-        for source in self._started[:1]:
+        for source in self._sources[:1]:
             await source.stop()
         self.tape.close()
 
@@ -562,16 +562,16 @@ class Lab:
 
         >>> lab.server(lab.leader("ORDERS")).kill()
         """
-        return self._group(stream, consumer).leader
+        return self._raft_group(stream, consumer).leader
 
     def followers(self, stream: str | None = None, consumer: str | None = None) -> list[str]:
         """Return the names of the followers of a stream, its `consumer`, or by default the meta group.
 
         Raises LabError if there is no leader.
         """
-        return list(self._group(stream, consumer).followers)
+        return list(self._raft_group(stream, consumer).followers)
 
-    def _group(self, stream: str | None, consumer: str | None) -> leaders.RaftGroup:
+    def _raft_group(self, stream: str | None, consumer: str | None) -> leaders.RaftGroup:
         """Query and return the RAFT group of a stream or consumer, or without `stream` the meta group."""
         if stream is None:
             return self.do(leaders.find_meta_group(self.fleet))
@@ -617,7 +617,7 @@ class Lab:
         [('n1', 'n3'), ('n2', 'n3')]
         >>> healed = lab.heal()
         """
-        return [link.names for link in self.do(self.fleet.wiring.heal(*map(self._end, names)))]
+        return [link.names for link in self.do(self.fleet.wiring.heal(*map(self._link_end, names)))]
 
     def isolate(self, name: str) -> list[tuple[str, str]]:
         """Cut all remaining links that leave a server or cluster, and return their pairs of server names.
@@ -634,10 +634,10 @@ class Lab:
         Links whose state is in `but` are skipped. Returns the pairs of server names whose links were changed.
         Raises LabError if there are none.
         """
-        links = self.do(self.fleet.wiring.apply(act, but, *map(self._end, names)))
+        links = self.do(self.fleet.wiring.apply(act, but, *map(self._link_end, names)))
         return [link.names for link in links]
 
-    def _end(self, name: str) -> LinkEnd:
+    def _link_end(self, name: str) -> LinkEnd:
         """Return the server or cluster called `name` as one end of links. Raises CommandError if unknown."""
         if name not in self.fleet.topology.clusters:
             self.server(name)
@@ -688,7 +688,7 @@ class Lab:
             await client.sever()
         else:
             client.sever_from_outside()
-        self._reports.flush()
+        self._client_source.flush()
         server = self.fleet.servers.get(server_name)
         for _ in range(100):
             if server is None or server.state != "up":
@@ -797,10 +797,10 @@ class Lab:
         """Flush the clients, and wait at most about `timeout` seconds until the sources have caught up."""
         deadline = time.monotonic() + timeout
         await self.hub.sync(timeout, without=self._frozen_servers())
-        self._reports.flush()
+        self._client_source.flush()
         if await self._traces.wait_until_settled(max(0.01, deadline - time.monotonic())):
             self.hub.reset_rates()
-        self._reports.flush_with_counters()
+        self._client_source.flush_with_counters()
         if self._watch:
             await wait_until_settled(
                 self.fleet,
@@ -816,12 +816,12 @@ class Lab:
     def look(self) -> None:
         """Poll all servers' monitoring reports onto the tape now; this also happens once a second."""
         if self._watch and self.running:
-            run(self._look())
+            run(self._poll())
 
-    async def _look(self) -> None:
+    async def _poll(self) -> None:
         """Poll the link, monitoring, login and RAFT sources once."""
-        await self._wires.poll()
-        raft = [self._raft.poll()] if self._raft in self._started else []
+        await self._link_source.poll()
+        raft = [self._raft.poll()] if self._raft in self._sources else []
         await asyncio.gather(self._monitor.poll(), self._logins.poll(), *raft)
 
     def view(self, name: str, *of: str) -> View:
@@ -839,9 +839,9 @@ class Lab:
 
         key = (name, *of)
         if key not in self._views:
-            settle = self._surveyed if name == "overview" else self._settled_look
+            settle = self._refresh_overview if name == "overview" else self._refresh
             if name == "overview" and self.running:
-                loop().submit(self._surveying())
+                loop().submit(self._ensure_survey())
             if name == "servers" and self.running:
                 loop().post(self._monitor.load.enable)
             if name == "trust" and self.running:
@@ -864,19 +864,19 @@ class Lab:
     @property
     def survey(self) -> Survey:
         """The source that polls the servers for the overview; it starts on first use. Raises ServerError."""
-        return run(self._surveying())
+        return run(self._ensure_survey())
 
-    async def _surveying(self) -> Survey:
+    async def _ensure_survey(self) -> Survey:
         """Return the source that polls the servers for the overview, starting it on first use."""
         from natslab.sources.survey.source import start_lab_survey
 
         async with self._connecting:
             if self._survey is None:
                 self._survey = await start_lab_survey(self.fleet, self.tape)
-                self._started.append(self._survey)
+                self._sources.append(self._survey)
             return self._survey
 
-    def _surveyed(self) -> None:
+    def _refresh_overview(self) -> None:
         """Settle the tape and poll the servers for the overview; not if stopped or on natslab's loop."""
         if self.running and not loop().inside():
             self.settle()
@@ -902,7 +902,7 @@ class Lab:
         """Whether events are recorded on the tape: the `watch` option of `Lab.up`."""
         return self._watch
 
-    def _settled_look(self) -> None:
+    def _refresh(self) -> None:
         """Poll the servers and settle the tape before a view is read; skip the poll if all are frozen."""
         if all(server.state == "frozen" for server in self.fleet.servers.values()):
             # no server replies; only the activity of the lab's clients can be recorded

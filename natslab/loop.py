@@ -32,7 +32,7 @@ class Loop:
         self.asyncio = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self.asyncio.run_forever, name="natslab", daemon=True)
         self._thread.start()
-        self._owner = os.getpid()
+        self._pid = os.getpid()
         self._spawned: set[asyncio.Task[Any]] = set()
         atexit.register(self.close)
 
@@ -46,7 +46,7 @@ class Loop:
         It runs in a new context, so that nothing it prints lands in a cell. Raises LabError in a fork of this
         process, where no thread runs the loop.
         """
-        if os.getpid() != self._owner:
+        if os.getpid() != self._pid:
             coro.close()
             raise LabError(
                 "The lab belongs to the process that this one was forked from.",
@@ -72,7 +72,7 @@ class Loop:
             coro.close()
             raise RuntimeError("Loop.run() called on the loop's own thread")
         on_main_thread = threading.current_thread() is threading.main_thread()
-        interrupts = _Interrupts() if on_main_thread else None
+        interrupts = _InterruptGuard() if on_main_thread else None
         try:
             # Not interruptible: half submitted, the work could neither be awaited nor cancelled.
             future = self.submit(coro)
@@ -82,7 +82,7 @@ class Loop:
                 interrupts.arm()
                 started = time.monotonic()
                 deadline = None if timeout is None else started + timeout
-                while not concurrent.futures.wait([future], _slice(deadline)).done:
+                while not concurrent.futures.wait([future], _wait_step(deadline)).done:
                     # A KeyboardInterrupt raised inside a destructor is lost, so check again.
                     interrupts.arm()
                     if waiting is not None:
@@ -101,7 +101,7 @@ class Loop:
                 raise
         finally:
             if interrupts is not None:
-                interrupts.end()
+                interrupts.restore()
 
     def spawn(self, coro: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
         """Start a long-lived task, keep a reference to it and return it. Call this on the loop's thread."""
@@ -135,12 +135,12 @@ class Loop:
             self._thread.join(max(0.0, deadline - time.monotonic()))
 
 
-def _slice(deadline: float | None) -> float:
+def _wait_step(deadline: float | None) -> float:
     """Return the seconds to wait next: 0.25, or less if the monotonic `deadline` is closer."""
     return 0.25 if deadline is None else max(0.0, min(0.25, deadline - time.monotonic()))
 
 
-class _Interrupts:
+class _InterruptGuard:
     """A temporary SIGINT handler that defers interrupts until `arm`, and then raises KeyboardInterrupt.
 
     It is needed because a cell with a top-level await installs a handler that only schedules a callback, on
@@ -148,26 +148,26 @@ class _Interrupts:
     """
 
     def __init__(self) -> None:
-        self._came = self._armed = False
-        self._old = signal.signal(signal.SIGINT, self._interrupted)
+        self._received = self._armed = False
+        self._previous = signal.signal(signal.SIGINT, self._on_signal)
 
-    def _interrupted(self, *_: object) -> None:
+    def _on_signal(self, *_: object) -> None:
         """Record an interrupt, and raise KeyboardInterrupt if armed."""
-        self._came = True
+        self._received = True
         if self._armed:
             raise KeyboardInterrupt
 
     def arm(self) -> None:
         """Make interrupts raise KeyboardInterrupt from now on; raise it now if one was deferred."""
         self._armed = True
-        if self._came:
+        if self._received:
             raise KeyboardInterrupt
 
-    def end(self) -> None:
+    def restore(self) -> None:
         """Restore the previous SIGINT handler."""
         self._armed = False
-        if self._old is not None:
-            signal.signal(signal.SIGINT, self._old)
+        if self._previous is not None:
+            signal.signal(signal.SIGINT, self._previous)
 
 
 _loop: Loop | None = None
