@@ -143,7 +143,7 @@ def test_documented_cells_run_in_order(page: str, tmp_path: Path) -> None:
 
 def test_every_view_has_a_documented_image() -> None:
     drawn = [path for path, _ in manual.pictures()]
-    assert set(views.names()) <= {path.stem for path in drawn}
+    assert set(views.list_views()) <= {path.stem for path in drawn}
     assert [path.name for path in drawn if not path.is_file()] == [], "`make pictures` draws them"
 
 

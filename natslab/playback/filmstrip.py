@@ -17,8 +17,8 @@ from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
-from natslab.views._contract import Table, blank
-from natslab.views._film import WIDE, Film, Frame
+from natslab.views._contract import Table, blank_scene
+from natslab.views._film import FRAME_WIDTH, Film, Frame
 
 GAP, LEFT, TOP = 20.0, 24.0, 120.0  # pixels between frames, and the first frame's position
 MIN_FRAMES, MAX_FRAMES = 3, 4
@@ -44,7 +44,7 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     if not hasattr(view, "moments"):
         if player.tape.foreign:
             raise CommandError("The reports of an attached NATS make no filmstrip.", "Take a still instead.")
-        supported = [name for name in views.names() if hasattr(views.load(name), "moments")]
+        supported = [name for name in views.list_views() if hasattr(views.load_view(name), "moments")]
         raise CommandError(
             f"The {player.name} view has no filmstrip.", f"There is one of {join_names(supported)}."
         )
@@ -70,11 +70,11 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
         [states[i] for i in usable],
         [drawn[i] for i in usable],
     )
-    scene = blank(
+    scene = blank_scene(
         last, player.name, view.TITLE, film.sources or view.SOURCES, film.timed or film.sentence, film.note
     )
     height = max(frame.height for frame in frames)
-    captions = [wrap_runs([(frame.words, "t12 ink2")], WIDE - 2 * PAD, MAX_LINES) for frame in frames]
+    captions = [wrap_runs([(frame.words, "t12 ink2")], FRAME_WIDTH - 2 * PAD, MAX_LINES) for frame in frames]
     bottom = height + 58 + LINE_HEIGHT * max(map(len, captions))
     for i, (frame, state) in enumerate(zip(frames, states, strict=True)):
         marks, flights = _draw_frame(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)
@@ -119,13 +119,13 @@ def _draw_frame(
 
     `height` is that of the pictures, and `bottom` that of the whole box.
     """
-    key, x, y = f"frame/{i + 1}", LEFT + (WIDE + GAP) * i, TOP
+    key, x, y = f"frame/{i + 1}", LEFT + (FRAME_WIDTH + GAP) * i, TOP
     marks: list[Mark] = [
-        rect(f"{key}/box", 0, 0, WIDE, bottom, "edge line none", 10),
+        rect(f"{key}/box", 0, 0, FRAME_WIDTH, bottom, "edge line none", 10),
         Circle(key=f"{key}/badge", x=PAD + 10, y=25, r=9, classes="fill ink"),
         label(f"{key}/number", PAD + 10, 29, str(i + 1), "t11 w6 ground middle"),
         label(f"{key}/word", PAD + 26, 30, heading, "t14 w6"),
-        label(f"{key}/time", WIDE - PAD, 29, f"{now:.3f} s", "mono t11 ink2 end"),
+        label(f"{key}/time", FRAME_WIDTH - PAD, 29, f"{now:.3f} s", "mono t11 ink2 end"),
         Group(key=f"{key}/picture", y=44, marks=[_prefix_keys(key, mark) for mark in frame.marks]),
     ]
     for j, runs in enumerate(caption):

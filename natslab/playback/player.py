@@ -47,7 +47,7 @@ class Player:
         self.tape = tape
         self.name = name
         self.filters = filters
-        self.view: Any = CounterView(name) if tape.foreign and name in SHEETS else views.load(name)
+        self.view: Any = CounterView(name) if tape.foreign and name in SHEETS else views.load_view(name)
         self._lock = threading.RLock()
         self._encoder = msgspec.msgpack.Encoder()
         self._decoder = msgspec.msgpack.Decoder(self.view.State)

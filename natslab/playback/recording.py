@@ -12,7 +12,7 @@ from natslab._util.files import describe_lines
 from natslab.errors import CommandError, LabError
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
-from natslab.views._contract import names
+from natslab.views._contract import list_views
 
 if TYPE_CHECKING:
     from natslab.playback.view import View
@@ -96,7 +96,7 @@ class Recording:
                 print(e)
 
     def __repr__(self) -> str:
-        views = ", ".join(f".view({name!r})" for name in names())
+        views = ", ".join(f".view({name!r})" for name in list_views())
         tape, parts = self._tape, ["a recording"]  # not `self.tape`: a block being recorded has none yet
         if tape.torn:
             parts.append(f"its file was cut off, and what came after {tape.now():.1f} s is missing")

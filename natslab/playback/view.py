@@ -148,7 +148,7 @@ class View:
         self._settle()
         source = self.player.dot()
         if source is None:
-            graphs = [name for name in views.names() if hasattr(views.load(name), "dot")]
+            graphs = [name for name in views.list_views() if hasattr(views.load_view(name), "dot")]
             if self.name in graphs:
                 raise CommandError(
                     f"Of an attached NATS the {self.name} view is no graph.", "Use view.table()."

@@ -42,8 +42,8 @@ from natslab.drawing.text import sanitize_text, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
 
-REPORTED = "seen in the servers' reports"  # SOURCES of a view of an attached NATS
-_TENANTS = 2_000  # clients whose account is remembered
+REPORT_SOURCES = "seen in the servers' reports"  # SOURCES of a view of an attached NATS
+_MAX_TENANTS = 2_000  # clients whose account is remembered
 
 
 class ViewState(msgspec.Struct, kw_only=True):
@@ -74,7 +74,7 @@ def fold_common(state: ViewState, event: Event) -> None:
         state.tenants.pop(event.client, None)
         if event.account not in ("", "A"):
             state.tenants[event.client] = event.account
-            if len(state.tenants) > _TENANTS:
+            if len(state.tenants) > _MAX_TENANTS:
                 del state.tenants[next(iter(state.tenants))]
     elif isinstance(event, Leader):
         state.led_by[event.group] = event.leader
@@ -85,7 +85,7 @@ def fold_common(state: ViewState, event: Event) -> None:
             state.led_by.pop(before, None)  # the stream or consumer was recreated
 
 
-def qualified(state: ViewState, name: str, client: str) -> str:
+def qualify_name(state: ViewState, name: str, client: str) -> str:
     """Return a queue group or service name as "name@account" if the client is in a non-default account.
 
     Otherwise return `name` unchanged. The same name in another account is a different group or service.
@@ -93,7 +93,7 @@ def qualified(state: ViewState, name: str, client: str) -> str:
     return f"{name}@{state.tenants[client]}" if name and client in state.tenants else name
 
 
-def unheard(state: ViewState) -> str:
+def describe_outage(state: ViewState) -> str:
     """Return a sentence saying that no server is up, or that all are frozen.
 
     Return "" if any server is up or in lame duck mode, or if no server is known.
@@ -106,20 +106,20 @@ def unheard(state: ViewState) -> str:
     return "No server is up."
 
 
-def unled(state: ViewState, names: Iterable[str]) -> list[str]:
+def find_leaderless(state: ViewState, names: Iterable[str]) -> list[str]:
     """Return those streams ("ORDERS") and consumers ("ORDERS/billing") known to have no RAFT leader."""
     return [name for name in names if state.led_by.get(state.raft_of.get(name, ""), "?") == ""]
 
 
-def silent(state: ViewState, places: Iterable[str] = (), names: Iterable[str] = ()) -> str:
+def describe_staleness(state: ViewState, places: Iterable[str] = (), names: Iterable[str] = ()) -> str:
     """Return a note that the data shown is stale because a server is unavailable; "" if it is current.
 
     `places` are the servers that reported the data; other servers matter only if none at all is up.
     `names` are streams ("ORDERS") and consumers ("ORDERS/billing"), which are stale while they have no
     leader.
     """
-    outage = unheard(state)
-    if not outage and (leaderless := unled(state, names)):
+    outage = describe_outage(state)
+    if not outage and (leaderless := find_leaderless(state, names)):
         name = short_name(leaderless[0].rpartition("/")[2])
         return f"Nobody leads {name}: nothing comes or goes, and this is what was said last."
     if outage and len(state.servers) > 1:
@@ -133,7 +133,7 @@ def silent(state: ViewState, places: Iterable[str] = (), names: Iterable[str] = 
     return f"{causes}: this is what {'it' if len(offline) == 1 else 'they'} said last."
 
 
-def new_stream(name: str, replicas: int = 1) -> str:
+def stream_add_command(name: str, replicas: int = 1) -> str:
     """Return the `%js stream add` command for a stream called `name`, with a subject derived from it."""
     subject = "".join(c for c in name.lower() if c.isalnum() or c in "-_") or "orders"
     flags = [
@@ -143,7 +143,7 @@ def new_stream(name: str, replicas: int = 1) -> str:
     return command("%js stream add", sanitize_text(name)[:40], flags=" ".join([*flags, "--defaults"]))
 
 
-def selected(selection: str, key: str) -> bool:
+def matches_selection(selection: str, key: str) -> bool:
     """Return whether `selection` highlights the mark `key`: they are equal, or one is a part of the other.
 
     Parts follow a `/` or `@`: `msg/ORDERS/5` highlights `msg/ORDERS/5@billing`, and vice versa.
@@ -152,7 +152,9 @@ def selected(selection: str, key: str) -> bool:
     return bool(a) and b.startswith(a) and (len(a) == len(b) or b[len(a)] in "/@")
 
 
-def blank(state: ViewState, view: str, title: str, sources: str, sentence: str = "", note: str = "") -> Scene:
+def blank_scene(
+    state: ViewState, view: str, title: str, sources: str, sentence: str = "", note: str = ""
+) -> Scene:
     """Return a scene without marks: only the header, and the headline and note shortened to fit."""
     return Scene(
         view=view,
@@ -186,9 +188,9 @@ class Table(msgspec.Struct):
         """Return the table as aligned plain text with numeric columns right-aligned; "" without rows."""
         if not self.rows:
             return ""
-        cells = [[_plain(c) for c in row] for row in [self.columns, *self.rows]]
+        cells = [[_printable(c) for c in row] for row in [self.columns, *self.rows]]
         widths = [max(len(row[i]) for row in cells) for i in range(len(self.columns))]
-        numeric = [all(_number(row[i]) for row in cells[1:]) for i in range(len(widths))]
+        numeric = [all(_is_numeric(row[i]) for row in cells[1:]) for i in range(len(widths))]
         lines = [
             "  ".join(c.rjust(w) if r else c.ljust(w) for c, w, r in zip(row, widths, numeric, strict=True))
             for row in cells
@@ -199,7 +201,8 @@ class Table(msgspec.Struct):
         """Return the table as HTML with every cell escaped; `view` goes into the data-view attribute."""
         head = "".join(f"<th>{html.escape(c)}</th>" for c in self.columns)
         body = "".join(
-            "<tr>" + "".join(f"<td>{html.escape(_plain(c))}</td>" for c in row) + "</tr>" for row in self.rows
+            "<tr>" + "".join(f"<td>{html.escape(_printable(c))}</td>" for c in row) + "</tr>"
+            for row in self.rows
         )
         return (
             f'<table class="natslab" data-view="{html.escape(view)}">'
@@ -207,27 +210,27 @@ class Table(msgspec.Struct):
         )
 
 
-def _number(text: str) -> bool:
+def _is_numeric(text: str) -> bool:
     """Return whether a table cell holds a number or is blank ("" or "-")."""
     digits = "".join(text.split()).lstrip("-").replace(".", "", 1)  # spaces may separate thousands
     return text in ("", "-") or digits.isdigit()
 
 
-def _plain(text: str) -> str:
+def _printable(text: str) -> str:
     """Return untrusted text on one line, with each unprintable character replaced by U+FFFD."""
     return "".join(c if c.isprintable() else "�" for c in text)
 
 
-def names() -> list[str]:
+def list_views() -> list[str]:
     """Return the sorted names of all views: the public modules of this package."""
     folder = str(Path(__file__).parent)
     return sorted(m.name for m in pkgutil.iter_modules([folder]) if not m.name.startswith("_"))
 
 
-def load(name: str) -> Any:
+def load_view(name: str) -> Any:
     """Import and return the view module `name`; raise CommandError with a suggestion if it is unknown."""
-    if name not in names():
-        hint = did_you_mean(name, names()) or f"There are {', '.join(names())}."
+    if name not in list_views():
+        hint = did_you_mean(name, list_views()) or f"There are {', '.join(list_views())}."
         raise CommandError(f"There is no view called {name!r}.", hint)
     module: types.ModuleType = importlib.import_module(f"natslab.views.{name}")
     return module

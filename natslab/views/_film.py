@@ -10,7 +10,7 @@ import msgspec
 
 from natslab.drawing.scene import Flight, Mark
 
-WIDE = 198.0  # pixels
+FRAME_WIDTH = 198.0  # pixels
 
 
 class Moment(msgspec.Struct, frozen=True):

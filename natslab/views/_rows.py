@@ -5,25 +5,27 @@ from __future__ import annotations
 from natslab.drawing.pen import Pen
 
 LEFT = 24  # left margin in pixels
-SLOT = 30  # width of a message's box
+SLOT_WIDTH = 30  # width of a message's box
 KEPT, GONE = "stored edge base-ground", "ghost"
 
 
-def slot(pen: Pen, name: str, x: float, y: float, seq: int, frame: str = KEPT, level: float = 0) -> None:
+def draw_slot(pen: Pen, name: str, x: float, y: float, seq: int, frame: str = KEPT, level: float = 0) -> None:
     """Draw a message's box with `pen`, starting at `x` and centred on `y`.
 
     It shows `seq` ("?" for 0) and is filled to `level`, 0 to 1. `frame` gives its style classes.
     """
-    pen.rect(name, x, y - 13, SLOT, 26, frame, 6, width=1 if frame == GONE else 1.6)
+    pen.rect(name, x, y - 13, SLOT_WIDTH, 26, frame, 6, width=1 if frame == GONE else 1.6)
     if level:
         height = max(3, 21 * level)
-        pen.rect(f"{name}/level", x + 2.5, y + 10.5 - height, SLOT - 5, height, "line fill later", 3.5)
+        pen.rect(f"{name}/level", x + 2.5, y + 10.5 - height, SLOT_WIDTH - 5, height, "line fill later", 3.5)
     number = str(seq or "?") if seq < 1000 else f"…{seq % 100:02}"
     ink = " ink3" if frame == GONE else ""
-    pen.label(f"{name}/seq", x + SLOT / 2, y + 4, number, f"{'t12' if seq < 100 else 't11'} num middle{ink}")
+    pen.label(
+        f"{name}/seq", x + SLOT_WIDTH / 2, y + 4, number, f"{'t12' if seq < 100 else 't11'} num middle{ink}"
+    )
 
 
-def caption(
+def draw_caption(
     pen: Pen, name: str, x: float, y: float, lines: tuple[str, str], max_width: float, classes: str = "t13 w6"
 ) -> None:
     """Draw a title and an optional smaller second line with `pen`, centred on `y` and cut to fit."""

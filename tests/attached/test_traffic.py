@@ -12,7 +12,7 @@ from natslab.loop import run
 from natslab.session import current_session
 from natslab.sources.survey import clients, traces
 from natslab.tape.event import Conn, Pub, Sub
-from natslab.views._contract import load
+from natslab.views._contract import load_view
 from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until
 from tests.kit.refusals import refused
 from tests.kit.wording import mentions
@@ -61,7 +61,7 @@ def totals(view):
 def check_all_views(there):
     for name in VIEWS:
         view = there.view(name)
-        check(load(name), view.state)
+        check(load_view(name), view.state)
         said = f"{view.text()} {view.scene().sources}"
         assert not re.search(r"\blab\b|was published|happened|%natslab (up|restart)|%nats (pub|sub)", said)
 

@@ -25,7 +25,7 @@ from natslab import loop
 from natslab.sources.survey.collector import CONFIG_TTL
 from natslab.sources.survey.source import POLL_INTERVAL
 from natslab.tape.journal import encode_event
-from natslab.views._contract import names
+from natslab.views._contract import list_views
 from tests.benchmarks.measure import Row, at_most, child, middle
 from tests.kit.foreign import PASSWORD, Foreign
 
@@ -120,10 +120,10 @@ def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -
     for _ in range(ROUNDS):
         loop.run(publish())
         found["busy"] = max(found.get("busy", 0), growth())
-        for name in names():
+        for name in list_views():
             scene = there.view(name).player.scene()
             found["frame"] = max(found["frame"], (len(msgspec.json.encode(scene)), name))
-    for name in names():
+    for name in list_views():
         start = time.thread_time()
         there.view(name).player.scene()
         found["draw"] = max(found["draw"], (time.thread_time() - start, name))

@@ -69,7 +69,7 @@ def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     browserless.install()
     with natslab.Lab.up() as lab:
-        windows = {name: browserless.Window(lab.view(name)) for name in _contract.names()}
+        windows = {name: browserless.Window(lab.view(name)) for name in _contract.list_views()}
         began = time.monotonic()
         size = asyncio.run(_burst(lab, MESSAGES))
         lab.settle(10)

@@ -58,7 +58,7 @@ def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     rows = []
     for events in (RING_SIZE, 4 * RING_SIZE):
-        for name in _contract.names():
+        for name in _contract.list_views():
             tape = _filled(name, events)
             for way, samples in _steps(tape, name).items():
                 clock, spent = zip(*samples, strict=True)

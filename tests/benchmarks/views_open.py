@@ -51,7 +51,7 @@ async def _busy(lab: natslab.Lab, count: int) -> float:
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     browserless.install()
-    names = _contract.names()
+    names = _contract.list_views()
     with natslab.Lab.up() as lab:
         # Wall-clock time is the result. CPU time is a cross-check for shared machines.
         spent: dict[str, list[float]] = {"none": [], "views": []}

@@ -21,8 +21,8 @@ from natslab.servers.config.server import LEARNER
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.tape.tape import Tape
 from natslab.views import raft
-from natslab.views.raft.focus import behind
-from natslab.views.raft.state import candidate, leaders, reach
+from natslab.views.raft.focus import follower_lags
+from natslab.views.raft.state import claimed_leaders, open_election, reachable_peers
 from tests.kit.waiting import wait_until
 
 TAPE = Path(__file__).parents[1] / "data" / "raft.tape"
@@ -116,11 +116,11 @@ class Trio:
             state = self.state
             group = state.group("ORDERS")
             return (
-                len(leaders(state, group)) == 1
-                and candidate(group) is None
-                and all(len(reach(state, group, name)) == 3 for name in group.peers)
+                len(claimed_leaders(state, group)) == 1
+                and open_election(group) is None
+                and all(len(reachable_peers(state, group, name)) == 3 for name in group.peers)
                 and all(member.log.last == group.commit for member in group.members.values())
-                and not behind(state, group)
+                and not follower_lags(state, group)
             )
 
         self.until(caught_up, 40)

@@ -80,7 +80,7 @@ def test_commands_views_and_exports_reveal_no_secret(mode, tmp_path, monkeypatch
             shown[login] = str(refused.value)
         for line in re.split(r"[;\n]\s*", LINES.strip()):
             go(line)
-        shown |= {name: str(lab.view(name).picture()._repr_mimebundle_()) for name in views.names()}
+        shown |= {name: str(lab.view(name).picture()._repr_mimebundle_()) for name in views.list_views()}
         secrets |= secrets_of(lab)
         # A page is built from the tape alone, and rendering every view for it would take seconds.
         page = lab.export("page.html", ["routing", "trust", "wire"])

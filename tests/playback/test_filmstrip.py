@@ -10,7 +10,7 @@ import pytest
 from natslab.drawing.scene import Path, Text, walk
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.errors import CommandError
-from natslab.playback.filmstrip import WIDE, Filmstrip, build_filmstrip
+from natslab.playback.filmstrip import FRAME_WIDTH, Filmstrip, build_filmstrip
 from natslab.playback.player import Player
 from natslab.playback.view import View
 from natslab.tape.event import Server, Snap
@@ -46,7 +46,7 @@ def check_strip(made: Filmstrip, snapshot: bool = True) -> Filmstrip:
     assert_legible(scene)
     for flight in scene.flights:
         assert 24 <= flight.x <= 876
-        assert (flight.x - 24) % (WIDE + 20) < WIDE, "a message in its frame"
+        assert (flight.x - 24) % (FRAME_WIDTH + 20) < FRAME_WIDTH, "a message in its frame"
     svg = to_svg(scene, patterns=True)
     assert len(svg) < 60_000
     assert numbers(made.sentence) <= numbers(made.table.text())
@@ -102,7 +102,7 @@ def test_each_frame_matches_the_state_at_its_event(real: Player) -> None:
             term = keyed.get(f"frame/{i + 1}/srv/{name}/term")
             if isinstance(term, Text):
                 assert term.runs[0][0] == str(group.members[name].term)
-            kinds = [facts.cell(state, group, group.members[name], i + 1) for i in range(group.last)]
+            kinds = [facts.entry_status(state, group, group.members[name], i + 1) for i in range(group.last)]
             for kind in ("committed", "stored", "divergent", "missing"):
                 cells = keyed.get(f"frame/{i + 1}/log/{name}/{kind}")
                 drawn = cells.d.count("M") if isinstance(cells, Path) else 0

@@ -50,7 +50,7 @@ def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
     return marks
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pages, "MAX_SAMPLES", 40)
     player = Player(tape, name)

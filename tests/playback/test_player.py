@@ -28,7 +28,7 @@ def tape() -> Tape:
     return tape
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_a_replayed_journal_gives_the_live_state(
     name: str, tape: Tape, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -41,7 +41,7 @@ def test_a_replayed_journal_gives_the_live_state(
     assert to_svg(live.scene()) == to_svg(replayed.scene())
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_seeking_gives_the_same_state_as_a_new_player(name: str, tape: Tape) -> None:
     there = [1, 17, FOLD_BATCH - 1, FOLD_BATCH, FOLD_BATCH + 1, 777, READ_BATCH, READ_BATCH + 1, tape.head]
     fresh = {n: msgspec.json.encode(Player(tape, name).at(n)) for n in there}
@@ -51,7 +51,7 @@ def test_seeking_gives_the_same_state_as_a_new_player(name: str, tape: Tape) -> 
         assert msgspec.json.encode(player.at(n)) == fresh[n], n
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_returned_state_is_not_mutated_later(name: str) -> None:
     tape = Tape()
     for event in life(2, 20):
@@ -65,7 +65,7 @@ def test_returned_state_is_not_mutated_later(name: str) -> None:
     assert msgspec.json.encode(before) == kept
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_drawing_a_scene_does_not_change_the_state(name: str, tape: Tape) -> None:
     player = Player(tape, name)
     known, told, rows = msgspec.json.encode(player.at()), player.describe(), player.table()
@@ -117,7 +117,7 @@ def test_seeking_folds_from_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch
         assert len(folded) <= 2 * FOLD_BATCH, "forwards too it starts at a keyframe"
 
 
-@pytest.mark.parametrize("name", views.names())
+@pytest.mark.parametrize("name", views.list_views())
 def test_empty_tape_has_a_summary_and_a_picture(name: str) -> None:
     player = Player(Tape(), name)
     sentence, _ = player.describe()

@@ -49,8 +49,8 @@ def rows() -> dict[str, set[str]]:
     out["%js"] = set(JS.commands)
     for name, command in main.commands.items():
         out[f"natslab {name}"] = {o for p in command.params for o in _names(p)}
-    for name in views.names():
-        out |= {f"view {name}.{one.__name__}": set(members(one)) for one in _structs(views.load(name))}
+    for name in views.list_views():
+        out |= {f"view {name}.{one.__name__}": set(members(one)) for one in _structs(views.load_view(name))}
     for one in (Result, *_below(Result)):
         out.setdefault(f"result {one.__name__}", set()).update(members(one))
     for one in (NatslabError, *_below(NatslabError)):

@@ -17,7 +17,7 @@ import natslab
 from natslab._compat import moved_modules
 from natslab.commands import parse
 from natslab.lab import Lab
-from natslab.views._contract import names
+from natslab.views._contract import list_views
 from tests.released.surface import rows
 
 RELEASED = Path(__file__).parents[1] / "data" / "released"
@@ -85,7 +85,7 @@ def test_a_lesson_of_the_first_release_runs_unchanged(path: Path, tmp_path: Path
 def test_released_tape_opens_draws_and_saves(name: str, events: int, tmp_path: Path) -> None:
     kept = natslab.open(RELEASED / name)
     assert len(kept.events) == events
-    for view in names():
+    for view in list_views():
         shown = kept.view(view, *(["ORDERS"] if view in ("acks", "stream") else []))
         assert shown.describe()
         assert shown.svg().startswith("<svg")

@@ -15,7 +15,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.tape.event import Ack, Deliver, Drop, End, Event, Hop, Leader, Pub, Server, Snap, Store
-from natslab.views._contract import load
+from natslab.views._contract import load_view
 from tests.kit.agreeing import agree
 from tests.kit.clusters import Group, agrees, ask, attach, events, led, other, remove, soon, told_once
 from tests.kit.interest import until_interest
@@ -241,7 +241,7 @@ def test_stream_and_acks_views_report_a_missing_leader(snapshot) -> None:
         Snap(what="stream", place="n1", data=one),
         Snap(what="consumer", place="n1", data={"stream": "S", "name": "c", "config": {}, "num_pending": 2}),
     ]
-    views = {name: (load(name), load(name).start(("S",))) for name in ("stream", "acks")}
+    views = {name: (load_view(name), load_view(name).start(("S",))) for name in ("stream", "acks")}
 
     def words(*more: Event) -> list[str]:
         for view, state in views.values():

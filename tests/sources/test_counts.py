@@ -33,7 +33,7 @@ class LiveViews:
     """Keeps every view open, folding and drawing during the burst."""
 
     def __init__(self, lab: natslab.Lab) -> None:
-        self.sent: dict[str, list[dict[str, Any]]] = {name: [] for name in _contract.names()}
+        self.sent: dict[str, list[dict[str, Any]]] = {name: [] for name in _contract.list_views()}
         self.frames = [FrameSender(lab.view(n).player, sent.append) for n, sent in self.sent.items()]
         for frames in self.frames:
             frames.receive({"op": "hello"})

@@ -50,7 +50,7 @@ def test_counts_exported_and_unexported_messages(up: str) -> None:
     go("stream add JOBS --subjects jobs --defaults")
     go("pub jobs x -J")
     assert lab.view("stream").state.streams["JOBS"].kept
-    for name in _contract.names():
+    for name in _contract.list_views():
         assert lab.view(name).svg()
 
 

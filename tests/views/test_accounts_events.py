@@ -4,7 +4,7 @@ import pytest
 
 from natslab.tape.event import End, Hop, Many, Pub
 from natslab.views import accounts
-from natslab.views.accounts.fold import STOPS
+from natslab.views.accounts.fold import MAX_STOPS
 from tests.views.pictures import snapshotted
 from tests.views.replay import Replay
 
@@ -95,7 +95,11 @@ def test_untraced_messages_and_hidden_rows_are_counted():
         Pub(id="", client="ann", subject="_INBOX.reply"),
         Many(client="ann", way="pub", subject="x", count=40),
     )
-    for n in range(STOPS + 1):
+    for n in range(MAX_STOPS + 1):
         publish(replay, "A", f"s.{n}")
     assert {"more", "untraced"} <= set(replay.check())
-    assert (replay.state.untraced, len(replay.state.stops), replay.state.stayed("A", "s.0")) == (41, STOPS, 0)
+    assert (replay.state.untraced, len(replay.state.stops), replay.state.stayed("A", "s.0")) == (
+        41,
+        MAX_STOPS,
+        0,
+    )

@@ -275,7 +275,7 @@ def test_columns_shrink_to_fit(pending):
 
 
 def test_thousands_of_messages_become_bars(monkeypatch):
-    monkeypatch.setattr(settle, "KNOWN", 100)
+    monkeypatch.setattr(settle, "MAX_TRACKED", 100)
     story = Story(9_000, max_deliver=1)
     story.file(3_000, 3_000)
     story.deliveries["billing"] = 3_000

@@ -46,11 +46,11 @@ def test_duplicates_and_refused_publishes_add_no_message():
 
 def test_only_the_newest_subjects_are_remembered():
     story = Story(0)
-    story.store(*["a"] * (limits.KNOWN + 1))
+    story.store(*["a"] * (limits.MAX_TRACKED + 1))
     subjects = story.state.streams["ORDERS"].subjects
-    assert (min(subjects), len(subjects)) == (2, limits.KNOWN)
-    story.deliver(limits.KNOWN + 2, subject="b")
-    assert (min(subjects), subjects[limits.KNOWN + 2]) == (3, "b")
+    assert (min(subjects), len(subjects)) == (2, limits.MAX_TRACKED)
+    story.deliver(limits.MAX_TRACKED + 2, subject="b")
+    assert (min(subjects), subjects[limits.MAX_TRACKED + 2]) == (3, "b")
 
 
 def test_gaps_merge_and_move_the_first_sequence():

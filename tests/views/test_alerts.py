@@ -4,7 +4,7 @@ from natslab.tape.alerts import ALERTS, Evaluation, Reading
 from natslab.tape.event import Link, Mark
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import alerts
-from natslab.views.alerts.state import EPISODES, POINTS
+from natslab.views.alerts.state import MAX_EPISODES, MAX_POINTS
 from tests.views.replay import Replay
 
 
@@ -68,8 +68,8 @@ def test_board_without_alerts_shows_doctor_findings():
 
 def test_history_is_bounded_and_keeps_the_peak_and_the_alert():
     replay = evaluate(Replay(alerts), 99, ["n1"])
-    for n in range(POINTS + 20):
+    for n in range(MAX_POINTS + 20):
         evaluate(replay, 85 * (n % 2))
     storage, flat = replay.state.rows.values()
-    assert (len(storage.points), len(storage.episodes), len(flat.points)) == (POINTS, EPISODES, 2)
+    assert (len(storage.points), len(storage.episodes), len(flat.points)) == (MAX_POINTS, MAX_EPISODES, 2)
     assert storage.points[0][1] == 99 and len(storage.alerts) == 1

@@ -13,7 +13,7 @@ from natslab.drawing.scene import Scene
 from natslab.playback.player import Player
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
-from natslab.views._contract import names
+from natslab.views._contract import list_views
 from tests.kit import lives
 from tests.kit.replicas import TAPE
 from tests.views.pictures import check
@@ -44,7 +44,7 @@ OF_ORDERS = {("released", "acks"), ("released", "stream"), ("raft", "raft")}
 
 
 @pytest.mark.parametrize("life", LIVES)
-@pytest.mark.parametrize("view", names())
+@pytest.mark.parametrize("view", list_views())
 def test_view_is_valid_throughout_a_tape(view: str, life: str) -> None:
     tape = Tape()
     for event in itertools.islice(LIVES[life](), 1500):

@@ -1,7 +1,7 @@
 """Behaviour that all views share: notes about silent servers, and the accounts of clients."""
 
 from natslab.tape.event import Conn, Leader, Server, Snap
-from natslab.views._contract import Table, ViewState, fold_common, qualified, silent
+from natslab.views._contract import Table, ViewState, describe_staleness, fold_common, qualify_name
 from tests.kit.wording import mentions
 from tests.views.pictures import snapshotted
 
@@ -16,15 +16,17 @@ def folded(*events):
 def test_note_names_down_servers_and_leaderless_streams():
     up, down = ([Server(name=name, state=state) for name in ("n1", "n2")] for state in ("up", "down"))
     group = Snap(what="group", data={"group": "S-x", "stream": "ORDERS"})
-    assert silent(folded(*up, group, Leader(group="S-x", leader="n1")), ["n1"], ["ORDERS"]) == ""
-    assert mentions(snapshotted(silent(folded(*up, group, Leader(group="S-x")), [], ["ORDERS"])), "ORDERS")
-    assert mentions(snapshotted(silent(folded(*up, down[1]), ["n2"])), "n2")
-    assert not mentions(snapshotted(silent(folded(*down))), "n1")
+    assert describe_staleness(folded(*up, group, Leader(group="S-x", leader="n1")), ["n1"], ["ORDERS"]) == ""
+    assert mentions(
+        snapshotted(describe_staleness(folded(*up, group, Leader(group="S-x")), [], ["ORDERS"])), "ORDERS"
+    )
+    assert mentions(snapshotted(describe_staleness(folded(*up, down[1]), ["n2"])), "n2")
+    assert not mentions(snapshotted(describe_staleness(folded(*down))), "n1")
 
 
 def test_only_the_newest_clients_keep_their_account():
     state = folded(*(Conn(client=f"c{n}", account="SHOP") for n in range(2_001)))
-    assert (qualified(state, "q", "c0"), qualified(state, "q", "c1")) == ("q", "q@SHOP")
+    assert (qualify_name(state, "q", "c0"), qualify_name(state, "q", "c1")) == ("q", "q@SHOP")
 
 
 def test_the_leader_of_a_replaced_group_is_forgotten():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab.tape.event import Ack, Drop, Snap, Store
 from natslab.views import deadletters
-from natslab.views.deadletters.fold import MESSAGES
+from natslab.views.deadletters.fold import MAX_MESSAGES
 from tests.views.pictures import check
 from tests.views.test_statements import Desk, desk, shared
 
@@ -84,7 +84,7 @@ def test_total_is_exact_and_state_is_bounded() -> None:
             deadletters.fold(
                 state, Ack(t=seq, stream=stream, consumer=stream, seq=seq, verb="exhausted", attempt=50)
             )
-    assert len(state.messages) <= 2 * MESSAGES
+    assert len(state.messages) <= 2 * MAX_MESSAGES
     for why, now in ("acked", "stored"), ("purged", "not known"):
         deadletters.fold(state, Drop(stream=stream, why=why, count=300))
         assert (state.total, [trail.status for trail in state.trails()]) == (400, [now] * 200)

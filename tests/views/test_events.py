@@ -15,8 +15,8 @@ from natslab.drawing.svg import to_svg
 from natslab.lab import Lab
 from natslab.tape.event import Ack, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views import events
-from natslab.views.events.state import KEPT, LIVES, State
-from natslab.views.events.text import text_of
+from natslab.views.events.state import MAX_ENTRIES, MAX_LIVES, State
+from natslab.views.events.text import format_entry
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
@@ -67,7 +67,7 @@ class Story:
 
     @property
     def lines(self) -> list[str]:
-        return [text_of(e) for e in self.state.entries]
+        return [format_entry(e) for e in self.state.entries]
 
 
 def texts(scene: Scene) -> list[str]:
@@ -341,12 +341,12 @@ def filtered_story(*of: str) -> Story:
 
 def test_many_lines_are_counted_and_the_state_stays_small() -> None:
     story = started_cluster()
-    for i in range(KEPT + 200):
+    for i in range(MAX_ENTRIES + 200):
         story.after(2).advisory("stream_action", stream=f"S{i}", action="create")
         story.server("n1", state="down").server("n1")
-    assert len(story.state.entries) == KEPT and len(story.state.lives) <= LIVES
+    assert len(story.state.entries) == MAX_ENTRIES and len(story.state.lives) <= MAX_LIVES
     scene = check(events, story.state)
-    assert story.state.total == 7 + 3 * (KEPT + 200)
+    assert story.state.total == 7 + 3 * (MAX_ENTRIES + 200)
     assert f"{story.state.total - 18} before" in texts(scene)
 
 
@@ -506,5 +506,7 @@ def test_real_stream_and_consumer_events_are_listed(wait_for: Callable[..., floa
             entry for entry in entries if entry.verb in ("created", "nak", "term") or entry.kind == "fault"
         ]
         assert [entry.kind for entry in kept] == ["stream", "consumer", "message", "message", "fault"]
-        assert mentions(snapshotted([text_of(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms")
+        assert mentions(
+            snapshotted([format_entry(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms"
+        )
         assert listed_items(lab, "JOBS")[0] == ("stream", "created", "JOBS")

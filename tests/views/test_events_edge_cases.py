@@ -2,7 +2,7 @@
 
 from natslab.tape.event import Conn, Link, Mark, Quorum, Server
 from natslab.views import events
-from natslab.views.events.text import text_of
+from natslab.views.events.text import format_entry
 from tests.kit.wording import mentions
 from tests.views.pictures import snapshotted
 from tests.views.replay import Replay
@@ -14,7 +14,7 @@ def advisory(replay, kind, after=5, **data):
 
 def entries(replay):
     """Return kind and verb of the entries after the start of n1, and snapshot their text."""
-    snapshotted([text_of(entry) for entry in replay.state.entries[1:]])
+    snapshotted([format_entry(entry) for entry in replay.state.entries[1:]])
     return [(entry.kind, entry.verb) for entry in replay.state.entries[1:]]
 
 
@@ -33,7 +33,7 @@ def test_advisories_and_audited_requests_become_entries():
         advisory(replay, "stream_action", after, stream="JOBS", action="modify")
     kinds = [kind for kind, _ in entries(replay)]
     assert kinds == ["consumer", "health", "leader", "leader", "stream", "stream"]
-    assert mentions(text_of(replay.state.entries[-1]), "JOBS", 2)
+    assert mentions(format_entry(replay.state.entries[-1]), "JOBS", 2)
 
 
 def test_repeats_and_the_labs_own_clients_are_left_out():
@@ -56,7 +56,7 @@ def test_repeats_and_the_labs_own_clients_are_left_out():
 def test_many_servers_are_counted_and_long_sentences_are_cut():
     replay = Replay(events).add(*(Conn(client=f"c{n}", place=f"n{n}") for n in range(5)))
     assert entries(replay) == [("client", "connected")] and not mentions(
-        text_of(replay.state.entries[1]), "n4"
+        format_entry(replay.state.entries[1]), "n4"
     )
     names = [f"frankfurt-rack-{n}" for n in range(7)]
     replay.add(*(Link(a=names[0], b=name, state="cut") for name in names[1:]), after=0.01)

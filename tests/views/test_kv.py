@@ -27,7 +27,14 @@ from natslab.tape.event import Deliver, Drop, Event, Server, Snap, Store, Sub
 from natslab.views import kv
 from natslab.views.kv import Bucket, State
 from natslab.views.kv.fold import key_of
-from natslab.views.kv.state import ENTRIES, GHOSTS, INBOXES, TRIES, WATCHERS, age_of
+from natslab.views.kv.state import (
+    MAX_ENTRIES,
+    MAX_INBOXES,
+    MAX_REMOVED,
+    MAX_TRIES,
+    MAX_WATCHERS,
+    effective_ttl,
+)
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -194,7 +201,7 @@ def test_key_ttl_is_raised_to_marker_ttl() -> None:
     story = Story(marker=2)
     story.write("a", b"1", Nats_TTL="1s")
     entry = story.bucket.keys["a"].entries[0]
-    assert age_of(story.bucket, entry) == 2
+    assert effective_ttl(story.bucket, entry) == 2
 
 
 # --- conditional writes -----------------------------------------------------------------------
@@ -486,22 +493,22 @@ def test_marks_have_the_keys_of_the_stream_view() -> None:
 
 def test_state_stays_small() -> None:
     story = Story(history=64)
-    for i in range(2 * ENTRIES):
+    for i in range(2 * MAX_ENTRIES):
         story.write(f"k{i % 700}", b"v" * 500)
         if i % 10 == 0:
             story.update("k1", b"x", last=1)
             story.watch(f"c{i}", consumer=f"w{i}")
     bucket = story.bucket
-    assert len(bucket.where) <= ENTRIES
+    assert len(bucket.where) <= MAX_ENTRIES
     assert sum(len(k.entries) for k in bucket.keys.values()) == len(bucket.where)
-    assert len(bucket.tries) <= TRIES and len(bucket.watchers) <= WATCHERS
-    assert len(story.state.inboxes) <= INBOXES
-    assert bucket.refused == ENTRIES // 5
+    assert len(bucket.tries) <= MAX_TRIES and len(bucket.watchers) <= MAX_WATCHERS
+    assert len(story.state.inboxes) <= MAX_INBOXES
+    assert bucket.refused == MAX_ENTRIES // 5
     assert sum(k.kept for k in bucket.keys.values()) == story.seq
     short = Story(history=1)
     for _ in range(500):
         short.write("a")
-    assert len(short.bucket.keys["a"].entries) == 1 + GHOSTS
+    assert len(short.bucket.keys["a"].entries) == 1 + MAX_REMOVED
     assert short.bucket.keys["a"].written == 500
     check(kv, story.state)
 
@@ -631,7 +638,7 @@ def test_real_expiry_leaves_a_marker(lab: Lab) -> None:
     assert keys["lease"].entries[1].value == "MaxAge"
     # The marker TTL was longer than this key's TTL when it was written, so the server raised the key's TTL.
     assert keys["lock"].value == "w1"
-    assert age_of(state.buckets["TTL"], keys["lock"].entries[0]) == 60
+    assert effective_ttl(state.buckets["TTL"], keys["lock"].entries[0]) == 60
 
 
 def test_real_watcher_starts_and_stops(lab: Lab) -> None:

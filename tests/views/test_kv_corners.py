@@ -7,7 +7,7 @@ import pytest
 
 from natslab.tape.event import Conn, Drop, Snap, Store, Sub
 from natslab.views import kv
-from natslab.views.kv.state import GHOSTS, age_of
+from natslab.views.kv.state import MAX_REMOVED, effective_ttl
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 from tests.views.summaries import summary
@@ -71,9 +71,9 @@ def test_old_revisions_watchers_and_inboxes_are_forgotten(monkeypatch):
     assert list(story.bucket.watchers) == [f"w{n}" for n in range(1, 11)]
     assert list(story.state.inboxes) == [f"_INBOX.c{n}" for n in range(1, 11)]
     story = Story(history=1)
-    for _ in range(GHOSTS + 3):
+    for _ in range(MAX_REMOVED + 3):
         story.write("a")
-    assert len(story.bucket.keys["a"].entries) == GHOSTS + 1
+    assert len(story.bucket.keys["a"].entries) == MAX_REMOVED + 1
 
 
 @pytest.mark.parametrize(
@@ -106,7 +106,7 @@ def test_a_watcher_may_be_ahead_of_the_known_revisions():
 def test_the_buckets_ttl_caps_that_of_a_key():
     story = Story(ttl=5)
     story.write("a", Nats_TTL="60s")
-    assert age_of(story.bucket, story.bucket.keys["a"].entries[0]) == 5
+    assert effective_ttl(story.bucket, story.bucket.keys["a"].entries[0]) == 5
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,8 @@ import pytest
 from natslab.errors import CommandError
 from natslab.tape.measurements import Benchmark, Reading
 from natslab.views import latency, servers, wire
-from natslab.views.latency.state import SHOWN
-from natslab.views.wire.state import KEPT
+from natslab.views.latency.state import MAX_RUNS
+from natslab.views.wire.state import MAX_CAPTURES
 from tests.views.replay import Replay
 
 
@@ -27,10 +27,10 @@ def test_latency_compares_rates_until_a_run_has_percentiles():
 
 def test_latency_keeps_the_newest_runs_that_match():
     every, second, none = Replay(latency), Replay(latency, "2"), Replay(latency, "nothing")
-    for _ in range(SHOWN + 1):
+    for _ in range(MAX_RUNS + 1):
         for replay in (every, second, none):
             replay.snap("bench", timed_run(2_000_000))
-    assert (list(every.state.runs), list(second.state.runs)) == (list(range(2, SHOWN + 2)), [2])
+    assert (list(every.state.runs), list(second.state.runs)) == (list(range(2, MAX_RUNS + 2)), [2])
     none.check("%natslab view latency")
 
 
@@ -94,7 +94,10 @@ def test_wire_keeps_only_whole_recent_captures_of_the_chosen_clients():
     with pytest.raises(CommandError, match="%natslab tap ann"):
         replay.state.capture("ann")
     assert not replay.state.captures
-    for connection in range(KEPT + 1):
+    for connection in range(MAX_CAPTURES + 1):
         frames(replay, "ann", connection, "INFO {}")
-    assert len(replay.state.captures) == KEPT and replay.state.capture("ann").key == f"capture/{KEPT}"
+    assert (
+        len(replay.state.captures) == MAX_CAPTURES
+        and replay.state.capture("ann").key == f"capture/{MAX_CAPTURES}"
+    )
     assert Replay(wire, foreign=True).check() == {}

@@ -23,7 +23,7 @@ from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views import mirrors
 from natslab.views.mirrors import Link, State, behind, reached, spared
-from natslab.views.mirrors.state import BOUNCES, MISSING, RECENT, STREAMS, loops
+from natslab.views.mirrors.state import MAX_BOUNCES, MAX_MISSING, MAX_RECENT, MAX_STREAMS, find_loops
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -262,7 +262,7 @@ def test_streams_that_copy_each_other_are_a_loop() -> None:
     story = Story()
     story.snap("A", last=3, sources=[{"name": "B", "filter_subject": "b.>"}])
     story.snap("B", last=3, sources=[{"name": "A", "filter_subject": "a.>"}])
-    assert loops(story.state) == {("A", "B"), ("B", "A")}
+    assert find_loops(story.state) == {("A", "B"), ("B", "A")}
     check(mirrors, story.state)
 
 
@@ -488,15 +488,15 @@ def test_dot_has_an_edge_per_source() -> None:
 
 def test_state_stays_small() -> None:
     story = mirrored()
-    for i in range(STREAMS + 50):
+    for i in range(MAX_STREAMS + 50):
         story.snap(f"S{i}", last=1)
     for i in range(3000):
         story.store("ORDERS", 7 + i, "orders.x")
         story.tell(Drop(stream="ORDERS", seq=7 + i, why="deleted"))
         story.tell(Store(stream="COPY", code=10060, error="no"))
     streams = story.state.streams
-    assert len(streams) <= STREAMS and len(streams["ORDERS"].missing) <= MISSING
-    assert len(streams["ORDERS"].recent) <= RECENT and len(story.state.bounces) <= BOUNCES
+    assert len(streams) <= MAX_STREAMS and len(streams["ORDERS"].missing) <= MAX_MISSING
+    assert len(streams["ORDERS"].recent) <= MAX_RECENT and len(story.state.bounces) <= MAX_BOUNCES
     assert story.state.bounced == 3000
 
 

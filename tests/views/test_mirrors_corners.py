@@ -6,7 +6,7 @@ from natslab.tape import event as events
 from natslab.tape.event import Drop, Server, Snap
 from natslab.views import mirrors
 from natslab.views.mirrors import behind, reached
-from natslab.views.mirrors.state import RECENT, STREAMS
+from natslab.views.mirrors.state import MAX_RECENT, MAX_STREAMS
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 from tests.views.summaries import summary
@@ -19,13 +19,13 @@ def delete(story, name):
 
 def test_remembered_streams_and_subjects_are_bounded():
     story = Story()
-    for n in range(STREAMS + 1):
+    for n in range(MAX_STREAMS + 1):
         story.store(f"S{n}", 1)
     story.snap("ONE-TOO-MANY")
-    for seq in range(1, RECENT + 2):
+    for seq in range(1, MAX_RECENT + 2):
         story.store("S0", seq, "a")
-    assert len(story.state.streams) == STREAMS
-    assert list(story.state.streams["S0"].recent) == list(range(2, RECENT + 2))
+    assert len(story.state.streams) == MAX_STREAMS
+    assert list(story.state.streams["S0"].recent) == list(range(2, MAX_RECENT + 2))
 
 
 @pytest.mark.parametrize("header", ["EU", "EU x", "ASIA 6 > >"])

@@ -10,7 +10,7 @@ import pytest
 from natslab.errors import ClientError
 from natslab.lab import Lab
 from natslab.views import permissions
-from natslab.views.permissions.state import cells
+from natslab.views.permissions.state import build_cells
 from tests.views.pictures import check, keyed, snapshotted
 
 pytestmark = pytest.mark.lab(fresh=True)
@@ -37,7 +37,7 @@ def test_denied_inbox_is_detected_and_fixed(lab: Lab, go: Any) -> None:
     assert scene.servers == [("n1", "up")]
     assert "request" in keyed(scene)
     snapshotted(permissions.describe(state)[0])
-    for cell in cells(state):
+    for cell in build_cells(state):
         state.selection = cell.key
         assert "card" in keyed(check(permissions, state))
 

@@ -4,7 +4,7 @@ from msgspec.structs import replace
 
 from natslab.tape.permissions import OPERATIONS, Matrix, Permissions, Right, Rules, Violation
 from natslab.views import permissions
-from natslab.views.permissions.state import cells
+from natslab.views.permissions.state import build_cells
 from tests.views.replay import Replay
 
 SHOP = Permissions(Rules(("orders.>", "prices")), Rules(("orders.>",), ("orders.paid",)))
@@ -41,9 +41,9 @@ def test_each_outcome_has_its_symbol_and_card():
     replay = trial(Replay(permissions), shop=SHOP, pricer=PRICER, admin=Permissions())
     marks = replay.check("admin", "_INBOX")
     signs = {"allowed": "tick", "answer": "back", "refused": "cross"}
-    assert all(f"{cell.key}/{signs[cell.outcome]}" in marks for cell in cells(replay.state))
+    assert all(f"{cell.key}/{signs[cell.outcome]}" in marks for cell in build_cells(replay.state))
     assert "card" not in marks and replay.controls == ["natslab permissions try --again"]
-    by_right = {cell[:3]: cell for cell in cells(replay.state)}
+    by_right = {cell[:3]: cell for cell in build_cells(replay.state)}
     for right, fact in {
         ("shop", "subscribe", "orders.>"): "orders.paid",
         ("shop", "subscribe", "prices"): '"prices"',
@@ -60,11 +60,11 @@ def test_a_violation_stays_until_a_trial_shows_it_fixed():
     replay.check("shop")
     assert len(replay.state.violations) == 1 and replay.rows[0][0] == "shop"
     assert "request" in trial(replay, shop=SHOP).check("shop")
-    assert [cell.subject for cell in cells(replay.state) if cell.outcome == "needed"] == ["_INBOX.>"]
+    assert [cell.subject for cell in build_cells(replay.state) if cell.outcome == "needed"] == ["_INBOX.>"]
     assert replay.controls[-1] == CLOSED_INBOX.line
     trial(replay, shop=SHOP.with_right(INBOX)).check()
     assert not replay.state.violations
-    assert [cell.subject for cell in cells(replay.state) if cell.opened] == ["_INBOX.>"]
+    assert [cell.subject for cell in build_cells(replay.state) if cell.opened] == ["_INBOX.>"]
 
 
 def test_denied_reply_is_shown_only_for_the_chosen_user():

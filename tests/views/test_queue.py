@@ -16,7 +16,7 @@ from natslab.drawing.svg import to_svg
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Sub
 from natslab.views import queue
 from natslab.views.queue import Group, Lane, State
-from natslab.views.queue.state import BRICKS, CLIENTS, LANES, RECENT
+from natslab.views.queue.state import MAX_BRICKS, MAX_CLIENTS, MAX_LANES, MAX_MESSAGES
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
 from tests.views.pictures import assert_legible, check, keyed, snapshotted
@@ -532,8 +532,8 @@ def test_state_stays_small() -> None:
         story.pub(2, client=f"publisher-{i}")
         story.close(f"short-lived-{i}")
     bricks = sum(len(lane.bricks) for lane in story.group().lanes.values())
-    assert bricks <= BRICKS * 3 and len(story.state.messages) <= RECENT
-    assert len(story.group().lanes) <= LANES and len(story.state.publishers) <= CLIENTS
+    assert bricks <= MAX_BRICKS * 3 and len(story.state.messages) <= MAX_MESSAGES
+    assert len(story.group().lanes) <= MAX_LANES and len(story.state.publishers) <= MAX_CLIENTS
     assert len(msgspec.msgpack.encode(story.state)) < 400_000
     assert sum(story.group().members.values()) == story.group().total
     check(queue, story.state)

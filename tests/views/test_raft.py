@@ -17,7 +17,7 @@ from natslab.playback.scene_diff import MAX_DELTA_SIZE, MAX_SCENE_SIZE, SceneEnc
 from natslab.tape.event import Event, Leader, Link, Pub, Quorum, Raft, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views import raft
-from natslab.views.raft.plan import COLUMNS, columns_of
+from natslab.views.raft.plan import MAX_COLUMNS, choose_columns
 from tests.kit.replicas import TAPE
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
@@ -57,11 +57,11 @@ def test_servers_and_links_offer_fault_commands() -> None:
 
 
 def test_names_that_a_shell_would_split_are_quoted() -> None:
-    from natslab.views.raft.ring import step_down
+    from natslab.views.raft.ring import step_down_command
 
     group = raft.Group(name="C-R3F-x", type="consumer", stream="A B", consumer="w>")
-    assert step_down(group) == "js consumer cluster step-down 'A B' 'w>'"
-    assert step_down(raft.Group(name="_meta_", type="meta")) == "nats server raft step-down"
+    assert step_down_command(group) == "js consumer cluster step-down 'A B' 'w>'"
+    assert step_down_command(raft.Group(name="_meta_", type="meta")) == "nats server raft step-down"
 
 
 def test_story_line_links_to_its_event() -> None:
@@ -119,17 +119,17 @@ def test_stepping_stops_at_each_story_line() -> None:
 
 def test_log_columns_scroll_only_when_needed() -> None:
     rig = Rig().healthy(6)
-    assert [c.a for c in columns_of(rig.state, rig.group)] == [1, 2, 3, 4, 5, 6]
+    assert [c.a for c in choose_columns(rig.state, rig.group)] == [1, 2, 3, 4, 5, 6]
     starts = []
     for _ in range(12):
         rig.publish()
-        starts.append(columns_of(rig.state, rig.group)[0].a)
+        starts.append(choose_columns(rig.state, rig.group)[0].a)
     assert len(set(starts)) == 4
     rig.isolate("n3")
     for _ in range(40):
         rig.publish()
-    columns = columns_of(rig.state, rig.group)
-    assert len(columns) <= COLUMNS
+    columns = choose_columns(rig.state, rig.group)
+    assert len(columns) <= MAX_COLUMNS
     assert [c for c in columns if c.a != c.b], "what all have, and what is far ahead"
     assert {18, 19, 58} <= {c.a for c in columns}
     assert mentions(texts(look(rig)), 40)

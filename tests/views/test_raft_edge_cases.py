@@ -4,8 +4,8 @@ import pytest
 
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Snap, Store
 from natslab.views import raft
-from natslab.views.raft.plan import columns_of
-from natslab.views.raft.state import LISTED, Log, candidate
+from natslab.views.raft.plan import choose_columns
+from natslab.views.raft.state import MAX_GROUPS, Log, open_election
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
 from tests.views.rafts import Rig, meta
@@ -60,7 +60,7 @@ def test_stale_requests_and_unasked_votes_are_ignored():
     rig = Rig().healthy()
     rig.say("vote", "n2", "n3", term=0)
     rig.say("voted", "n3", "n2", term=1, ok=True)
-    assert rig.group.members["n2"].role == "follower" and candidate(rig.group) is None
+    assert rig.group.members["n2"].role == "follower" and open_election(rig.group) is None
 
 
 @pytest.mark.parametrize("end", ["down", "frozen", "follower"])
@@ -69,12 +69,12 @@ def test_an_election_ends_with_its_candidate(end):
     rig.server("n1", "down")
     rig.server("n3", "frozen")
     rig.ask("n2", 2)
-    assert mentions(described(rig), "n2", 2) and candidate(rig.group)
+    assert mentions(described(rig), "n2", 2) and open_election(rig.group)
     if end == "follower":
         rig.report("n2", leader="")
     else:
         rig.server("n2", end)
-    assert candidate(rig.group) is None
+    assert open_election(rig.group) is None
 
 
 def test_no_leader_between_transfer_and_election():
@@ -107,7 +107,7 @@ def test_reports_alone_give_members_leader_and_candidate():
     rig.term, rig.leader = 2, ""
     rig.report("n3", state="CANDIDATE")
     rig.report("n1")
-    assert (candidate(group).who, group.members["n3"].role, group.members["n1"].voted) == (
+    assert (open_election(group).who, group.members["n3"].role, group.members["n1"].voted) == (
         "n3",
         "candidate",
         "",
@@ -157,7 +157,7 @@ def test_log_copy_keeps_old_terms_and_index_0_clears():
 
 def test_events_of_unknown_or_too_many_groups_are_ignored():
     rig = Rig().healthy()
-    for n in range(LISTED):
+    for n in range(MAX_GROUPS):
         rig.tell(Leader(group=f"G{n}", leader="n1"))
     lines = rig.group.lines
     for event in (
@@ -170,7 +170,7 @@ def test_events_of_unknown_or_too_many_groups_are_ignored():
     ):
         rig.tell(event)
     rig.server("n1", "up")
-    assert len(rig.state.groups) == LISTED and rig.group.lines == lines
+    assert len(rig.state.groups) == MAX_GROUPS and rig.group.lines == lines
 
 
 # --- members and links
@@ -246,7 +246,7 @@ def test_columns_reach_back_to_a_follower_that_is_a_little_behind():
     shown = []
     for _ in range(16):
         rig.publish()
-        shown.append([(column.a, column.b) for column in columns_of(rig.state, rig.group)])
+        shown.append([(column.a, column.b) for column in choose_columns(rig.state, rig.group)])
     assert all((10, 10) in columns for columns in shown)
     snapshotted([" ".join(str(a) if a == b else "…" for a, b in columns) for columns in shown])
 

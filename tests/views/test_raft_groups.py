@@ -6,7 +6,7 @@ from natslab.drawing.scene import walk
 from natslab.tape.event import Leader, Quorum, Server, Snap
 from natslab.views import raft
 from natslab.views.raft.state import leader_of
-from natslab.views.raft.words import says
+from natslab.views.raft.words import format_role
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 from tests.views.rafts import Rig, look, meta, texts, told, words
@@ -169,7 +169,7 @@ def test_reports_are_used_without_raft_messages() -> None:
     rig.report("n3")
     rig.report("n1", voted_for="n3")
     assert (group.leader, group.members["n1"].voted) == ("n3", "n3")
-    snapshotted(says(rig.state, group, group.members["n2"]))
+    snapshotted(format_role(rig.state, group, group.members["n2"]))
     rig.report("n2")
     assert mentions(snapshotted(told(rig)[-1]), "n2", 5)
 

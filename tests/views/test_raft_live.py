@@ -11,7 +11,7 @@ from natslab.drawing.scene import walk
 from natslab.playback.view import View
 from natslab.views import raft
 from natslab.views.raft import focus as facts
-from natslab.views.raft.state import leader_of, up
+from natslab.views.raft.state import is_up, leader_of
 from tests.kit.replicas import Trio, play, trio
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
@@ -29,7 +29,7 @@ def agrees(three: Trio) -> bool:
     """Whether each running server's RAFT report matches the view's state."""
     state, group = three.state, three.group
     for name in group.peers:
-        if not up(state, name):
+        if not is_up(state, name):
             continue
         said, one = three.says(name), group.members[name]
         mine = (one.role, one.term, one.log.last, one.log.term(one.log.last), one.commit)
@@ -49,7 +49,7 @@ def test_view_matches_servers_after_cut_kill_and_freeze(three: Trio) -> None:
     stored = [s for e in group.entries.values() for s in e.seqs]
     assert stored == sorted(stored)
     frozen, thawed = [line for line in group.story if line.what == "server"][-2:]
-    assert frozen.of == thawed.of and up(three.state, *thawed.of)
+    assert frozen.of == thawed.of and is_up(three.state, *thawed.of)
     film = parse("natslab picture raft ORDERS --film").run()
     assert repr(film).startswith("[raft] ") and mentions(repr(film).partition("\n")[0], "n1", "n2", "n3")
     assert [row.split()[1] for row in repr(film).split("\n")[3:]] == ["healthy", "silence", "votes", "after"]
@@ -95,8 +95,8 @@ def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.lab.server(first).kill()
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
-    assert not any(side.enough for side in facts.sides(three.state, three.group))
-    three.until(lambda: len(facts.open_entries(three.state, three.group)) == 1)
+    assert not any(side.enough for side in facts.find_partitions(three.state, three.group))
+    three.until(lambda: len(facts.uncommitted_entries(three.state, three.group)) == 1)
     three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)
     three.until(lambda: three.group.lost, 40)
@@ -112,7 +112,7 @@ def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> N
 
     def led_group(view: View) -> str | None:
         state = view.state
-        group = facts.focus(state)
+        group = facts.focused_group(state)
         return group.title if group and leader_of(state, group) else None
 
     billing = three.lab.view("raft", "ORDERS", "billing")
@@ -121,9 +121,9 @@ def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> N
     every = three.lab.view("raft")
     three.until(lambda: led_group(every) == "ORDERS")
     state = every.state
-    others = facts.others(state, state.group("ORDERS"))
+    others = facts.other_groups(state, state.group("ORDERS"))
     assert sorted(group.type for group in others) == ["consumer", "meta"]
-    assert {facts.key_of(group) for group in others} <= set(keyed(check(raft, state)))
+    assert {facts.group_key(group) for group in others} <= set(keyed(check(raft, state)))
     meta = three.lab.view("raft", "meta")
     three.until(lambda: led_group(meta) == state.groups["_meta_"].title)
     picture = three.lab.view("raft", "ORDERS").picture()

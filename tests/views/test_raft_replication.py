@@ -8,7 +8,7 @@ from natslab.drawing.scene import Circle, Flight, Path, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.tape.event import End, Pub
 from natslab.views import raft
-from natslab.views.raft.state import reach
+from natslab.views.raft.state import reachable_peers
 from tests.kit.wording import mentions
 from tests.views.pictures import snapshotted
 from tests.views.rafts import Rig, look, mark, texts, told
@@ -181,7 +181,7 @@ def test_held_link_does_not_affect_other_links() -> None:
     scene = look(rig)
     assert "held" in texts(scene)
     group = rig.group
-    assert (reach(rig.state, group, "n1"), reach(rig.state, group, "n2")) == (
+    assert (reachable_peers(rig.state, group, "n1"), reachable_peers(rig.state, group, "n2")) == (
         ["n1", "n2"],
         ["n1", "n2", "n3"],
     )

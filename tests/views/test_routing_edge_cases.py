@@ -2,11 +2,11 @@
 
 from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.views import journey, routing
-from natslab.views.routing.fold import PENDING
-from natslab.views.routing.rules import RULES
-from natslab.views.routing.state import fills
-from natslab.views.routing.switches import BRANCHES
-from natslab.views.routing.words import TABLE
+from natslab.views.routing.fold import MAX_PENDING
+from natslab.views.routing.rules import MAX_RULES
+from natslab.views.routing.state import matches_template
+from natslab.views.routing.switches import MAX_BRANCHES
+from natslab.views.routing.words import MAX_TABLE_ROWS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed, snapshotted
 from tests.views.replay import Replay
@@ -120,15 +120,15 @@ def test_counts_of_a_mapping_are_forgotten_when_it_changes():
 
 
 def test_hidden_mappings_and_destinations_are_counted():
-    wide = [(f"to.{n}", 10 * n + 10) for n in range(BRANCHES + 2)]
-    story = mappings(Story(), a=wide, **{f"s{n}": [(f"t{n}", 100)] for n in range(RULES)})
+    wide = [(f"to.{n}", 10 * n + 10) for n in range(MAX_BRANCHES + 2)]
+    story = mappings(Story(), a=wide, **{f"s{n}": [(f"t{n}", 100)] for n in range(MAX_RULES)})
     story.pub("p", "a", to="to.0")
     assert sum(key.endswith("/more") for key in keyed(story.check())) == 2
 
 
 def test_templates_that_split_a_token_match_several():
-    assert fills("a.{{split(1,-)}}", "a.b.c") and fills("a.>", "a.b.c")
-    assert not fills("a.{{wildcard(1)}}", "a.b.c")
+    assert matches_template("a.{{split(1,-)}}", "a.b.c") and matches_template("a.>", "a.b.c")
+    assert not matches_template("a.{{wildcard(1)}}", "a.b.c")
 
 
 def test_streams_store_refuse_and_disappear():
@@ -167,10 +167,10 @@ def test_hidden_steps_and_rows_are_counted():
     story.pub("p", "x.y.z.0.1", stores=tuple(f"S{n}" for n in range(20)))
     story.add(Server(name="n1", state="frozen"))
     assert any(key.endswith("more/dot") for key in keyed(story.check()))
-    for n in range(TABLE + 2):
+    for n in range(MAX_TABLE_ROWS + 2):
         story.sub(f"c{n}", "x.y")
     story.pub("p", "x.y")
-    assert mentions(snapshotted(routing.table(story.state).rows[TABLE])[0], 3)
+    assert mentions(snapshotted(routing.table(story.state).rows[MAX_TABLE_ROWS])[0], 3)
 
 
 def test_a_trace_without_steps_and_a_long_refusal():
@@ -182,12 +182,12 @@ def test_a_trace_without_steps_and_a_long_refusal():
 
 def test_unfinished_traces_and_publishers_are_bounded():
     story = Story()
-    for n in range(PENDING + 1):
+    for n in range(MAX_PENDING + 1):
         story.add(Pub(id=str(n), client=f"p{n}", subject="x", traced=True))
-    assert len(story.state.pending) == len(story.state.publishers) == PENDING
-    for n in range(PENDING + 1):
+    assert len(story.state.pending) == len(story.state.publishers) == MAX_PENDING
+    for n in range(MAX_PENDING + 1):
         story.pub("p", f"s{n}", to="t")
-    assert len(story.state.branches) == PENDING
+    assert len(story.state.branches) == MAX_PENDING
 
 
 def test_outcomes_and_the_shown_subject_of_refused_and_lost_messages():

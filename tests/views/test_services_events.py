@@ -2,7 +2,7 @@
 
 from natslab.tape.event import Conn, Many, Pub, Recv, Sub
 from natslab.views import services
-from natslab.views.services.fold import OPEN
+from natslab.views.services.fold import MAX_PENDING
 from tests.views.replay import Replay
 
 ERROR = [("Nats-Service-Error-Code", "404"), ("Nats-Service-Error", "sold out")]
@@ -76,12 +76,12 @@ def test_an_instance_without_statistics_offers_to_ask_for_them():
 
 def test_bulk_is_counted_and_open_requests_are_bounded():
     replay = serve(Replay(services), "ann")
-    for n in range(OPEN + 1):
+    for n in range(MAX_PENDING + 1):
         request(replay, "ann", f"_INBOX.{n}")
-    assert endpoint(replay, "ann").unanswered == OPEN
+    assert endpoint(replay, "ann").unanswered == MAX_PENDING
     replay.add(Many(client="ann", way="recv", subject="tea.get", sid=1, count=50))
     replay.add(Many(client="ann", way="pub", subject="_INBOX.*", count=50))
-    assert (endpoint(replay, "ann").requests, endpoint(replay, "ann").unanswered) == (OPEN + 51, 0)
+    assert (endpoint(replay, "ann").requests, endpoint(replay, "ann").unanswered) == (MAX_PENDING + 51, 0)
 
 
 def test_filter_matches_services_instances_and_subjects():

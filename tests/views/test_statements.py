@@ -11,7 +11,7 @@ import pytest
 from natslab.commands.run import parse
 from natslab.lab import Lab
 from natslab.views import _contract as views
-from natslab.views._contract import load, names
+from natslab.views._contract import list_views, load_view
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
@@ -45,9 +45,9 @@ class Desk:
         try:
             self.wait(holds)
         except AssertionError:
-            pytest.fail(load(view).table(state).text())
-        check(load(view), state)
-        return "\n".join(load(view).describe(state))
+            pytest.fail(load_view(view).table(state).text())
+        check(load_view(view), state)
+        return "\n".join(load_view(view).describe(state))
 
     def says(self, view, *of):
         return self.until(lambda state: True, view, *of)
@@ -141,9 +141,9 @@ def test_a_filter_that_matches_nothing(desk: Desk, snapshot) -> None:
 
 def test_help_and_recording_repr_list_every_view(desk: Desk) -> None:
     said = str(desk.do("natslab view --help"))
-    assert not [name for name in names() if name not in said]
+    assert not [name for name in list_views() if name not in said]
     recorded = repr(desk.lab.record())
-    assert not [name for name in names() if f".view({name!r})" not in recorded]
+    assert not [name for name in list_views() if f".view({name!r})" not in recorded]
 
 
 def test_purged_messages_do_not_count_as_acked(desk: Desk, snapshot) -> None:
@@ -254,9 +254,9 @@ def test_views_note_a_frozen_or_down_server(wait_for: Callable[..., float], snap
                 assert words == snapshot(name=f"{view} {state}")
 
 
-@pytest.mark.parametrize("name", [name for name in names() if name != "routing"])
+@pytest.mark.parametrize("name", [name for name in list_views() if name != "routing"])
 def test_empty_view_reports_a_frozen_server(name: str, snapshot) -> None:
-    view = views.load(name)
+    view = views.load_view(name)
     state = view.start(())
     state.servers = {"n1": "frozen"}
     assert mentions(view.describe(state)[0], "n1", "frozen")

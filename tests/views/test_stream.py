@@ -14,9 +14,9 @@ from natslab.drawing.text import text_width
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
-from natslab.views.stream.plan import columns_of
-from natslab.views.stream.state import SLOTS
-from natslab.views.stream.words import bytes_of, time_of
+from natslab.views.stream.plan import choose_columns
+from natslab.views.stream.state import MAX_SLOTS
+from natslab.views.stream.words import format_bytes, format_duration
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 from tests.views.summaries import summary
@@ -173,7 +173,7 @@ def test_bulk_is_counted_and_its_newest_are_slots() -> None:
     assert orders.messages == 100_000 and orders.per_subject == {"orders.new": 100_000}
     story.drop("max_msgs", 1, last=40_000, count=40_000)
     assert orders.messages == 60_000 and orders.first == 40_001 and orders.reasons == {"max_msgs": 40_000}
-    assert len(orders.slots) <= SLOTS and orders.kept[-1] == 100_000
+    assert len(orders.slots) <= MAX_SLOTS and orders.kept[-1] == 100_000
     scene = story.draw()
     assert any(key.startswith("rest/ORDERS/40001") for key in keyed(scene))
     assert mentions(story.words(), "60 000", "100 000")
@@ -182,11 +182,11 @@ def test_bulk_is_counted_and_its_newest_are_slots() -> None:
 def test_many_single_messages_are_bounded() -> None:
     story = Story()
     orders = story.add_stream()
-    story.store(*range(1, 3 * SLOTS))
-    assert len(orders.slots) <= SLOTS and orders.messages == 3 * SLOTS - 1 == orders.counted
+    story.store(*range(1, 3 * MAX_SLOTS))
+    assert len(orders.slots) <= MAX_SLOTS and orders.messages == 3 * MAX_SLOTS - 1 == orders.counted
     assert len(msgspec.msgpack.encode(story.state)) < 1_000_000
     story.drop("max_msgs", *range(1, 2001))
-    assert orders.messages == 3 * SLOTS - 2001 and orders.first == 2001
+    assert orders.messages == 3 * MAX_SLOTS - 2001 and orders.first == 2001
     story.draw()
 
 
@@ -474,7 +474,7 @@ def test_long_stream_collapses_its_middle_columns() -> None:
     story = Story()
     orders = story.add_stream()
     story.store(*range(1, 1001))
-    columns = columns_of(orders, 20)
+    columns = choose_columns(orders, 20)
     assert [c.first for c in columns[:3]] == [1, 2, 3]
     rest = columns[3]
     assert rest.kind == "rest" and rest.first == 4 and columns[4].first == rest.last + 1
@@ -503,7 +503,7 @@ def test_a_long_gap_is_one_column() -> None:
     story = Story()
     orders = story.add_stream()
     story.store(1, 500)
-    columns = columns_of(orders, 20)
+    columns = choose_columns(orders, 20)
     assert [(c.kind, c.first, c.last) for c in columns] == [
         ("slot", 1, 1),
         ("gap", 2, 499),
@@ -554,11 +554,11 @@ def test_dot_has_mirror_edge_and_balanced_braces() -> None:
     [(0.25, "250 ms"), (1.4, "1.4 s"), (60, "60 s"), (300, "5 min"), (3600, "1 h"), (86400 * 7, "7 d")],
 )
 def test_duration_formatting(seconds: float, words: str) -> None:
-    assert time_of(seconds) == words
+    assert format_duration(seconds) == words
 
 
 def test_byte_size_formatting() -> None:
-    assert [bytes_of(n) for n in (300, 10_035, 32768, 4 << 20)] == ["300 B", "9.8 KiB", "32 KiB", "4 MiB"]
+    assert [format_bytes(n) for n in (300, 10_035, 32768, 4 << 20)] == ["300 B", "9.8 KiB", "32 KiB", "4 MiB"]
 
 
 SUBJECTS = ["a", "b.c", "x" * 90, "עברית.א", "漢字.テスト", "tab\t.x", "<b>.&", "e\u0301" * 4]

@@ -6,7 +6,7 @@ import pytest
 
 from natslab.tape.event import Ack, Server, Snap
 from natslab.views import stream
-from natslab.views.stream.state import TEXTS
+from natslab.views.stream.state import MAX_TEXTS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
 from tests.views.test_stream import Story
@@ -127,7 +127,7 @@ def test_memory_stays_bounded(monkeypatch):
 def test_only_the_newest_payloads_are_remembered():
     story = Story()
     orders = story.add_stream()
-    story.store(*range(1, TEXTS + 2), payload=b"hi")
+    story.store(*range(1, MAX_TEXTS + 2), payload=b"hi")
     assert [orders.slots[seq].text for seq in (1, 2)] == ["", "hi"]
 
 

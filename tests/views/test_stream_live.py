@@ -15,7 +15,7 @@ from natslab.lab import Lab
 from natslab.tape.event import Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
-from natslab.views.stream.state import SLOTS
+from natslab.views.stream.state import MAX_SLOTS
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
@@ -312,7 +312,7 @@ def test_100000_messages_are_counted_exactly(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>")
     desk.do("nats pub orders.eu hello --count 100000 --as shop -q")
     orders = desk.until(lambda s: s.messages == 100_000 and s.counted == 100_000)
-    assert len(orders.slots) <= SLOTS and orders.first == 1 and orders.last == 100_000
+    assert len(orders.slots) <= MAX_SLOTS and orders.first == 1 and orders.last == 100_000
     assert mentions(desk.sentence(), "ORDERS", "100 000")
 
 

@@ -12,8 +12,8 @@ from natslab.drawing.scene import Path, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.tape.event import Conn, Event, Hop, Leader, Link, Server, Snap, Store
 from natslab.views import topology
-from natslab.views.topology.sides import groups_of, shown_of
-from natslab.views.topology.state import FLOWN, SAMPLES, SERVERS
+from natslab.views.topology.sides import filter_topology, group_nodes
+from natslab.views.topology.state import MAX_SAMPLES, MAX_SERVERS, MAX_STEPS
 from tests.kit.seeded import seeded
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
@@ -243,7 +243,9 @@ def test_server_with_wrong_cluster_name_is_drawn_apart() -> None:
     for name in ("n1", "n2", "n3"):
         says = "CI" if name == "n3" else "C1"
         story.tell(Snap(what="varz", place=name, data={"cluster": {"name": says}}))
-    assert [g.name for g in groups_of(*shown_of(story.state))] == ["C1"], "its routes are still there"
+    assert [g.name for g in group_nodes(*filter_topology(story.state))] == ["C1"], (
+        "its routes are still there"
+    )
     for other in ("n1", "n2"):
         story.link(other, "n3", connected=False)
     assert mentions(snapshotted(topology.describe(story.state)), "n3", "CI", "C1", "%natslab conf n3")
@@ -254,7 +256,7 @@ def test_server_with_wrong_cluster_name_is_drawn_apart() -> None:
     assert boxes["group/CI/box"].x < x < boxes["group/CI/box"].x + boxes["group/CI/box"].w
     assert x > boxes["group/C1/box"].x + boxes["group/C1/box"].w
     story.tell(Snap(what="varz", place="n3", data={"cluster": {"name": "C1"}}))
-    assert [g.name for g in groups_of(*shown_of(story.state))] == ["C1"]
+    assert [g.name for g in group_nodes(*filter_topology(story.state))] == ["C1"]
 
 
 def test_first_meta_election_is_not_an_alarm() -> None:
@@ -418,8 +420,10 @@ def test_state_stays_small() -> None:
         story.tell(Hop(id=f"c/1/{i}", step="in", client="c1", place="n1"))
         story.tell(Snap(what="wire", data={"a": "n0", "b": "n1", "ab_msgs": i, "ba_msgs": i}))
     state = story.state
-    assert len(state.nodes) <= SERVERS and len(state.steps) <= FLOWN and len(state.depths) <= FLOWN
-    assert len(state.wires["n0>n1"].samples) <= SAMPLES
+    assert (
+        len(state.nodes) <= MAX_SERVERS and len(state.steps) <= MAX_STEPS and len(state.depths) <= MAX_STEPS
+    )
+    assert len(state.wires["n0>n1"].samples) <= MAX_SAMPLES
     scene = check(topology, state)
     assert len(to_svg(scene)) < 200_000
 

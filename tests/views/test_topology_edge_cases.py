@@ -5,7 +5,7 @@ import pytest
 from natslab.tape.event import Leader, Quorum, Server, Snap, Store
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import topology
-from natslab.views.topology.state import ACCOUNTS, CLIENTS, WIRES
+from natslab.views.topology.state import MAX_ACCOUNTS, MAX_CLIENTS, MAX_WIRES
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
 from tests.views.replay import Replay
@@ -56,13 +56,17 @@ def test_link_keeps_subjects_and_direction_of_rates():
 
 def test_the_labs_own_accounts_are_hidden_and_state_is_bounded():
     story = Story().server("n1").conn("watcher", "n1", account="SYS")
-    for n in range(CLIENTS + 1):
+    for n in range(MAX_CLIENTS + 1):
         story.conn(f"c{n}", "n1")
-    for name in ("SYS", *map(str, range(ACCOUNTS + 1))):
+    for name in ("SYS", *map(str, range(MAX_ACCOUNTS + 1))):
         story.tell(Snap(what="accountz", data={"account_name": name}))
-    state = links(story, "n1", "routez", *(f"s{n}" for n in range(WIRES + 1))).state
+    state = links(story, "n1", "routez", *(f"s{n}" for n in range(MAX_WIRES + 1))).state
     assert "watcher" not in state.clients and "SYS" not in state.accounts
-    assert (len(state.clients), len(state.accounts), len(state.wires)) == (CLIENTS, ACCOUNTS, WIRES)
+    assert (len(state.clients), len(state.accounts), len(state.wires)) == (
+        MAX_CLIENTS,
+        MAX_ACCOUNTS,
+        MAX_WIRES,
+    )
 
 
 def test_gateways_that_are_delayed_partly_cut_held_or_not_connected():

@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from natslab.views import trust
-from natslab.views.trust.state import LOGINS, Account, Fault, Trust, User
+from natslab.views.trust.state import MAX_LOGINS, Account, Fault, Trust, User
 from tests.views.replay import Replay
 
 OPERATOR, TEAM = Account("OPERATORKEY", "acme"), Account("ACCOUNTKEY", "TEAM")
@@ -60,6 +60,6 @@ def test_a_chain_of_signatures_shows_expiry_and_each_broken_link():
 
 def test_only_the_newest_logins_are_kept():
     replay = Replay(trust)
-    for n in range(LOGINS + 1):
+    for n in range(MAX_LOGINS + 1):
         replay.snap("login", replace(ANN, id=str(n)))
-    assert list(replay.state.logins) == [str(n) for n in range(1, LOGINS + 1)]
+    assert list(replay.state.logins) == [str(n) for n in range(1, MAX_LOGINS + 1)]

@@ -178,7 +178,7 @@ async def publish(
             result.notes += await _no_interest_notes(context, client, result)
         elif jetstream or planned is not None:
             result = await _publish_jetstream(context, client, outgoing, subject, count, sleep)
-            result.plan = planned.words if planned is not None else ""
+            result.plan = planned.summary if planned is not None else ""
             result.notes += await _no_interest_notes(context, client, result)
         else:
             sent = await _publish_core(client, outgoing, count, total, reply or "", sleep)

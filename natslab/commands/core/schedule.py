@@ -29,7 +29,7 @@ class Schedule:
         if ttl:
             self.header.append(f"Nats-Schedule-TTL:{ttl}")
         lead_in = f"the last message of {source} is" if source else "it is"
-        self.words = f"{lead_in} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
+        self.summary = f"{lead_in} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
 
     @classmethod
     def from_flags(cls, subject: str, flags: dict[str, Any]) -> Schedule | None:

@@ -30,8 +30,8 @@ from natslab.sources.survey import sample as sampling
 from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import POLL_INTERVAL, SECOND_POLL_DELAY, Survey
 from natslab.tape.overview import Finding, Overview
-from natslab.views.overview.state import ROWS
-from natslab.views.overview.words import COLUMNS, coverage, headline, row
+from natslab.views.overview.state import MAX_ROWS
+from natslab.views.overview.words import COLUMNS, coverage, finding_cells, headline
 
 EXIT_HEALTHY, EXIT_UNKNOWN, EXIT_PROBLEM = 0, 1, 2
 _MAX_WAIT = 600.0  # seconds
@@ -61,7 +61,7 @@ class Diagnosis(Report):
         ]
         parts = [
             ReportTable("", ["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]),
-            ReportTable(summary, COLUMNS, [row(finding) for finding in self.findings]),
+            ReportTable(summary, COLUMNS, [finding_cells(finding) for finding in self.findings]),
         ]
         super().__init__(parts, entries, summary)
         if overview:
@@ -89,7 +89,9 @@ class Diagnosis(Report):
         """Return the advice for each finding and, if there is no problem, what was and was not checked."""
         if self.overview is None:
             return []
-        advice = [f"{finding.name}: {finding.advice}" for finding in self.findings[:ROWS] if finding.advice]
+        advice = [
+            f"{finding.name}: {finding.advice}" for finding in self.findings[:MAX_ROWS] if finding.advice
+        ]
         if self.overview.troubles:
             return [one_line(text, 400) for text in advice]
         # Outputs are compared, so this must not depend on whether a second report has arrived yet.
@@ -243,7 +245,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     return Rows(
         f"Sampled {patterns}." if findings else "",
         COLUMNS,
-        [row(finding) for finding in findings],
+        [finding_cells(finding) for finding in findings],
         entries,
         empty,
     )

@@ -60,7 +60,9 @@ def _format_clock(at: float) -> str:
     return time.strftime("%H:%M:%S", time.localtime(at)) + f"{at % 1:.6f}"[1:]
 
 
-@NATSLAB.verb("view", example="%natslab view routing", records="", help=available_hint(views.names(), 99))
+@NATSLAB.verb(
+    "view", example="%natslab view routing", records="", help=available_hint(views.list_views(), 99)
+)
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
 @flag("--dock", type=click.Choice(SIDES), help="beside the notebook, in JupyterLab")
@@ -92,9 +94,9 @@ def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
     """Return the view `name` of the session's lab, NATS or recording. Raises CommandError without a name."""
     if name is None:
         raise CommandError(
-            "Which view?", f"{available_hint(views.names(), 99)} For example: %natslab view routing"
+            "Which view?", f"{available_hint(views.list_views(), 99)} For example: %natslab view routing"
         )
-    views.load(name)
+    views.load_view(name)
     return current_session().view_source().view(name, *filters)
 
 

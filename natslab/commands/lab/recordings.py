@@ -78,6 +78,6 @@ def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
     """
     specs: list[tuple[str, ...]] = [tuple(shell_words.split(spec)) for spec in chosen]
     for name in specs:
-        views.load(name[0] if name else "")
+        views.load_view(name[0] if name else "")
     written = context.session.view_source().export(path, [*specs] or None)
     return Text(f"The page is in {path}.", path=str(written))

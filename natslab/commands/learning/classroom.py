@@ -106,7 +106,7 @@ def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
     if view == "off":
         run(teacher.show(lambda: None))
         return Text("The class sees no picture.")
-    views.load(view)
+    views.load_view(view)
     context.lab.view(view, *of)
     run(teacher.show(lambda: _current_scene(context.session.lab, view, of)))
     return Text(f"The class sees your {view} view, with: %natslab class follow")

@@ -241,7 +241,7 @@ def _names(
     from natslab.views import _contract as views
 
     if param == "name" and command in ("view", "picture"):
-        return [(name, "view") for name in views.names()]
+        return [(name, "view") for name in views.list_views()]
     if param == "context" or (command, param, group) in _CONTEXT_PARAMS_IN:
         return [(name, "context") for name in stored_context.list_names()]
     if (command, group) == ("use", "natslab"):

@@ -447,9 +447,9 @@ def job_rows(lab: Lab | Attached) -> Rows:
 
 def view_title(view: str) -> str:
     """Return the title of the view with this name."""
-    return str(getattr(views.load(view), "TITLE", view))
+    return str(getattr(views.load_view(view), "TITLE", view))
 
 
 def catalogue() -> list[dict[str, str]]:
     """Return the name and title of every available view; this imports them all."""
-    return [{"name": view, "title": view_title(view)} for view in views.names()]
+    return [{"name": view, "title": view_title(view)} for view in views.list_views()]

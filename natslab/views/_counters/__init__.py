@@ -14,18 +14,18 @@ from collections.abc import Callable
 
 from natslab.drawing.scene import Scene
 from natslab.drawing.text import first_fitting, sanitize_text, short_name
-from natslab.views._contract import Table, blank, load
+from natslab.views._contract import Table, blank_scene, load_view
 from natslab.views._counters import consumers, mirrors, picture, raft, state, streams
 from natslab.views._counters.sheet import Sheet
 
 SHEETS: dict[str, Callable[[state.State], Sheet]] = {
-    "stream": streams.stream,
-    "kv": streams.kv,
-    "objects": streams.objects,
-    "acks": consumers.acks,
-    "deadletters": consumers.deadletters,
-    "mirrors": mirrors.mirrors,
-    "raft": raft.raft,
+    "stream": streams.stream_sheet,
+    "kv": streams.kv_sheet,
+    "objects": streams.objects_sheet,
+    "acks": consumers.acks_sheet,
+    "deadletters": consumers.deadletters_sheet,
+    "mirrors": mirrors.mirrors_sheet,
+    "raft": raft.raft_sheet,
 }
 
 
@@ -38,7 +38,7 @@ class CounterView:
 
     def __init__(self, name: str) -> None:
         self.name = name
-        self.TITLE: str = load(name).TITLE
+        self.TITLE: str = load_view(name).TITLE
 
     def start(self, of: tuple[str, ...]) -> state.State:
         """Return an empty state. Filters work as in a lab, but may also use `*` and an account prefix."""
@@ -51,22 +51,22 @@ class CounterView:
 
     def describe(self, state: state.State) -> tuple[str, str]:
         """Return the headline, and a note on what counters cannot show."""
-        sheet = self._sheet(state)
+        sheet = self._build_sheet(state)
         return sheet.sentence, sheet.note
 
     def table(self, state: state.State) -> Table:
         """Return the view's table, which lists more rows than the scene draws."""
-        return self._sheet(state).table()
+        return self._build_sheet(state).table()
 
     def draw(self, known: state.State) -> Scene:
         """Return the scene: the headline and the highest-ranked rows."""
-        sheet = self._sheet(known)
-        scene = blank(known, self.name, self.TITLE, self.SOURCES, sheet.sentence, sheet.note)
+        sheet = self._build_sheet(known)
+        scene = blank_scene(known, self.name, self.TITLE, self.SOURCES, sheet.sentence, sheet.note)
         scene.width = known.width
         picture.draw(scene, sheet, known.scrape.gaps if sheet.rows else [])
         return scene
 
-    def _sheet(self, state: state.State) -> Sheet:
+    def _build_sheet(self, state: state.State) -> Sheet:
         """Return this view's sheet; missing reports or a doctor's finding replace its headline."""
         if not state.rounds:
             return Sheet("The first reports are on their way.")
@@ -80,6 +80,6 @@ class CounterView:
         elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
             name = short_name(first.name, 24)
             sheet.sentence = first_fitting(
-                f"{name}: {sanitize_text(first.finding)}", f"{name}: {first.more}."
+                f"{name}: {sanitize_text(first.finding)}", f"{name}: {first.detail}."
             )
         return sheet

@@ -9,15 +9,15 @@ from natslab.views._counters.sheet import (
     DEAD,
     DONE,
     FLIGHT,
+    FREE,
     KEPT,
     RETRY,
-    ROOM,
     Row,
     Sheet,
-    phrase,
-    unreported,
+    empty_sheet,
+    join_parts,
 )
-from natslab.views._counters.state import State, named
+from natslab.views._counters.state import State, matches_name
 
 LEGEND = {
     DONE: "settled or passed",
@@ -27,48 +27,50 @@ LEGEND = {
 }
 
 
-def acks(state: State) -> Sheet:
+def acks_sheet(state: State) -> Sheet:
     """Return the sheet of the acks view: each consumer's ack floor, last delivery and backlog."""
-    consumers, missing = state.chosen(), _unseen(state)
+    consumers, missing = state.chosen(), _missing_note(state)
     if not consumers:
-        return unreported("consumer", state.of, missing)
+        return empty_sheet("consumer", state.of, missing)
     pending, unprocessed = sum(c.num_ack_pending for c in consumers), sum(c.num_pending for c in consumers)
     note = "Counters do not tell which messages are pending, who has them, or what was a nak."
     sheet = Sheet("", missing or note, legend=LEGEND)
-    add(state, consumers, sheet)
+    add_rows(state, consumers, sheet)
     backlog, many = (
         f"{pluralize(pending, 'ack')} pending, {format_int(unprocessed)} unprocessed",
         len(consumers) > 1,
     )
     order = many and "those in trouble first, then by backlog"
-    sheet.total = phrase(pluralize(len(consumers), "consumer"), backlog, order)
+    sheet.total = join_parts(pluralize(len(consumers), "consumer"), backlog, order)
     first = min(consumers, key=lambda consumer: _urgency(state, consumer))
     name = short_name(base_name(first.name))
     headline = f"{f'{format_int(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
     if leaderless := sum(not c.leader for c in consumers):
         sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
-    elif _blocked(first):
+    elif _is_blocked(first):
         sheet.sentence = f"{name} is at max_ack_pending: nothing new goes out until an ack comes."
     else:
         sheet.sentence = first_fitting(headline, f"{backlog}.")
     return sheet
 
 
-def add(state: State, found: list[Consumer], sheet: Sheet) -> None:
+def add_rows(state: State, consumers: list[Consumer], sheet: Sheet) -> None:
     """Append a position row for each consumer to `sheet`, most urgent first."""
-    sheet.rank(found, lambda consumer: _urgency(state, consumer), lambda consumer: _position(state, consumer))
+    sheet.add_ranked(
+        consumers, lambda consumer: _urgency(state, consumer), lambda consumer: _position_row(state, consumer)
+    )
 
 
-def _unseen(state: State) -> str:
+def _missing_note(state: State) -> str:
     """Return a note if the selected streams have consumers that were not reported, else ""."""
-    streams = [stream for name, stream in state.streams.items() if named(name, state.of[:1])]
+    streams = [stream for name, stream in state.streams.items() if matches_name(name, state.of[:1])]
     complete = sum(stream.consumer_count for stream in streams) <= len(state.consumers)
     if complete and all(stream.counted for stream in streams):
         return ""
     return "Not every stream has told of all its consumers."
 
 
-def _blocked(consumer: Consumer) -> bool:
+def _is_blocked(consumer: Consumer) -> bool:
     """Return whether an unpaused consumer is at max_ack_pending while more messages wait."""
     return (
         0 < consumer.max_ack_pending <= consumer.num_ack_pending
@@ -81,29 +83,29 @@ def _urgency(state: State, consumer: Consumer) -> tuple[bool, bool, bool, int, s
     """Return a consumer's sort key: leaderless first, then blocked, with a finding, largest backlog."""
     backlog = consumer.num_pending + consumer.num_ack_pending
     healthy = consumer.name not in state.troubles
-    return bool(consumer.leader), not _blocked(consumer), healthy, -backlog, consumer.name
+    return bool(consumer.leader), not _is_blocked(consumer), healthy, -backlog, consumer.name
 
 
-def _row(state: State, consumer: Consumer) -> Row:
+def _base_row(state: State, consumer: Consumer) -> Row:
     """Return a row with only the consumer's key, name, stream and paused status filled in."""
     stream = parent_name(consumer.name)
-    kind = phrase(consumer.paused and "paused", f"on {base_name(stream)} {state.where(stream)}".strip())
+    kind = join_parts(consumer.paused and "paused", f"on {base_name(stream)} {state.where(stream)}".strip())
     return Row(f"consumer/{consumer.name}", base_name(consumer.name), kind)
 
 
-def _position(state: State, consumer: Consumer) -> Row:
+def _position_row(state: State, consumer: Consumer) -> Row:
     """Return a consumer's row, with a bar of its settled, exhausted, in-flight and remaining messages."""
     stream = state.streams.get(parent_name(consumer.name)) or Stream(name="")  # a tape may be cut mid-round
     floor, delivered = consumer.position or (stream.last_seq, stream.last_seq)
     begin = max(0, stream.first_seq - 1)
     reached = max(begin, delivered)
     settled = max(begin, floor) if consumer.num_ack_pending else reached
-    row, dead = _row(state, consumer), _given_up(consumer)
+    row, dead = _base_row(state, consumer), _count_exhausted(consumer)
     row.bar = [
         (settled - begin - dead, DONE),
         (dead, DEAD),
         (reached - settled, FLIGHT),
-        (max(consumer.num_pending, stream.last_seq - reached), KEPT if consumer.num_pending else ROOM),
+        (max(consumer.num_pending, stream.last_seq - reached), KEPT if consumer.num_pending else FREE),
     ]
     row.left = f"ack floor {format_int(floor)} · delivered {format_int(delivered)}"
     if dead:
@@ -112,45 +114,45 @@ def _position(state: State, consumer: Consumer) -> Row:
         row.right = f"{format_int(consumer.num_redelivered)} redelivered"
     elif consumer.last_ack:
         row.timed = f"last ack {state.since(consumer.last_ack)} ago"
-    row.alarm = _blocked(consumer)
+    row.alarm = _is_blocked(consumer)
     row.figure = f"{format_int(consumer.num_pending)} unprocessed"
     if consumer.num_ack_pending and consumer.max_ack_pending:
         row.gauge = consumer.num_ack_pending / consumer.max_ack_pending
-        row.more = (
+        row.detail = (
             f"{format_int(consumer.num_ack_pending)} of {pluralize(consumer.max_ack_pending, 'ack')} pending"
         )
     elif consumer.num_ack_pending:
-        row.more = f"{pluralize(consumer.num_ack_pending, 'ack')} pending"
+        row.detail = f"{pluralize(consumer.num_ack_pending, 'ack')} pending"
     elif not consumer.num_pending:
         row.figure = "caught up"
-    return row.dated(state, consumer)
+    return row.annotate(state, consumer)
 
 
-def deadletters(state: State) -> Sheet:
+def deadletters_sheet(state: State) -> Sheet:
     """Return the sheet of the deadletters view: consumers that have max_deliver or redeliveries."""
     note = "There may be more: only advisories name what is given up or terminated, and they are not read."
     consumers = [c for c in state.chosen() if c.max_deliver or c.num_redelivered]
     if not consumers:
-        return unreported("redelivery and no max_deliver", state.of, _unseen(state) or note)
-    dead, scale = sum(map(_given_up, consumers)), max(c.num_redelivered for c in consumers)
+        return empty_sheet("redelivery and no max_deliver", state.of, _missing_note(state) or note)
+    dead, scale = sum(map(_count_exhausted, consumers)), max(c.num_redelivered for c in consumers)
     given_up = f"{pluralize(dead, 'message')} given up"
     sheet = Sheet(
         f"The counters show at least {given_up}." if dead else "The counters prove no dead letter.", note
     )
-    sheet.total = phrase(
+    sheet.total = join_parts(
         f"{pluralize(len(consumers), 'consumer')} with max_deliver or redeliveries",
         dead and f"at least {given_up}",
     )
     sheet.legend = {DEAD: "given up", RETRY: "redelivered, and not acked"}
-    sheet.rank(
+    sheet.add_ranked(
         consumers,
-        lambda c: (-_given_up(c), -c.num_redelivered, c.name),
-        lambda c: _letters(state, c, scale),
+        lambda c: (-_count_exhausted(c), -c.num_redelivered, c.name),
+        lambda c: _deadletter_row(state, c, scale),
     )
     return sheet
 
 
-def _given_up(consumer: Consumer) -> int:
+def _count_exhausted(consumer: Consumer) -> int:
     """Return a lower bound on the messages that reached max_deliver; 0 if there is no such limit.
 
     An exhausted message stays in num_redelivered but leaves num_ack_pending.
@@ -158,15 +160,15 @@ def _given_up(consumer: Consumer) -> int:
     return max(0, consumer.num_redelivered - consumer.num_ack_pending) if consumer.max_deliver else 0
 
 
-def _letters(state: State, consumer: Consumer, scale: int) -> Row:
+def _deadletter_row(state: State, consumer: Consumer, scale: int) -> Row:
     """Return a consumer's row with a bar of exhausted and redelivered messages; `scale` fills the bar."""
-    row, dead = _row(state, consumer), _given_up(consumer)
+    row, dead = _base_row(state, consumer), _count_exhausted(consumer)
     row.bar = [(dead, DEAD), (consumer.num_redelivered - dead, RETRY), (scale - consumer.num_redelivered, "")]
     pending = pluralize(consumer.num_ack_pending, "ack")
     row.left = f"{format_int(consumer.num_redelivered)} redelivered · {pending} pending"
     row.figure = f"at least {format_int(dead)} given up" if dead else "none proven"
     if consumer.max_deliver:
-        row.more = f"max_deliver {consumer.max_deliver}"
+        row.detail = f"max_deliver {consumer.max_deliver}"
     else:
-        row.more = "no max_deliver: never gives up" if consumer.configured else "limits are not known yet"
-    return row.dated(state, consumer)
+        row.detail = "no max_deliver: never gives up" if consumer.configured else "limits are not known yet"
+    return row.annotate(state, consumer)

@@ -7,8 +7,8 @@ from typing import NamedTuple
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Origin, Stream, base_name, parent_name
-from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, phrase, unreported
-from natslab.views._counters.state import State, named
+from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, empty_sheet, join_parts
+from natslab.views._counters.state import State, matches_name
 
 
 class Link(NamedTuple):
@@ -23,7 +23,7 @@ class Link(NamedTuple):
     upstream: Stream | None
 
     @property
-    def end(self) -> int | None:
+    def target_seq(self) -> int | None:
         """The origin's last sequence, for an unfiltered mirror whose origin has a leader; else None."""
         exact = self.origin.mirror and not self.origin.filters
         return self.upstream.last_seq if exact and self.upstream and self.upstream.leader else None
@@ -34,21 +34,21 @@ class Link(NamedTuple):
 
         Over a slow link the server reports a `lag` of 0, so the last sequences are compared too if possible.
         """
-        if self.end is None or self.upstream is None:
+        if self.target_seq is None or self.upstream is None:
             return self.origin.lag
-        return max(self.origin.lag, min(self.upstream.messages, self.end - self.copy.last_seq))
+        return max(self.origin.lag, min(self.upstream.messages, self.target_seq - self.copy.last_seq))
 
 
-def mirrors(state: State) -> Sheet:
+def mirrors_sheet(state: State) -> Sheet:
     """Return the sheet of the mirrors view: one row for each origin of each mirror or sourcing stream."""
     links = [
         Link(copy, i, origin, state.streams.get(origin.name))
         for copy in state.streams.values()
         for i, origin in enumerate(copy.origins)
-        if named(copy.name, state.of) or named(origin.name or origin.stream, state.of)
+        if matches_name(copy.name, state.of) or matches_name(origin.name or origin.stream, state.of)
     ]
     if not links:
-        return unreported("mirror or source", state.of)
+        return empty_sheet("mirror or source", state.of)
     first, count = (
         min(links, key=lambda link: _urgency(state, link)),
         sum(link.origin.mirror for link in links),
@@ -67,9 +67,9 @@ def mirrors(state: State) -> Sheet:
     sheet = Sheet(
         headline, "Behind a slow line a copy may report no lag: the age of its newest message tells more."
     )
-    sheet.total = phrase(pluralize(count, "mirror"), pluralize(len(links) - count, "source"))
+    sheet.total = join_parts(pluralize(count, "mirror"), pluralize(len(links) - count, "source"))
     sheet.legend = {KEPT: "kept by the copy", LACKING: "not copied yet"}
-    sheet.rank(links, lambda link: _urgency(state, link), lambda link: _row(state, link))
+    sheet.add_ranked(links, lambda link: _urgency(state, link), lambda link: _link_row(state, link))
     return sheet
 
 
@@ -79,25 +79,25 @@ def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
     return bool(link.copy.leader), not link.origin.error, healthy, -link.behind, link.copy.name
 
 
-def _row(state: State, link: Link) -> Row:
+def _link_row(state: State, link: Link) -> Row:
     """Return a link's row: a bar of copied and missing messages, the lag and the newest copy's age."""
     copy, origin = link.copy, link.origin
     same_account = parent_name(origin.name) == parent_name(copy.name)
     origin_name = origin.stream if same_account else origin.name or f"imported {origin.stream}"
-    kind = phrase(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
+    kind = join_parts(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
     row = Row(f"link/{copy.name}/{link.number}", base_name(copy.name), kind, alarm=bool(origin.error))
     row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
     kept = f"at {format_int(copy.last_seq)}" if origin.mirror else f"keeps {format_int(copy.messages)} in all"
-    row.left = origin.error or phrase(kept, origin.filters and f"takes {' '.join(origin.filters)}")
+    row.left = origin.error or join_parts(kept, origin.filters and f"takes {' '.join(origin.filters)}")
     if link.upstream and link.upstream.leader:
-        row.more = f"origin at {format_int(link.upstream.last_seq)}"
+        row.detail = f"origin at {format_int(link.upstream.last_seq)}"
     else:
-        row.more = "origin not seen"
-    no_lag = "no lag reported" if link.end != copy.last_seq else "caught up"
+        row.detail = "origin not seen"
+    no_lag = "no lag reported" if link.target_seq != copy.last_seq else "caught up"
     row.figure = (
         "copies nothing" if origin.error else f"{format_int(link.behind)} behind" if link.behind else no_lag
     )
     if copy.messages:  # a mirror keeps the original timestamp; a source sets a new one
         age = state.since(copy.last_ts)
         row.timed = f"newest copy is {age} old" if origin.mirror else f"last stored {age} ago"
-    return row.dated(state, copy)
+    return row.annotate(state, copy)

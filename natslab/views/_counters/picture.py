@@ -6,10 +6,10 @@ from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import fit, sanitize_text, text_width, wrap_runs
-from natslab.views._counters.sheet import DEAD, DONE, DRAWN, ROOM, USED, Row, Sheet, phrase
+from natslab.views._counters.sheet import DEAD, DONE, FREE, MAX_DRAWN, USED, Row, Sheet, join_parts
 
-MEMBERS = 7  # drawn per RAFT group
-_LEAST, _GAP = 3, 2  # pixels: of a non-empty bar segment, and between two segments
+MAX_MEMBERS = 7  # drawn per RAFT group
+_MIN_WIDTH, _GAP = 3, 2  # pixels: of a non-empty bar segment, and between two segments
 
 
 def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
@@ -19,24 +19,24 @@ def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
     """
     if not sheet.rows:
         return
-    y = _paragraph(scene, "total", sheet.total, "t12 ink3", 112) + 10
-    shown = sheet.rows[:DRAWN]
+    y = _draw_paragraph(scene, "total", sheet.total, "t12 ink3", 112) + 10
+    shown = sheet.rows[:MAX_DRAWN]
     for row in shown:
-        scene.marks.append(_row(row, scene.width, y))
+        scene.marks.append(_draw_row(row, scene.width, y))
         y += 54 if scene.width == WIDTH else 92
     if rest := len(sheet.rows) - len(shown) + sheet.unlisted:
         text = (
             f"and {format_int(rest)} more: open the table, or narrow the view by a name or a pattern with *"
         )
-        y = _paragraph(scene, "more", text, "t12 ink2", y)
+        y = _draw_paragraph(scene, "more", text, "t12 ink2", y)
     for i, gap in enumerate(gaps[:3]):
-        y = _paragraph(scene, f"gap/{i}", gap, "t12 ink2", y)
+        y = _draw_paragraph(scene, f"gap/{i}", gap, "t12 ink2", y)
     scene.height = y + 14
     styles = {style for row in shown for value, style in (*row.bar, *row.members) if value}
     scene.legend = [Legend(style, "square", text) for style, text in sheet.legend.items() if style in styles]
 
 
-def _paragraph(scene: Scene, key: str, text: str, classes: str, y: float) -> float:
+def _draw_paragraph(scene: Scene, key: str, text: str, classes: str, y: float) -> float:
     """Append `text` to the scene below `y`, wrapped to at most three lines; return the last baseline.
 
     Empty text draws nothing and returns `y`.
@@ -50,7 +50,7 @@ def _paragraph(scene: Scene, key: str, text: str, classes: str, y: float) -> flo
     return y
 
 
-def _row(row: Row, width: int, top: float) -> Mark:
+def _draw_row(row: Row, width: int, top: float) -> Mark:
     """Return the mark for one sheet row, positioned at `top` in a scene `width` pixels wide."""
     pen, right = Pen(row.key), width - 24
     x, y, bar_width, side_width = (236, 12, 400, 226) if width == WIDTH else (24, 52, 432, 226)
@@ -60,34 +60,34 @@ def _row(row: Row, width: int, top: float) -> Mark:
     if row.alarm:
         pen.rect("alarm", 13, 12, 4, 30, DEAD, 2)
     pen.label("figure", right, 23, row.figure, "t12 w6 end", room=side_width)
-    pen.label("more", right, 40, row.more, "t11 ink2 end", room=side_width)
+    pen.label("more", right, 40, row.detail, "t11 ink2 end", room=side_width)
     if row.gauge is not None:
-        pen.rect("limit", right - 120, 45, 120, 3, ROOM)
+        pen.rect("limit", right - 120, 45, 120, 3, FREE)
         pen.rect("used", right - 120, 45, 120 * min(1, row.gauge), 3, USED)
-    _bar(pen, row, x, y, bar_width)
-    _members(pen, row, x, y, bar_width)
+    _draw_bar(pen, row, x, y, bar_width)
+    _draw_members(pen, row, x, y, bar_width)
     right_text = fit(row.right or row.timed, bar_width / 2, "t11")
     pen.label("left", x, y + 28, row.left, "t11 ink2", room=bar_width - text_width(right_text, "t11") - 10)
     pen.label("right", x + bar_width, y + 28, right_text, "t11 ink2 end")
-    return pen.group(f"{phrase(*row.cells(), row.timed)}.", y=top)
+    return pen.group(f"{join_parts(*row.cells(), row.timed)}.", y=top)
 
 
-def _bar(pen: Pen, row: Row, x: float, y: float, width: float) -> None:
+def _draw_bar(pen: Pen, row: Row, x: float, y: float, width: float) -> None:
     """Draw the row's stacked bar with `pen` at (x, y), scaled to `width` pixels."""
     parts = [(i, share, style) for i, (share, style) in enumerate(row.bar) if share > 0]
-    total, available = sum(part[1] for part in parts), width + _GAP - len(parts) * (_LEAST + _GAP)
+    total, available = sum(part[1] for part in parts), width + _GAP - len(parts) * (_MIN_WIDTH + _GAP)
     for i, share, style in parts:
-        part_width = _LEAST + available * share / total
+        part_width = _MIN_WIDTH + available * share / total
         if style:
             pen.rect(f"part{i}", x, y, part_width, 13, f"{style} faint" if row.faded else style, 2)
         x += part_width + _GAP
 
 
-def _members(pen: Pen, row: Row, x: float, y: float, width: float) -> None:
+def _draw_members(pen: Pen, row: Row, x: float, y: float, width: float) -> None:
     """Draw a coloured square and a name for each RAFT member of the row; any excess becomes "+n"."""
     shown = row.members
-    if len(shown) > MEMBERS:
-        shown = sorted(shown, key=lambda member: member[1] == DONE)[: MEMBERS - 1]
+    if len(shown) > MAX_MEMBERS:
+        shown = sorted(shown, key=lambda member: member[1] == DONE)[: MAX_MEMBERS - 1]
         shown.append((f"+{len(row.members) - len(shown)}", ""))
     pitch = width / max(3, len(shown))
     for i, (name, style) in enumerate(shown):

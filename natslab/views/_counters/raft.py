@@ -7,31 +7,43 @@ from collections import Counter
 from natslab._util.text import format_int, natural_key, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Consumer, Group, Stream, base_name, parent_name
-from natslab.views._counters.sheet import DEAD, DONE, LACKING, RETRY, USED, Row, Sheet, phrase, unreported
-from natslab.views._counters.state import State, named
+from natslab.views._counters.sheet import (
+    DEAD,
+    DONE,
+    LACKING,
+    RETRY,
+    USED,
+    Row,
+    Sheet,
+    empty_sheet,
+    join_parts,
+)
+from natslab.views._counters.state import State, matches_name
 
 LEGEND = {USED: "leader", DONE: "current", RETRY: "not current", DEAD: "unheard", LACKING: "not known"}
-LEADERS = 9  # servers whose number of leaderships is listed
+MAX_LEADERS = 9  # servers whose number of leaderships is listed
 
 
-def raft(state: State) -> Sheet:
+def raft_sheet(state: State) -> Sheet:
     """Return the sheet of the raft view: the meta group, and all replicated streams and consumers."""
     meta = state.scrape.meta if state.of in ((), ("meta",)) else []
-    streams = [stream for name, stream in state.streams.items() if not state.of[1:] and named(name, state.of)]
+    streams = [
+        stream for name, stream in state.streams.items() if not state.of[1:] and matches_name(name, state.of)
+    ]
     groups = [
         *meta,
-        *filter(_replicated, (*streams, *state.chosen())),
+        *filter(_may_be_replicated, (*streams, *state.chosen())),
     ]
     if not groups:
         note = "A single replica needs none. Only the system account is told of the meta group."
-        return unreported("RAFT group", state.of, note)
+        return empty_sheet("RAFT group", state.of, note)
     sheet = Sheet("", "These are the leaders' reports: terms, votes and logs are not seen.", legend=LEGEND)
-    sheet.rank(groups, _urgency, lambda group: _row(state, group))
+    sheet.add_ranked(groups, _urgency, lambda group: _group_row(state, group))
     leads = Counter(group.leader for group in groups)
     leaderless, degraded = leads.pop("", 0), sum(bool(g.leader and (g.lagging or g.unheard)) for g in groups)
-    top_leaders = sorted(leads.items(), key=lambda pair: (-pair[1], pair[0]))[:LEADERS]
+    top_leaders = sorted(leads.items(), key=lambda pair: (-pair[1], pair[0]))[:MAX_LEADERS]
     count = pluralize(len(groups), "group")
-    sheet.total = phrase(
+    sheet.total = join_parts(
         count,
         leaderless and f"{format_int(leaderless)} without a leader",
         degraded and f"{format_int(degraded)} short of a replica",
@@ -49,7 +61,7 @@ def raft(state: State) -> Sheet:
     return sheet
 
 
-def _replicated(group: Group) -> bool:
+def _may_be_replicated(group: Group) -> bool:
     """Return whether a group has several members, or none known because it was never reported."""
     return len(group.members) != 1
 
@@ -66,7 +78,7 @@ def _urgency(group: Group) -> tuple[bool, int, int, int, str]:
     )
 
 
-def _look(group: Group, server: str) -> str:
+def _member_style(group: Group, server: str) -> str:
     """Return the style classes for a server in a group: leader, current, lagging, silent or unknown."""
     if not group.leader:
         return LACKING
@@ -75,7 +87,7 @@ def _look(group: Group, server: str) -> str:
     return DEAD if server in group.unheard else RETRY if server in group.lagging else DONE
 
 
-def _row(state: State, group: Group) -> Row:
+def _group_row(state: State, group: Group) -> Row:
     """Return a RAFT group's row: its members, leader and quorum, with an alarm if quorum is lost."""
     if isinstance(group, Consumer):
         kind = f"consumer on {base_name(parent_name(group.name))} {state.where(parent_name(group.name))}"
@@ -85,15 +97,15 @@ def _row(state: State, group: Group) -> Row:
     else:
         row = Row(f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream itself")
     servers = sorted(group.members, key=natural_key)
-    row.members = [(name, _look(group, name)) for name in servers]
+    row.members = [(name, _member_style(group, name)) for name in servers]
     if group.leader:
         lags = {name: f"{format_int(n)} behind" if n else "not current" for name, n in group.lagging.items()}
         late = lags | dict.fromkeys(group.unheard, "unheard")
         current, quorum = len(servers) - len(late), len(servers) // 2 + 1
-        row.left = phrase(*(f"{name} is {status}" for name, status in sorted(late.items())))
-        row.figure, row.more = (
+        row.left = join_parts(*(f"{name} is {status}" for name, status in sorted(late.items())))
+        row.figure, row.detail = (
             f"{group.leader} leads",
             f"{current} of {len(servers)} current, quorum {quorum}",
         )
         row.alarm = len(servers) - len(group.unheard) < quorum
-    return row.dated(state, group)
+    return row.annotate(state, group)

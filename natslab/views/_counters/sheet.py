@@ -12,10 +12,10 @@ from natslab.tape.counters import Group
 from natslab.views._contract import Table
 from natslab.views._counters.state import State
 
-DRAWN, LISTED = 10, 100  # rows in the scene, and in the table
+MAX_DRAWN, MAX_LISTED = 10, 100  # rows in the scene, and in the table
 
 #: Style classes for bar segments and RAFT members.
-KEPT, USED, ROOM, LACKING = "edge stored base-panel2", "fill ink2", "fill hair", "ghost"
+KEPT, USED, FREE, LACKING = "edge stored base-panel2", "fill ink2", "fill hair", "ghost"
 DONE, FLIGHT, RETRY, DEAD = "fill done", "fill flight", "fill retry", "fill dead"
 
 T = TypeVar("T")
@@ -32,7 +32,7 @@ class Row:
     name: str
     kind: str = ""
     figure: str = ""
-    more: str = ""
+    detail: str = ""
     bar: list[tuple[float, str]] = field(default_factory=list)  # (size, style); no style leaves a gap
     members: list[tuple[str, str]] = field(default_factory=list)  # (server, style)
     left: str = ""
@@ -46,21 +46,23 @@ class Row:
     faded: bool = False
     finding: str = ""  # the doctor's message, if the row's own numbers raise no alarm
 
-    def dated(self, state: State, group: Group) -> Row:
+    def annotate(self, state: State, group: Group) -> Row:
         """Flag this row in place if `group` has a finding, a stale report or no leader; return it."""
         if not self.alarm and (finding := state.troubles.get(group.name)):
-            self.alarm, self.more, self.finding = True, finding.rule, finding.sentence
+            self.alarm, self.detail, self.finding = True, finding.rule, finding.sentence
         if group.stale:
             self.right, self.timed = "", f"as of {state.since(group.stale)} ago"
-            self.kind = phrase("old report", self.kind)
+            self.kind = join_parts("old report", self.kind)
         if not group.leader:
             self.alarm, self.faded, self.figure = True, True, "no word from a leader"
         return self
 
     def cells(self) -> list[str]:
         """Return the row's five table cells as plain text of at most 160 characters each."""
-        middle = phrase(", ".join(name for name, _ in self.members), self.left, self.right)
-        return [sanitize_text(text)[:160] for text in (self.name, self.kind, middle, self.figure, self.more)]
+        middle = join_parts(", ".join(name for name, _ in self.members), self.left, self.right)
+        return [
+            sanitize_text(text)[:160] for text in (self.name, self.kind, middle, self.figure, self.detail)
+        ]
 
 
 @dataclass
@@ -77,27 +79,27 @@ class Sheet:
     unlisted: int = 0
     legend: dict[str, str] = field(default_factory=dict)
 
-    def rank(self, entities: list[T], key: Callable[[T], Any], make_row: Callable[[T], Row]) -> None:
+    def add_ranked(self, entities: list[T], key: Callable[[T], Any], make_row: Callable[[T], Row]) -> None:
         """Append rows for the first MAX_LISTED entities in `key` order; add the rest to `unlisted`."""
-        self.rows += map(make_row, heapq.nsmallest(LISTED, entities, key=key))
-        self.unlisted += max(0, len(entities) - LISTED)
+        self.rows += map(make_row, heapq.nsmallest(MAX_LISTED, entities, key=key))
+        self.unlisted += max(0, len(entities) - MAX_LISTED)
 
     def table(self) -> Table:
         """Return the sheet as a table: a row with the total, if any, then all listed rows."""
         rows = [row.cells() for row in self.rows]
-        keys = [row.key if i < DRAWN else "more" for i, row in enumerate(self.rows)]
+        keys = [row.key if i < MAX_DRAWN else "more" for i, row in enumerate(self.rows)]
         if rows and self.total:
             rest = f"{self.unlisted} not listed" if self.unlisted else ""
             rows, keys = [["all", "", sanitize_text(self.total), "", rest], *rows], ["total", *keys]
         return Table(["Name", "What", "Counters", "State", "More"], rows, keys, ["total"])
 
 
-def phrase(*parts: object) -> str:
+def join_parts(*parts: object) -> str:
     """Join the truthy parts with " · "."""
     return " · ".join(str(part) for part in parts if part)
 
 
-def unreported(noun: str, filters: Iterable[str], note: str = "") -> Sheet:
+def empty_sheet(noun: str, filters: Iterable[str], note: str = "") -> Sheet:
     """Return a sheet without rows whose headline says that no `noun` was reported for `filters`."""
     query = short_name(" ".join(filters), 24)
     return Sheet(f"The reports have no {noun}{f' for {query}' if query else ''}.", note)

@@ -14,7 +14,7 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
 
-ROUNDS = 120  # polling rounds remembered; more than a player looks ahead
+MAX_ROUNDS = 120  # polling rounds remembered; more than a player looks ahead
 
 T = TypeVar("T")
 
@@ -51,11 +51,11 @@ class State(ViewState, kw_only=True):
         return [
             consumer
             for name, consumer in self.consumers.items()
-            if named(parent_name(name), self.of[:1]) and named(base_name(name), self.of[1:])
+            if matches_name(parent_name(name), self.of[:1]) and matches_name(base_name(name), self.of[1:])
         ]
 
 
-def named(name: str, patterns: Sequence[str]) -> bool:
+def matches_name(name: str, patterns: Sequence[str]) -> bool:
     """Return whether any glob pattern matches the dotted `name`; True if there are no patterns.
 
     A pattern with a dot is matched against the full name, any other against its last part.
@@ -74,13 +74,15 @@ def fold(state: State, event: Event) -> None:
     data = event.data
     if event.what == STREAM:
         state.next_streams[data["name"]] = None if "gone" in data else msgspec.convert(data, Stream)
-    elif event.what == CONSUMER and state.with_consumers and named(parent_name(data["name"]), state.of):
+    elif (
+        event.what == CONSUMER and state.with_consumers and matches_name(parent_name(data["name"]), state.of)
+    ):
         state.next_consumers[data["name"]] = None if "gone" in data else msgspec.convert(data, Consumer)
     elif event.what == "overview":
         troubles = msgspec.convert(data, Overview).troubles
         state.troubles = {finding.path: finding for finding in reversed(troubles) if finding.path}
     elif event.what == SCRAPE:
-        state.scrape, state.rounds = msgspec.convert(data, Scrape), [*state.rounds[-ROUNDS:], event.n]
+        state.scrape, state.rounds = msgspec.convert(data, Scrape), [*state.rounds[-MAX_ROUNDS:], event.n]
         _commit(state.next_streams, state.streams)
         _commit(state.next_consumers, state.consumers)
 

@@ -9,8 +9,8 @@ from natslab._util.text import format_int, format_ns, format_size, pluralize
 from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.counters import Stream, base_name, parent_name
 from natslab.views._counters import consumers
-from natslab.views._counters.sheet import KEPT, ROOM, USED, Row, Sheet, phrase, unreported
-from natslab.views._counters.state import State, named
+from natslab.views._counters.sheet import FREE, KEPT, USED, Row, Sheet, empty_sheet, join_parts
+from natslab.views._counters.state import State, matches_name
 
 
 class Kind(NamedTuple):
@@ -22,8 +22,8 @@ class Kind(NamedTuple):
     prefix: str
     noun: str
     item: str  # its word for a message
-    about: Callable[[Stream], str]
-    unknown: str
+    describe: Callable[[Stream], str]
+    note: str
 
 
 class Limit(NamedTuple):
@@ -31,74 +31,76 @@ class Limit(NamedTuple):
 
     share: float
     name: str
-    words: str
+    text: str
 
 
-def stream(state: State) -> Sheet:
+def stream_sheet(state: State) -> Sheet:
     """Return the sheet of the stream view; a single stream also gets its limits and consumers."""
     note = "Counters do not tell what a message says, or why one is gone."
-    return _sheet(state, Kind("", "stream", "message", _subjects, note))
+    return _build_sheet(state, Kind("", "stream", "message", _describe_stream, note))
 
 
-def kv(state: State) -> Sheet:
+def kv_sheet(state: State) -> Sheet:
     """Return the sheet of the kv view: one row per key-value bucket."""
     note = "Keys and values are not read. A deleted key counts for as long as its marker is kept."
-    return _sheet(state, Kind("KV_", "bucket", "revision", _keys, note))
+    return _build_sheet(state, Kind("KV_", "bucket", "revision", _describe_bucket, note))
 
 
-def objects(state: State) -> Sheet:
+def objects_sheet(state: State) -> Sheet:
     """Return the sheet of the objects view: one row per object store."""
     note = "Counters do not tell which objects there are, or whether they are whole."
-    return _sheet(state, Kind("OBJ_", "object store", "message", lambda _: "chunks and meta records", note))
+    return _build_sheet(
+        state, Kind("OBJ_", "object store", "message", lambda _: "chunks and meta records", note)
+    )
 
 
-def _subjects(stream: Stream) -> str:
+def _describe_stream(stream: Stream) -> str:
     """Return a stream's subtitle: whether it is sealed, non-default retention, subjects or origins."""
     inputs = " ".join(stream.subjects) or ", ".join(
         f"copies {origin.stream}" for origin in stream.origins[:3]
     )
-    return phrase(stream.sealed and "sealed", stream.retention != "limits" and stream.retention, inputs)
+    return join_parts(stream.sealed and "sealed", stream.retention != "limits" and stream.retention, inputs)
 
 
-def _keys(stream: Stream) -> str:
+def _describe_bucket(stream: Stream) -> str:
     """Return a bucket's subtitle, e.g. "3 keys · history 5"."""
     history = stream.max_msgs_per_subject
-    return phrase(pluralize(stream.num_subjects, "key"), history and f"history {history}")
+    return join_parts(pluralize(stream.num_subjects, "key"), history and f"history {history}")
 
 
-def _sheet(state: State, kind: Kind) -> Sheet:
+def _build_sheet(state: State, kind: Kind) -> Sheet:
     """Return the sheet for the streams of one kind that match the filters, unhealthy and large first."""
     filters = [name.partition("/")[0] for name in state.of]  # a filter may be BUCKET/KEY
     streams = [
         s
         for name, s in state.streams.items()
         if base_name(name).startswith(kind.prefix)
-        and named(f"{parent_name(name)}.{_title(s, kind)}", filters)
+        and matches_name(f"{parent_name(name)}.{_title(s, kind)}", filters)
     ]
     if not streams:
-        return unreported(kind.noun, filters)
-    sheet = Sheet("", kind.unknown, legend={KEPT: "kept, to scale by bytes"})
+        return empty_sheet(kind.noun, filters)
+    sheet = Sheet("", kind.note, legend={KEPT: "kept, to scale by bytes"})
     largest = max(s.bytes for s in streams)
-    sheet.rank(
+    sheet.add_ranked(
         streams,
         lambda s: (
             bool(s.leader),
-            not _refuses(s),
+            not _is_full(s),
             s.name not in state.troubles,
             -s.bytes,
             s.name,
         ),
-        lambda s: _row(state, s, kind, largest),
+        lambda s: _stream_row(state, s, kind, largest),
     )
     contents = f"{pluralize(sum(s.messages for s in streams), kind.item)}, {format_size(sum(s.bytes for s in streams))}"
     first = sheet.rows[0]
     name = short_name(first.name, 24)
     if len(streams) == 1:
         headline = f"{name} keeps {contents}."
-        _details(state, streams[0], sheet)
+        _add_details(state, streams[0], sheet)
     else:
         headline = f"{pluralize(len(streams), kind.noun)} keep {contents}."
-        sheet.total = phrase(
+        sheet.total = join_parts(
             pluralize(len(streams), kind.noun), contents, "those in trouble first, then by size"
         )
     if leaderless := sum(not s.leader for s in streams):
@@ -118,7 +120,7 @@ def _title(stream: Stream, kind: Kind) -> str:
     return base_name(stream.name).removeprefix(kind.prefix)
 
 
-def _refuses(stream: Stream) -> bool:
+def _is_full(stream: Stream) -> bool:
     """Return whether an unsealed stream with discard=new is at max_msgs or max_bytes, so rejects more."""
     mean = stream.bytes / max(1, stream.messages)
     if stream.sealed:  # an archive is not "full"
@@ -144,17 +146,17 @@ def _percent(limit: Limit) -> str:
     return f"{int(100 * limit.share)} %"
 
 
-def _row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
+def _stream_row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
     """Return a stream's row: its size relative to `largest` bytes, sequences, rate and nearest limit."""
-    row = Row(f"stream/{stream.name}", _title(stream, kind), state.where(stream.name), alarm=_refuses(stream))
+    row = Row(f"stream/{stream.name}", _title(stream, kind), state.where(stream.name), alarm=_is_full(stream))
     if not stream.counted:
         row.left = "only its name is known"
-        return row.dated(state, stream)
-    row.kind = phrase(row.kind, kind.about(stream))
+        return row.annotate(state, stream)
+    row.kind = join_parts(row.kind, kind.describe(stream))
     row.bar = [(stream.bytes, KEPT), (largest - stream.bytes, "")]
     row.figure = pluralize(stream.messages, kind.item)
     if stream.messages:
-        row.left = phrase(
+        row.left = join_parts(
             format_size(stream.bytes), f"seq {format_int(stream.first_seq)} to {format_int(stream.last_seq)}"
         )
     else:
@@ -169,13 +171,13 @@ def _row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
         row.timed = f"last {state.since(stream.last_ts)} ago"
     if nearest := max(_limits(state, stream), default=None):
         used = "full at" if row.alarm else f"{_percent(nearest)} of"
-        row.gauge, row.more = nearest.share, f"{used} {nearest.name} {nearest.words}"
+        row.gauge, row.detail = nearest.share, f"{used} {nearest.name} {nearest.text}"
     else:
-        row.more = "no limit of size, count or age" if stream.retention else "limits are not known yet"
-    return row.dated(state, stream)
+        row.detail = "no limit of size, count or age" if stream.retention else "limits are not known yet"
+    return row.annotate(state, stream)
 
 
-def _details(state: State, stream: Stream, sheet: Sheet) -> None:
+def _add_details(state: State, stream: Stream, sheet: Sheet) -> None:
     """Extend the sheet of a single stream with its totals, a legend, and rows for limits and consumers.
 
     Do nothing if only the stream's name is known.
@@ -183,7 +185,7 @@ def _details(state: State, stream: Stream, sheet: Sheet) -> None:
     if not stream.counted:
         return
     holes = stream.messages and stream.last_seq - stream.first_seq + 1 - stream.messages
-    sheet.total = phrase(
+    sheet.total = join_parts(
         f"{pluralize(stream.messages, 'message')}, {format_size(stream.bytes)}",
         pluralize(stream.num_subjects, "subject"),
         holes and f"{format_int(holes)} gone in between",
@@ -191,9 +193,9 @@ def _details(state: State, stream: Stream, sheet: Sheet) -> None:
     )
     for limit in _limits(state, stream) if stream.leader else ():
         refuses = stream.discard == "new" and limit.name != "max_age"
-        row = Row(f"limit/{limit.name}", limit.name, "limit", _percent(limit), right=limit.words)
-        row.bar = [(limit.share, USED), (1 - limit.share, ROOM)]
-        row.more = f"at the limit {'more is refused' if refuses else 'the oldest go'}"
+        row = Row(f"limit/{limit.name}", limit.name, "limit", _percent(limit), right=limit.text)
+        row.bar = [(limit.share, USED), (1 - limit.share, FREE)]
+        row.detail = f"at the limit {'more is refused' if refuses else 'the oldest go'}"
         sheet.rows.append(row)
     sheet.legend = {USED: "used", **consumers.LEGEND, KEPT: "kept"}
-    consumers.add(state, list(state.consumers.values()), sheet)
+    consumers.add_rows(state, list(state.consumers.values()), sheet)

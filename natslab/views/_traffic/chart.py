@@ -10,13 +10,13 @@ from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark, Scene
 from natslab.drawing.text import sanitize_text
-from natslab.views._contract import Table, ViewState, blank
+from natslab.views._contract import Table, ViewState, blank_scene
 from natslab.views._traffic.state import Client, Meter, Traffic
 
 SOURCES = "counted by the servers, not traced"
 UNREPORTED = "No server has reported its connections.", "What this login may see: %natslab view overview"
-OLD = 10.0  # seconds after which a report's age is shown
-PARTS = 8  # per bar
+STALE_AFTER = 10.0  # seconds after which a report's age is shown
+MAX_SEGMENTS = 8  # per bar
 
 Members = list[tuple[Client, Meter]]
 
@@ -46,22 +46,22 @@ class Section:
 
     title: str
     rows: list[Row]
-    most: int
+    max_rows: int
     subjects: bool = False  # whether the row names are subjects
 
     def split(self) -> tuple[list[Row], list[Row]]:
         """Return the busiest rows, and a list with one row that sums up the rest (empty if all fit)."""
         rows = sorted(self.rows, key=lambda row: (-row.rate, -row.total, row.name, row.detail))
-        if len(rows) <= self.most + 1:
+        if len(rows) <= self.max_rows + 1:
             return rows, []
-        rest = rows[self.most :]
+        rest = rows[self.max_rows :]
         idle = sum(not row.total for row in rest)
         detail = f"{format_int(idle)} without any message" if idle else ""
         members = [member for row in rest for member in row.members]
-        return rows[: self.most], [Row(f"{format_int(len(rest))} more", detail, members)]
+        return rows[: self.max_rows], [Row(f"{format_int(len(rest))} more", detail, members)]
 
 
-def rows_of(
+def group_rows(
     members: Iterable[tuple[Client, Meter]],
     name: Callable[[Client, Meter], str],
     detail: Callable[[Members], str],
@@ -77,14 +77,14 @@ def rows_of(
     return [Row(key[0], f"{key[2][:12]}: " * several + detail(group), group) for key, group in groups.items()]
 
 
-def who(members: Members) -> str:
+def format_clients(members: Members) -> str:
     """Return the members' most common client names, e.g. "billing ×3, audit"."""
     names = Counter(client.name for client, _ in members).most_common()
     text = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
     return f"{format_int(len(members))} clients: {text}, …" if names[3:] else text
 
 
-def where(members: Members) -> str:
+def format_location(members: Members) -> str:
     """Return "at n1" for a single member, or a count such as "3 connections" for several."""
     return pluralize(len(members), "connection") if members[1:] else f"at {members[0][0].place}"
 
@@ -99,13 +99,13 @@ class Chart:
     sections: list[Section] = field(default_factory=list)
 
     @property
-    def words(self) -> tuple[str, str]:
+    def summary(self) -> tuple[str, str]:
         """The headline and the note, or UNREPORTED if no server has reported yet."""
         return (self.sentence, self.note) if self.traffic.seconds else UNREPORTED
 
-    def scene(self, state: ViewState, view: str, title: str) -> Scene:
+    def to_scene(self, state: ViewState, view: str, title: str) -> Scene:
         """Return a complete scene that shows only this chart."""
-        scene = blank(state, view, title, SOURCES, *self.words)
+        scene = blank_scene(state, view, title, SOURCES, *self.summary)
         scene.width = state.width
         self.draw(scene, 100)
         return scene
@@ -126,52 +126,56 @@ class Chart:
             scene.marks.append(pen.group(sanitize_text(section.title)))
             y += 38
             shown, rest = section.split()
-            longest = max(map(self._length, shown))
+            longest = max(map(self._bar_value, shown))
             for j, row in enumerate([*shown, *rest]):
                 classes = "t12 ink3" if j == len(shown) else "t12 mono" if section.subjects else "t13"
                 scene.marks.append(
-                    self._row(f"{pen.key}/{j}", row, classes, longest * (j < len(shown)), scene.width, y)
+                    self._draw_row(f"{pen.key}/{j}", row, classes, longest * (j < len(shown)), scene.width, y)
                 )
                 y += pitch
-        for i, text in enumerate(self._foot(scene.now)):
+        for i, text in enumerate(self._footer_lines(scene.now)):
             y += 16
             scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, text, "t11 ink3", max_width=right - 24))
         scene.height = y + 24
 
-    def _length(self, counter: Row | Meter) -> float:
+    def _bar_value(self, counter: Row | Meter) -> float:
         """Return the value that sets a bar's length: the rate, or the total until rates are known."""
         return counter.rate if self.traffic.window else counter.total
 
-    def _row(self, key: str, row: Row, classes: str, longest: float, width: int, y: float) -> Mark:
+    def _draw_row(self, key: str, row: Row, classes: str, longest: float, width: int, y: float) -> Mark:
         """Return the mark for one row at `y`; a value of `longest` fills the bar, and 0 omits the bar."""
         pen, right, is_wide = Pen(key), width - 24, width == WIDTH
         pen.label("name", 24, 17, row.name, classes, room=226 if is_wide else 270)
         pen.label("detail", 260 if is_wide else 24, 17 if is_wide else 32, row.detail, "t11 ink2", room=250)
         x, top, bar_width, height = (520.0, 7, 200, 12) if is_wide else (right - 170.0, 25, 170, 7)
         parts = sorted(
-            (self._length(m) * bar_width / longest for _, m in row.members if longest), reverse=True
+            (self._bar_value(m) * bar_width / longest for _, m in row.members if longest), reverse=True
         )
         # Too many or too thin segments would be unreadable.
-        if len(parts) > PARTS or any(0 < part < 3 for part in parts):
+        if len(parts) > MAX_SEGMENTS or any(0 < part < 3 for part in parts):
             parts = [sum(parts)]
         for i, part in enumerate(filter(None, parts)):
             pen.rect(f"{i}", x, top, max(1.5, part - 1.5), height, "fill flight", 1.5)
             x += part
         pen.label(
-            "rate", right - 92, 17, self._rate(row), "t12 w6 num end" if row.rate else "t12 ink3 num end"
+            "rate",
+            right - 92,
+            17,
+            self._format_rate(row),
+            "t12 w6 num end" if row.rate else "t12 ink3 num end",
         )
-        pen.label("total", right, 17, _figure(row.total), "t12 ink2 num end")
+        pen.label("total", right, 17, _format_count(row.total), "t12 ink2 num end")
         return pen.group(
             sanitize_text(f"{row.name[:120]}: {pluralize(row.total, 'message')}. {row.detail[:160]}"), y=y
         )
 
-    def _rate(self, row: Row) -> str:
+    def _format_rate(self, row: Row) -> str:
         """Return a row's messages per second as text, or "-" until rates are known."""
         if not self.traffic.window:
             return "-"
-        return f"{row.rate:.2g}" if row.rate < 9.95 else _figure(round(row.rate), 10**6)
+        return f"{row.rate:.2g}" if row.rate < 9.95 else _format_count(round(row.rate), 10**6)
 
-    def _foot(self, now: float) -> list[str]:
+    def _footer_lines(self, now: float) -> list[str]:
         """Return the footer: what the bars measure, the report's age if old, and untracked subscriptions."""
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
@@ -180,7 +184,7 @@ class Chart:
             else "Bars: all messages, until there is a rate"
         )
         age = now - self.traffic.t
-        lines = [f"{bars}." + f" Reported {format_elapsed(age, hours=True)} ago." * (age > OLD)]
+        lines = [f"{bars}." + f" Reported {format_elapsed(age, hours=True)} ago." * (age > STALE_AFTER)]
         return lines + [f"{pluralize(left_out, 'more subscription')} not followed: too many."] * bool(
             left_out
         )
@@ -193,11 +197,11 @@ class Chart:
                 total = Row(section.title, "", [member for row in section.rows for member in row.members])
                 shown, rest = section.split()
                 for j, row in enumerate([total, *shown, *rest], -1):
-                    table.rows.append([row.name, row.detail, self._rate(row), format_int(row.total)])
+                    table.rows.append([row.name, row.detail, self._format_rate(row), format_int(row.total)])
                     table.keys.append(f"counted/{i}/{j}" if j >= 0 else f"counted/{i}")
         return table
 
 
-def _figure(n: int, unit: int = 10**9) -> str:
+def _format_count(n: int, unit: int = 10**9) -> str:
     """Return `n` as text, abbreviated from `unit` on: as "1.2 G" for 10**9, "1.2 M" for 10**6."""
     return format_int(n) if n < unit else f"{n / unit:.1f} {'G' if unit == 10**9 else 'M'}"

@@ -51,12 +51,12 @@ class Traffic(msgspec.Struct):
             else:
                 client.meters.pop(event.sid, None)
         elif isinstance(event, Snap) and event.what == "traffic":
-            self._report(event)
+            self._apply_report(event)
         elif isinstance(event, Server) and event.state != "up":
             self.seconds.pop(event.name, None)
             self.left_out.pop(event.name, None)
 
-    def _report(self, event: Snap) -> None:
+    def _apply_report(self, event: Snap) -> None:
         """Add a server's traffic report to its clients' totals, and recompute their rates."""
         seconds, deltas = float(event.data["seconds"]), event.data["grown"]
         self.t, self.seconds[event.place], self.left_out[event.place] = (

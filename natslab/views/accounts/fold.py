@@ -9,33 +9,33 @@ from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, Trace
 
-STOPS, TRACES = 200, 1_000
-_REPLIES = ("_INBOX", "_R_.")  # the server routes replies back without an import
+MAX_STOPS, MAX_TRACES = 200, 1_000
+_REPLY_PREFIXES = ("_INBOX", "_R_.")  # the server routes replies back without an import
 
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "accounts":
-        _report(state, event.data)
+        _apply_report(state, event.data)
     elif not state.exports:
         return
-    elif isinstance(event, Pub) and not event.dry and not event.subject.startswith(_REPLIES):
+    elif isinstance(event, Pub) and not event.dry and not event.subject.startswith(_REPLY_PREFIXES):
         state.untraced += not event.traced
         if event.traced:
             state.traces[event.id] = Trace(event.subject, [])
-            _trim(state.traces, TRACES)
-    elif isinstance(event, Many) and event.way == "pub" and not event.subject.startswith(_REPLIES):
+            _evict_oldest(state.traces, MAX_TRACES)
+    elif isinstance(event, Many) and event.way == "pub" and not event.subject.startswith(_REPLY_PREFIXES):
         state.untraced += event.count
     elif isinstance(event, Hop) and event.id in state.traces:
-        _hop(state, state.traces[event.id], event)
+        _apply_hop(state, state.traces[event.id], event)
     elif isinstance(event, End) and event.of == "trace":
         trace = state.traces.pop(event.id, None)
         if trace and len(trace.accounts) == 1 and event.outcome != "refused":
-            _stop(state, trace.accounts[0], trace.subject)
+            _count_stop(state, trace.accounts[0], trace.subject)
 
 
-def _report(state: State, accounts: dict[str, Any]) -> None:
+def _apply_report(state: State, accounts: dict[str, Any]) -> None:
     """Replace the exports and imports from an accounts report, keeping the counts of unchanged imports."""
     state.exports = {name: list(map(tuple, config["exports"])) for name, config in accounts.items()}
     imports = [
@@ -46,7 +46,7 @@ def _report(state: State, accounts: dict[str, Any]) -> None:
     state.imports = {imp.key: state.imports.get(imp.key, imp) for imp in imports}
 
 
-def _hop(state: State, trace: Trace, hop: Hop) -> None:
+def _apply_hop(state: State, trace: Trace, hop: Hop) -> None:
     """Add a hop to a message's trace, and count the message once on each import that it crossed."""
     if hop.step == "in" and not trace.accounts:
         trace.accounts.append(hop.account)
@@ -55,13 +55,13 @@ def _hop(state: State, trace: Trace, hop: Hop) -> None:
     elif hop.step in ("export", "import"):
         for key, imp in state.imports.items():
             # A stream export's hop is reported once per subscriber; count it once.
-            if key not in trace.imports and _took(imp, trace, hop):
+            if key not in trace.imports and _crossed_import(imp, trace, hop):
                 trace.imports.append(key)
                 imp.count, imp.last, state.newest = imp.count + 1, hop.t, key
         trace.accounts.append(hop.account)
 
 
-def _took(imp: Import, trace: Trace, hop: Hop) -> bool:
+def _crossed_import(imp: Import, trace: Trace, hop: Hop) -> bool:
     """Return whether an "export" or "import" hop went through the import `imp`.
 
     Traces call a stream's crossing "export" and a request's "import"; both name the destination account.
@@ -75,16 +75,16 @@ def _took(imp: Import, trace: Trace, hop: Hop) -> bool:
     )
 
 
-def _stop(state: State, account: str, subject: str) -> None:
+def _count_stop(state: State, account: str, subject: str) -> None:
     """Count a message that stayed in its account in `state.stops`, and make that row the newest."""
-    stop = Stop(account, subject, why(state, account, subject))
+    stop = Stop(account, subject, stop_reason(state, account, subject))
     stop = state.stops[stop.key] = state.stops.pop(stop.key, stop)
     stop.count += 1
     state.newest = stop.key
-    _trim(state.stops, STOPS)
+    _evict_oldest(state.stops, MAX_STOPS)
 
 
-def why(state: State, account: str, subject: str) -> str:
+def stop_reason(state: State, account: str, subject: str) -> str:
     """Return why a message on `subject` does not leave `account`, given the current exports and imports."""
     streams = [imp for imp in state.imports.values() if imp.kind == "stream"]
     if any(imp.exporter == account and matches(imp.subject, subject) for imp in streams):
@@ -100,7 +100,7 @@ def why(state: State, account: str, subject: str) -> str:
     return "service not imported" if any(matches(service, subject) for service in offered) else "not exported"
 
 
-def _trim(cache: dict[str, Any], limit: int) -> None:
+def _evict_oldest(cache: dict[str, Any], limit: int) -> None:
     """Delete the oldest item of `cache` if it has more than `limit` items."""
     if len(cache) > limit:
         del cache[next(iter(cache))]

@@ -9,7 +9,7 @@ import msgspec
 from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
-ROWS = 12  # rows that fit in the picture
+MAX_ROWS = 12  # rows that fit in the picture
 UNIMPORTED = "exported, nobody imports it"
 
 
@@ -80,7 +80,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-class Shown(NamedTuple):
+class VisibleRows(NamedTuple):
     """The rows to draw, by (left, right) account pair with "" for all others; `more` counts the omitted."""
 
     borders: dict[tuple[str, str], list[Import | Stop]]
@@ -92,14 +92,16 @@ class Shown(NamedTuple):
         return [row for rows in self.borders.values() for row in rows]
 
 
-def shown(state: State) -> Shown:
+def select_rows(state: State) -> VisibleRows:
     """Return the rows that fit, preferring the newest message's row, then imports, then recent stops."""
     wanted = set(state.of or state.exports)
     rows: list[Import | Stop] = [
         imp for imp in state.imports.values() if wanted & {imp.exporter, imp.importer}
     ]
-    rows += [stop for stop in (*reversed(state.stops.values()), *_idle(state)) if stop.account in wanted]
-    kept = sorted(rows, key=lambda row: row.key != state.newest)[:ROWS]
+    rows += [
+        stop for stop in (*reversed(state.stops.values()), *_unused_exports(state)) if stop.account in wanted
+    ]
+    kept = sorted(rows, key=lambda row: row.key != state.newest)[:MAX_ROWS]
     borders: dict[tuple[str, str], list[Import | Stop]] = {}
     for row in sorted(kept, key=lambda row: row.key):  # imports first
         if isinstance(row, Import):
@@ -108,10 +110,10 @@ def shown(state: State) -> Shown:
         else:
             pair = next((names for names in borders if row.account in names), (row.account, ""))
         borders.setdefault(pair, []).append(row)
-    return Shown(borders, len(rows) - len(kept))
+    return VisibleRows(borders, len(rows) - len(kept))
 
 
-def _idle(state: State) -> list[Stop]:
+def _unused_exports(state: State) -> list[Stop]:
     """Return a Stop with a count of 0 for each export that is neither imported nor published to."""
     used = [(imp.exporter, imp.subject) for imp in state.imports.values()]
     used += [(stop.account, stop.subject) for stop in state.stops.values() if stop.why == UNIMPORTED]

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text, short_name
-from natslab.views._contract import Table, silent, unheard
-from natslab.views.accounts.fold import why
-from natslab.views.accounts.state import Import, State, Stop, shown
+from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views.accounts.fold import stop_reason
+from natslab.views.accounts.state import Import, State, Stop, select_rows
 
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on whether the newest message crossed or stayed, and an explanatory note."""
-    if not state.exports and (offline := unheard(state)):
+    if not state.exports and (offline := describe_outage(state)):
         return offline, ""
     if state.foreign:
         return "Only a lab shows what crosses its accounts.", "Follow one message here: %nats trace SUBJECT"
@@ -19,47 +19,47 @@ def describe(state: State) -> tuple[str, str]:
         return "This lab has one account, and so no border.", "Add one: %natslab account add SHOP"
     if not set(state.of or state.exports) & set(state.exports):
         return "There is no such account.", "See: %natslab account ls"
-    rows = shown(state).rows
+    rows = select_rows(state).rows
     newest = next((row for row in rows if row.key == state.newest), None)
     if newest is None:
         if any(isinstance(row, Import) for row in rows):
-            return "Messages cross a border only through these imports.", silent(state)
-        return "No account imports anything: nothing can cross.", silent(state)
+            return "Messages cross a border only through these imports.", describe_staleness(state)
+        return "No account imports anything: nothing can cross.", describe_staleness(state)
     if isinstance(newest, Stop):
         note = "The border raises no error. Subscribers in the same account get it as always."
     elif newest.kind == "stream":
         note = "A stream export flows one way, and only while the importer subscribes. It stores nothing."
     else:
         note = "Requests go to the exporter. The server brings each reply back."
-    return fate(state, newest), silent(state) or note
+    return describe_row(state, newest), describe_staleness(state) or note
 
 
-def fate(state: State, row: Import | Stop) -> str:
+def describe_row(state: State, row: Import | Stop) -> str:
     """Return a sentence on how many messages crossed an import, or why a subject stayed in its account."""
     subject = short_name(row.subject, 32)
     if isinstance(row, Stop):
         stayed = "stayed" if row.count else "stays"
-        return f"{subject} {stayed} in {short_name(row.account)}: {reason(state, row)}."
-    source, target = map(short_name, ends(row))
+        return f"{subject} {stayed} in {short_name(row.account)}: {format_reason(state, row)}."
+    source, target = map(short_name, flow_direction(row))
     count = pluralize(row.count, "message" if row.kind == "stream" else "request")
     return f"{count} on {subject} crossed from {source} to {target}."
 
 
-def reason(state: State, stop: Stop) -> str:
+def format_reason(state: State, stop: Stop) -> str:
     """Return why messages stayed, with " (earlier)" if the exports or imports have changed since."""
-    holds = not stop.count or why(state, stop.account, stop.subject) == stop.why
+    holds = not stop.count or stop_reason(state, stop.account, stop.subject) == stop.why
     return stop.why if holds else f"{stop.why} (earlier)"
 
 
-def ends(imp: Import) -> tuple[str, str]:
+def flow_direction(imp: Import) -> tuple[str, str]:
     """Return the (source, destination) accounts of an import's messages or requests."""
     return (imp.exporter, imp.importer) if imp.kind == "stream" else (imp.importer, imp.exporter)
 
 
-def footnotes(state: State) -> dict[str, str]:
+def build_footnotes(state: State) -> dict[str, str]:
     """Return notes about omitted rows and untraced messages, by mark key; {} if there are none."""
     notes = {}
-    if omitted := shown(state).more:
+    if omitted := select_rows(state).more:
         notes["more"] = f"{format_int(omitted)} more: %natslab view accounts NAME"
     if state.untraced:
         notes["untraced"] = f"not counted: {pluralize(state.untraced, 'message')} without a trace"
@@ -69,16 +69,16 @@ def footnotes(state: State) -> dict[str, str]:
 def table(state: State) -> Table:
     """Return a table with a row per import, per subject that stayed, and per footnote."""
     result = Table(["from", "subject", "border", "to", "as", "crossed", "stayed"], [], [])
-    for row in shown(state).rows:
+    for row in select_rows(state).rows:
         if isinstance(row, Stop):
-            cells = [row.account, row.subject, reason(state, row), "", "", "0", format_int(row.count)]
+            cells = [row.account, row.subject, format_reason(state, row), "", "", "0", format_int(row.count)]
         else:
-            source, target = ends(row)
+            source, target = flow_direction(row)
             sent, received = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)
             cells = [source, sent, row.kind, target, received, format_int(row.count), ""]
         result.rows.append(list(map(sanitize_text, cells)))
         result.keys.append(row.key)
-    for key, note in footnotes(state).items():
+    for key, note in build_footnotes(state).items():
         result.rows.append(["", "", note, "", "", "", ""])
         result.keys.append(key)
         result.apart.append(key)

@@ -9,14 +9,14 @@ from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
 from natslab.views.acks import facts
-from natslab.views.acks.lanes import answers
+from natslab.views.acks.lanes import ack_actions
 from natslab.views.acks.state import Attempt, Cell, Consumer, State
-from natslab.views.acks.words import STATES, attempt_words
+from natslab.views.acks.words import STATE_LABELS, format_attempt
 
 LEFT, X0 = 24.0, 44.0  # left edges of the card and of its text
-AFTER = 104.0  # from the end of the timeline to the card's right edge
-DOWN, MORE = 28.0, 40.0  # extra rows in a narrow scene
-TALL = 30.0  # with the whole ack wait remaining
+RIGHT_PAD = 104.0  # from the end of the timeline to the card's right edge
+BUTTON_ROW, SUBJECT_ROW = 28.0, 40.0  # extra rows in a narrow scene
+TOOTH_HEIGHT = 30.0  # with the whole ack wait remaining
 TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "stored at, ns", "to come")
 
 
@@ -34,14 +34,14 @@ class Card:
         self.top = top
         has_timeline = self.cell is not None and any(a.t >= 0 for a in self.cell.attempts)
         self.inner = top  # origin of everything below the title
-        if self.narrow and answers(consumer, self.cell):
-            self.inner += DOWN
+        if self.narrow and ack_actions(consumer, self.cell):
+            self.inner += BUTTON_ROW
         self.bottom = (
-            self.inner + (190 if has_timeline else 76) + (MORE if has_timeline and self.narrow else 0)
+            self.inner + (190 if has_timeline else 76) + (SUBJECT_ROW if has_timeline and self.narrow else 0)
         )
-        self.has_life = has_timeline
+        self.has_timeline = has_timeline
 
-    def marks(
+    def draw(
         self,
         place: tuple[float, float] | None,
         below: float = 17,
@@ -69,20 +69,20 @@ class Card:
             f"H34A10 10 0 0 1 24 {px(low - 10)}V{px(top + 10)}A10 10 0 0 1 34 {px(top)}Z"
         )
         pen.path("box", box, "edge line base-raised shadow")
-        pen.add(*self.head())
-        if self.has_life:
-            pen.add(*self.life(), *self.subject())
+        pen.add(*self.draw_header())
+        if self.has_timeline:
+            pen.add(*self.draw_timeline(), *self.draw_subject())
         else:
             max_width = self.right - X0 - 12 if self.narrow else 0
-            pen.label("why", X0, self.inner + 58, self.why(), "t12 ink2", room=max_width)
+            pen.label("why", X0, self.inner + 58, self.explain_no_timeline(), "t12 ink2", room=max_width)
         return pen.marks
 
-    def head(self) -> list[Mark]:
+    def draw_header(self) -> list[Mark]:
         """Return the marks of the card's title and, if the lab holds the message, its ack buttons."""
         y, cell = self.top + 30, self.cell
         pen = Pen(self.key)
         x, button_y = self.right - 20.5, y + (self.inner - self.top)
-        actions = answers(self.consumer, cell)
+        actions = ack_actions(self.consumer, cell)
         for action in reversed(actions):
             width = text_width(action.label, "mono t11") + 20.5
             x -= width
@@ -110,19 +110,19 @@ class Card:
         title = f"Message {format_int(self.seq)} for {short_name(self.consumer.name)}"
         runs = [(title, "t13 w6")]
         if cell is not None:
-            runs.append((f"\u2002attempt {attempt_words(self.consumer, cell.attempt)}", "t13"))
+            runs.append((f"\u2002attempt {format_attempt(self.consumer, cell.attempt)}", "t13"))
         available = x - X0 - runs_width(runs) - 20
         subject = self.state.streams[self.consumer.stream].subjects.get(self.seq, "")
         if subject and available > 50:
             runs.append(("\u2002" + fit(subject, available - 20, "mono t12"), "mono t12 ink3"))
         return [label(f"{self.key}/title", X0, y, runs), *pen.marks]
 
-    def why(self) -> str:
+    def explain_no_timeline(self) -> str:
         """Return a sentence that explains why this message has no attempts to draw."""
         name, cell = short_name(self.consumer.name), self.cell
         status = self.state.status(self.consumer, self.seq)
         if cell is not None:
-            text = STATES[self.consumer.shown(cell, self.state.now)]
+            text = STATE_LABELS[self.consumer.shown(cell, self.state.now)]
             return (
                 f"It is {text}; only the server’s counters told of it, so who got it and when is not known."
             )
@@ -134,7 +134,7 @@ class Card:
 
     # --- the timeline ----------------------------------------------------------------------------
 
-    def life(self) -> list[Mark]:
+    def draw_timeline(self) -> list[Mark]:
         """Return the marks of the message's timeline: a sawtooth for each delivery and +WPI, with labels."""
         cell, consumer = self.cell, self.consumer
         assert cell is not None
@@ -148,13 +148,13 @@ class Card:
         min_duration = 0.4 * consumer.wait(attempts[-1].n) if len(attempts) == 1 else 0.0
         until = max(now, end) if cell.waits else end
         held = [(a.t, finish) for a, _, finish in spans]
-        scale = _Scale(held, end, until, min_duration, self.right - AFTER)
+        scale = _Scale(held, end, until, min_duration, self.right - RIGHT_PAD)
         pen = Pen(self.key)
         ended = 0.0
         above: list[tuple[float, list[tuple[str, str]], str]] = []
         below: list[tuple[float, str, str, str]] = []
         for i, (a, stop, _) in enumerate(spans):
-            pen.add(*self.teeth(a, stop, scale, base))
+            pen.add(*self.draw_sawtooth(a, stop, scale, base))
             key = f"{self.key}/{a.n}"
             verb = "delivered" if a.n == 1 else "delivered again"
             to = f" to {short_name(a.client)}" if a.client else ""
@@ -170,7 +170,7 @@ class Card:
             if a.silent:
                 x = scale(min(a.silent, stop))
                 pen.add(*glyphs.message(f"{key}/silence", "expired", max(x, X0 + 9), base - 9.5, 7))
-                below.append((x, self.silence(a), "t11 ink2 end", f"{key}/silent"))
+                below.append((x, self.format_timeout(a), "t11 ink2 end", f"{key}/silent"))
                 ended = x
             if a.end:
                 x = scale(stop)
@@ -178,14 +178,14 @@ class Card:
                     pen.add(*glyphs.message(f"{key}/end", a.end, max(x, X0 + 9), base - 9.5, 7))
                     ended = x
                 anchor = "end" if a.end == "expired" else "middle"
-                below.append((x, self.ending(a), f"t11 ink2 {anchor}", f"{key}/ended"))
+                below.append((x, self.format_ending(a), f"t11 ink2 {anchor}", f"{key}/ended"))
         line_end = scale(max(end, now)) if cell.waits else scale(end)
         pen.path("line", f"M{X0:g} {px(base + 0.5)}H{px(max(line_end, X0 + 40))}", "edge ink3")
         last = attempts[-1]
         deadline = consumer.deadline(cell)
         if cell.state == "flight" and deadline is not None and deadline > now and last.n == cell.attempt:
             x, mx = scale(now), scale(deadline)
-            height = TALL * (deadline - now) / consumer.wait(last.n)
+            height = TOOTH_HEIGHT * (deadline - now) / consumer.wait(last.n)
             pen.path(
                 "coming", f"M{px(x)} {px(base - height)}L{px(mx)} {px(base)}", "edge flight none dash", 1.75
             )
@@ -208,7 +208,10 @@ class Card:
             pen.add(*glyphs.message(f"{self.key}/dead", "exhausted", x, base - 9.5, 7))
             if x + 14 + text_width("never again", "t12") < self.right - 8:
                 pen.label("never", x + 14, base - 5, "never again", "t12 ink3")
-        pen.add(*_spread(above, self.inner + 66, self.right), *_under(below, self.inner + 125, self.right))
+        pen.add(
+            *_place_above(above, self.inner + 66, self.right),
+            *_place_below(below, self.inner + 125, self.right),
+        )
         return pen.marks
 
     def span(self, a: Attempt) -> tuple[float, float]:
@@ -228,31 +231,31 @@ class Card:
             return min(max(self.cell.t, a.t), deadline), min(max(self.cell.t, a.t), deadline)
         return deadline, deadline
 
-    def teeth(self, a: Attempt, stop: float, scale: _Scale, base: float) -> list[Mark]:
+    def draw_sawtooth(self, a: Attempt, stop: float, scale: _Scale, base: float) -> list[Mark]:
         """Return the sawtooth of one attempt up to time `stop`; its height is the remaining ack wait."""
         wait = max(0.001, self.consumer.wait(a.n))
         points: list[tuple[float, float]] = [(scale(a.t), base)]
         start, stop = a.t, min(stop, a.silent or stop)
         for t in [*[w for w in a.wpi if w <= stop], None]:
             until = stop if t is None else t
-            points.append((scale(start), base - TALL))
-            points.append((scale(until), base - TALL * max(0.0, 1 - (until - start) / wait)))
+            points.append((scale(start), base - TOOTH_HEIGHT))
+            points.append((scale(until), base - TOOTH_HEIGHT * max(0.0, 1 - (until - start) / wait)))
             start = until
         points.append((scale(stop), base))
         d = "M" + "L".join(f"{px(x)} {px(y)}" for x, y in points) + "Z"
         return [path(f"{self.key}/{a.n}/saw", d, "flight fill" + (" inferred" if a.inferred else ""))]
 
-    def silence(self, a: Attempt) -> str:
+    def format_timeout(self, a: Attempt) -> str:
         """Return the timeline label that says when the attempt's ack_wait or backoff ran out."""
         setting = "backoff" if self.consumer.backoff else "ack_wait"
         return f"{setting} ends in silence\u2002≈ {a.since + self.consumer.wait(a.n):.2f}"
 
-    def ending(self, a: Attempt) -> str:
+    def format_ending(self, a: Attempt) -> str:
         """Return the timeline label for how and when an attempt ended, e.g. "+ACK by w1 3.20"."""
         at = f"{a.ended:.2f}"
         by = f" by {short_name(a.by)}" if a.by else ""
         if a.end == "expired":
-            return self.silence(a)
+            return self.format_timeout(a)
         if a.end == "nak":
             delay = f", {a.delay:g} s later" if a.delay else ""
             return f"-NAK{by}{delay} {at}"
@@ -265,7 +268,7 @@ class Card:
 
     # --- the subject -----------------------------------------------------------------------------
 
-    def subject(self) -> list[Mark]:
+    def draw_subject(self) -> list[Mark]:
         """Return marks that show the latest ack subject token by token, or a note if it was not seen."""
         cell = self.cell
         assert cell is not None
@@ -280,10 +283,10 @@ class Card:
         per_line = 4 if self.narrow else len(tokens)
         marks: list[Mark] = []
         for k in range(0, len(tokens), per_line):
-            marks += self.tokens(tokens, k, k + per_line, y + MORE * (k > 0))
+            marks += self.draw_tokens(tokens, k, k + per_line, y + SUBJECT_ROW * (k > 0))
         return marks
 
-    def tokens(self, tokens: list[str], first: int, end: int, y: float) -> list[Mark]:
+    def draw_tokens(self, tokens: list[str], first: int, end: int, y: float) -> list[Mark]:
         """Return marks for `tokens[first:end]` of the ack subject at baseline `y`, each with its caption."""
         available = self.right - 20 - X0
         pen = Pen()
@@ -340,7 +343,7 @@ class _Scale:
                 units += min(t - at, 0.25 * held) if t != end else t - at
                 self.points.append((t, units))
                 at = t
-        self.whole = max(units, min_duration, 0.001)
+        self.total = max(units, min_duration, 0.001)
 
     def __call__(self, t: float) -> float:
         """Return the x coordinate of tape time `t`, clamped to the timeline."""
@@ -349,12 +352,14 @@ class _Scale:
             if t <= point[0]:
                 share = (t - before[0]) / (point[0] - before[0]) if point[0] > before[0] else 0
                 units = before[1] + max(0.0, share) * (point[1] - before[1])
-                return X0 + (self.right - X0) * units / self.whole
+                return X0 + (self.right - X0) * units / self.total
             before = point
         return self.right
 
 
-def _spread(labels: list[tuple[float, list[tuple[str, str]], str]], y: float, right: float) -> list[Mark]:
+def _place_above(
+    labels: list[tuple[float, list[tuple[str, str]], str]], y: float, right: float
+) -> list[Mark]:
     """Return marks for the (x, runs, key) labels above the timeline, cut or dropped to avoid overlap."""
     marks: list[Mark] = []
     taken: list[tuple[float, float]] = []
@@ -371,7 +376,7 @@ def _spread(labels: list[tuple[float, list[tuple[str, str]], str]], y: float, ri
     return marks
 
 
-def _under(labels: list[tuple[float, str, str, str]], y: float, right: float) -> list[Mark]:
+def _place_below(labels: list[tuple[float, str, str, str]], y: float, right: float) -> list[Mark]:
     """Return marks for the (x, text, classes, key) labels below the timeline.
 
     Earlier labels take priority; a later one that would overlap is shifted, shortened or dropped.
@@ -403,12 +408,12 @@ def _under(labels: list[tuple[float, str, str, str]], y: float, right: float) ->
     return marks
 
 
-def card_of(state: State, width: int, top: float) -> Card | None:
+def build_card(state: State, width: int, top: float) -> Card | None:
     """Return the Card of the selected cell at y = `top`, or None if no known consumer's cell is selected."""
-    selection = facts.selected(state)
+    selection = facts.parse_selection(state)
     if selection is None or not selection[2]:
         return None
     return Card(state, state.consumer(selection[0], selection[2]), selection[1], width, top)
 
 
-__all__ = ["Card", "Cell", "card_of"]
+__all__ = ["Card", "Cell", "build_card"]

@@ -2,33 +2,33 @@
 
 from __future__ import annotations
 
-from natslab.views.acks.once import once
-from natslab.views.acks.state import STILL, Cell, Consumer, State, Totals, totals_of
+from natslab.views.acks.once import per_render
+from natslab.views.acks.state import IDLE_AFTER, Cell, Consumer, State, Totals, compute_totals
 
 #: The server counters that the cells must match when idle, with their labels.
 COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "unprocessed"}
 
 
-@once
-def exhausted(consumer: Consumer) -> list[int]:
+@per_render
+def exhausted_seqs(consumer: Consumer) -> list[int]:
     """Return the sorted sequences of the consumer's messages that reached max_deliver."""
     return sorted(s for s, c in consumer.cells.items() if c.state == "exhausted")
 
 
-@once
-def blocking(consumer: Consumer) -> list[int]:
+@per_render
+def blocking_seqs(consumer: Consumer) -> list[int]:
     """Return the sorted sequences of exhausted messages above the ack floor, which cannot pass them."""
-    return [s for s in exhausted(consumer) if s > consumer.floor]
+    return [s for s in exhausted_seqs(consumer) if s > consumer.floor]
 
 
-@once
-def acked_ahead(consumer: Consumer) -> int:
+@per_render
+def count_acked_ahead(consumer: Consumer) -> int:
     """Return the number of messages above the ack floor that are already acked."""
     return sum(1 for s, c in consumer.cells.items() if s > consumer.floor and c.state == "acked")
 
 
-@once
-def overdue(state: State, consumer: Consumer) -> list[Cell]:
+@per_render
+def overdue_cells(state: State, consumer: Consumer) -> list[Cell]:
     """Return the cells due for redelivery, by sequence: their ack wait or nak delay has passed."""
     now = state.now
     cells = []
@@ -42,21 +42,21 @@ def overdue(state: State, consumer: Consumer) -> list[Cell]:
     return sorted(cells, key=lambda c: c.seq)
 
 
-@once
-def stuck(state: State, consumer: Consumer) -> list[Cell]:
+@per_render
+def stuck_cells(state: State, consumer: Consumer) -> list[Cell]:
     """Return the cells due for redelivery while no pull is waiting; [] for push or paused consumers."""
     if consumer.push or consumer.paused or consumer.says.get("waiting", 0) > 0:
         return []
-    return overdue(state, consumer)
+    return overdue_cells(state, consumer)
 
 
-def full(consumer: Consumer) -> bool:
+def is_full(consumer: Consumer) -> bool:
     """Return whether the consumer has reached max_ack_pending, so that nothing new is delivered."""
     return 0 < consumer.limit <= consumer.pending
 
 
-@once
-def soonest(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
+@per_render
+def next_deadline(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
     """Return (tape time, cell) of the consumer's next ack deadline, or None if there is none."""
     ends = [
         (end, cell.seq) for cell in consumer.cells.values() if (end := consumer.deadline(cell)) is not None
@@ -65,64 +65,67 @@ def soonest(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
     return (min(ends)[0], consumer.cells[min(ends)[1]]) if ends else None
 
 
-@once
-def disagreements(state: State, consumer: Consumer) -> dict[str, tuple[int, int]]:
+@per_render
+def find_mismatches(state: State, consumer: Consumer) -> dict[str, tuple[int, int]]:
     """Return {counter: (server's value, cells' value)} for the counters on which the two differ.
 
     Return {} unless the consumer is idle, has been reported, and its server is up.
     """
     stream = state.streams[consumer.stream]
-    quiet = state.now - max(consumer.changed, consumer.file_t) > STILL and state.now - stream.active > STILL
+    quiet = (
+        state.now - max(consumer.changed, consumer.file_t) > IDLE_AFTER
+        and state.now - stream.active > IDLE_AFTER
+    )
     statuses = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()
     if not quiet or consumer.says_t < 0 or any(status != "up" for status in statuses):
         return {}
-    cells = counters(totals_of(state, consumer))
+    cells = as_counters(compute_totals(state, consumer))
     return {k: (consumer.says[k], cells[k]) for k in COUNTERS if consumer.says[k] != cells[k]}
 
 
-def counters(totals: Totals) -> dict[str, int]:
+def as_counters(totals: Totals) -> dict[str, int]:
     """Return the "pending", "redelivered" and "stored" totals, keyed like `Consumer.says`."""
     return {"pending": totals.ack_pending, "redelivered": totals.redelivered, "stored": totals.stored}
 
 
-@once
-def trouble(state: State, consumer: Consumer) -> int:
+@per_render
+def severity(state: State, consumer: Consumer) -> int:
     """Return how much attention a consumer needs, from 0 (all is well) to 7 (its ack floor is blocked)."""
-    if blocking(consumer):
+    if blocking_seqs(consumer):
         return 7
-    if disagreements(state, consumer):
+    if find_mismatches(state, consumer):
         return 6
-    if stuck(state, consumer):
+    if stuck_cells(state, consumer):
         return 5
-    if full(consumer):
+    if is_full(consumer):
         return 4
-    if overdue(state, consumer) or any(c.state == "nak" for c in consumer.cells.values()):
+    if overdue_cells(state, consumer) or any(c.state == "nak" for c in consumer.cells.values()):
         return 3
-    return 2 if consumer.pending else 1 if exhausted(consumer) else 0
+    return 2 if consumer.pending else 1 if exhausted_seqs(consumer) else 0
 
 
-@once
-def focus(state: State) -> str:
+@per_render
+def focused_stream(state: State) -> str:
     """Return the name of the stream to draw, or "" if there is none.
 
     That is the selected stream, else the one with the most severe consumer, else the last active one.
     """
     names = list(state.streams)
-    selection = selected(state)
+    selection = parse_selection(state)
     if selection is not None:
         return selection[0]
     return max(
         names,
         key=lambda n: (
-            max((trouble(state, c) for c in state.of_stream(n)), default=-1),
+            max((severity(state, c) for c in state.of_stream(n)), default=-1),
             state.streams[n].active,
         ),
         default="",
     )
 
 
-@once
-def selected(state: State) -> tuple[str, int, str] | None:
+@per_render
+def parse_selection(state: State) -> tuple[str, int, str] | None:
     """Return the selected cell as (stream, sequence, consumer name), or None if no message is selected.
 
     The consumer name is "" if only the message is selected or the consumer is unknown.

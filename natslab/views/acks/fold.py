@@ -4,38 +4,51 @@ from __future__ import annotations
 
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
-from natslab.views.acks.report import advisory, consumer_report, file_report, purged, stream_report
-from natslab.views.acks.settle import answer, arrive, home, lost, remove, wide_ack
-from natslab.views.acks.state import KNOWN, LATE, State, Stream, wanted
+from natslab.views.acks.report import (
+    on_advisory,
+    on_consumer_report,
+    on_file_report,
+    on_stream_report,
+    remove_purged,
+)
+from natslab.views.acks.settle import (
+    ack_preceding,
+    ensure_consumer,
+    mark_removed,
+    record_ack,
+    record_delivery,
+    remove_range,
+)
+from natslab.views.acks.state import MAX_TRACKED, REMOVAL_LAG, State, Stream, is_wanted
 
 #: Removal reasons that imply consumers are done with the message; "" means unknown.
-_ANSWERED = ("acked", "terminated", "no interest", "consumer deleted", "")
+_SETTLED_REASONS = ("acked", "terminated", "no interest", "consumer deleted", "")
 
 
 def fold(state: State, event: Event) -> None:
     """Apply one event to the streams and consumers in `state`."""
     fold_common(state, event)
     if isinstance(event, Deliver):
-        if wanted(state, event.stream, event.consumer):
-            _deliver(state, event)
+        if is_wanted(state, event.stream, event.consumer):
+            _on_deliver(state, event)
     elif isinstance(event, Ack):
-        if wanted(state, event.stream, event.consumer) and not event.ignored:
-            _ack(state, event)
+        if is_wanted(state, event.stream, event.consumer) and not event.ignored:
+            _on_ack(state, event)
     elif isinstance(event, Store):
-        if wanted(state, event.stream) and not event.code and not event.error:
-            _store(state, event)
+        if is_wanted(state, event.stream) and not event.code and not event.error:
+            _on_store(state, event)
     elif isinstance(event, Drop):
         if event.stream in state.streams:
-            _drop(state, event)
+            _on_drop(state, event)
     elif isinstance(event, Snap):
         if event.what == "stream":
-            stream_report(state, event)
+            on_stream_report(state, event)
         elif event.what == "consumer":
-            consumer_report(state, event)
+            on_consumer_report(state, event)
         elif event.what == "pending":
-            file_report(state, event)
+            on_file_report(state, event)
         elif event.what == "advisory":
-            advisory(state, event)
+            on_advisory(state, event)
     elif isinstance(event, Server) and event.state in ("down", "up"):
         for consumer in state.consumers.values():
             if consumer.place in ("", event.name):
@@ -43,31 +56,31 @@ def fold(state: State, event: Event) -> None:
                 consumer.doubts.clear()
 
 
-def _store(state: State, event: Store) -> None:
+def _on_store(state: State, event: Store) -> None:
     """Record a stored message: update its stream's activity time, last sequence and subjects."""
-    stream = _stream(state, event.stream)
+    stream = _ensure_stream(state, event.stream)
     stream.active = event.t
     if event.duplicate:
         return
     stream.last = max(stream.last, event.seq)
     if event.subject and (event.count == 1 or event.client):
         stream.subjects[event.seq] = event.subject
-        if len(stream.subjects) > KNOWN:
+        if len(stream.subjects) > MAX_TRACKED:
             del stream.subjects[next(iter(stream.subjects))]
 
 
-def _stream(state: State, name: str) -> Stream:
+def _ensure_stream(state: State, name: str) -> Stream:
     """Return the stream `name`, adding it to the state if it is new."""
     return state.streams.setdefault(name, Stream(name=name))
 
 
-def _drop(state: State, event: Drop) -> None:
+def _on_drop(state: State, event: Drop) -> None:
     """Record that messages left a stream, and mark their pending cells as removed."""
     stream = state.streams[event.stream]
     stream.active = stream.dropped = event.t
     if event.seq:  # 0: the removed sequence is unknown
-        lost(stream, event.seq, max(event.seq, event.last))
-    if event.why in _ANSWERED or not event.seq:
+        remove_range(stream, event.seq, max(event.seq, event.last))
+    if event.why in _SETTLED_REASONS or not event.seq:
         return
     last = max(event.seq, event.last)
     for consumer in state.of_stream(stream.name):
@@ -77,29 +90,29 @@ def _drop(state: State, event: Drop) -> None:
             if cell is None or not event.seq <= seq <= last:
                 continue
             # A report that the message is no longer pending may have arrived first.
-            assumed_acked = cell.guessed and cell.state == "acked" and event.t - cell.t < LATE
+            assumed_acked = cell.guessed and cell.state == "acked" and event.t - cell.t < REMOVAL_LAG
             if assumed_acked or (cell.waits and (event.why != "purged" or seq < stream.first)):
-                remove(consumer, cell, event.t)
+                mark_removed(consumer, cell, event.t)
         if consumer.file_t < 0:
-            purged(state, consumer, event.t)
+            remove_purged(state, consumer, event.t)
 
 
-def _deliver(state: State, event: Deliver) -> None:
+def _on_deliver(state: State, event: Deliver) -> None:
     """Record a delivery on its stream and consumer, creating them if they are new."""
-    stream = _stream(state, event.stream)
+    stream = _ensure_stream(state, event.stream)
     stream.active = event.t
     stream.last = max(stream.last, event.seq)
     if event.subject:
         stream.subjects.setdefault(event.seq, event.subject)
-        if len(stream.subjects) > KNOWN:
+        if len(stream.subjects) > MAX_TRACKED:
             del stream.subjects[next(iter(stream.subjects))]
-    arrive(state, home(state, event.stream, event.consumer), event)
+    record_delivery(state, ensure_consumer(state, event.stream, event.consumer), event)
 
 
-def _ack(state: State, event: Ack) -> None:
+def _on_ack(state: State, event: Ack) -> None:
     """Apply an ack event to its consumer; with ack policy "all", also settle the earlier messages."""
-    consumer = home(state, event.stream, event.consumer)
+    consumer = ensure_consumer(state, event.stream, event.consumer)
     consumer.changed = max(consumer.changed, event.t)
     if consumer.ack == "all" and event.verb in ("ack", "term") and not event.removed:
-        wide_ack(consumer, event)
-    answer(state, consumer, event)
+        ack_preceding(consumer, event)
+    record_ack(state, consumer, event)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
-from natslab.views.acks.state import State, totals_of
+from natslab.views.acks.state import State, compute_totals
 
 
 def dot(state: State) -> str:
@@ -13,7 +13,7 @@ def dot(state: State) -> str:
         stream_node = f"stream/{stream.name}"
         graph.node(stream_node, stream.name, shape="cylinder", style="solid")
         for consumer in state.of_stream(stream.name):
-            totals, name = totals_of(state, consumer), f"consumer/{consumer.key}"
+            totals, name = compute_totals(state, consumer), f"consumer/{consumer.key}"
             graph.node(name, consumer.name, f"floor {consumer.floor}, {totals.ack_pending} ack pending")
             graph.edge(stream_node, name, label=totals.stored)
             for client, count in consumer.clients.items():

@@ -12,17 +12,23 @@ from natslab.drawing.scene import WIDTH, Action, Group, Mark, Text
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.acks import facts, margin
-from natslab.views.acks.mosaic import bars
-from natslab.views.acks.plan import GRID, LEFT, ROWS, Plan, attempts_of
-from natslab.views.acks.state import SETTLED, Attempt, Cell, Consumer, State, totals_of
-from natslab.views.acks.words import STATES, attempt_words, lane_words, more_words, pins
+from natslab.views.acks.mosaic import draw_bars
+from natslab.views.acks.plan import GRID, LEFT, MAX_ROWS, Plan, count_attempt_rows
+from natslab.views.acks.state import SETTLED, Attempt, Cell, Consumer, State, compute_totals
+from natslab.views.acks.words import (
+    STATE_LABELS,
+    format_attempt,
+    format_counts,
+    format_overflow,
+    pinned_cells,
+)
 
 TOP = 149.0
 HEAD, FIRST, NEXT = 21.0, 30.0, 40.0  # lane top to its name, name to first row, row to row
 SECONDS = 5.0  # extra space below the first row, for the countdowns
 LANE = 99.0  # height of a lane with one row
 BAND = 24.0
-PIPS = 16
+MAX_PIPS = 16
 
 
 class Lanes:
@@ -34,19 +40,19 @@ class Lanes:
         self.names: dict[str, float] = {}  # consumer key -> baseline of its name
         self.rows: dict[str, list[float]] = {}  # consumer key -> y of each row
         self.places: dict[str, tuple[float, float]] = {}  # cell key -> position of its current mark
-        self.tops: list[tuple[Consumer, float, float]] = []  # (consumer, top, bottom)
+        self.extents: list[tuple[Consumer, float, float]] = []  # (consumer, top, bottom)
         self.below: set[str] = set()  # keys of cells with a label directly below
-        self.says: dict[str, float] = {}  # consumer key -> y of its counters, if below the lane
+        self.counters_y: dict[str, float] = {}  # consumer key -> y of its counters, if below the lane
         self.bottom = TOP
-        self._lay()
+        self._compute_layout()
 
-    def _lay(self) -> None:
+    def _compute_layout(self) -> None:
         """Compute the y positions of every band and lane, filling in the position attributes and `bottom`."""
         y = TOP
         for consumer in self.plan.bands:
             self.names[consumer.key] = y + 16
             self.rows[consumer.key] = [y + 12]
-            self.tops.append((consumer, y, y + BAND))
+            self.extents.append((consumer, y, y + BAND))
             y += BAND
         if self.plan.more:
             y += BAND
@@ -58,26 +64,28 @@ class Lanes:
             rows = [name_y + FIRST]
             height = LANE
             if consumer is self.plan.expanded and self.plan.how == "cells":
-                stuck = {c.seq for c in facts.stuck(self.state, consumer)}
-                for i in range(1, attempts_of(consumer, self.plan, stuck.__contains__)):
+                stuck = {c.seq for c in facts.stuck_cells(self.state, consumer)}
+                for i in range(1, count_attempt_rows(consumer, self.plan, stuck.__contains__)):
                     rows.append(rows[-1] + NEXT + (SECONDS if i == 1 else 0))
             if consumer is self.plan.expanded:
-                mismatches = len(facts.disagreements(self.state, consumer))
+                mismatches = len(facts.find_mismatches(self.state, consumer))
                 height = max(rows[-1] + 20 - y, HEAD + margin.height(consumer, mismatches))
             self.rows[consumer.key] = rows
             if self.plan.width != WIDTH:
-                self.says[consumer.key] = y + max(LANE, rows[-1] + 38 - y)
-                height = self.says[consumer.key] - y + margin.LINE * (consumer is self.plan.lanes[0])
-                height += 8 + margin.high(self.state, consumer, whole=consumer is self.plan.expanded)
-            self.tops.append((consumer, y, y + height))
+                self.counters_y[consumer.key] = y + max(LANE, rows[-1] + 38 - y)
+                height = self.counters_y[consumer.key] - y + margin.LINE * (consumer is self.plan.lanes[0])
+                height += 8 + margin.height_below(
+                    self.state, consumer, expanded=consumer is self.plan.expanded
+                )
+            self.extents.append((consumer, y, y + height))
             y += height
         self.bottom = y
 
-    def counters(self) -> list[Mark]:
+    def draw_counters(self) -> list[Mark]:
         """Return the marks of the server's counters below each lane; [] in a wide scene."""
         marks: list[Mark] = []
-        for consumer, _, end in self.tops:
-            y = self.says.get(consumer.key)
+        for consumer, _, end in self.extents:
+            y = self.counters_y.get(consumer.key)
             if y is None:
                 continue
             width, low = self.plan.width - 24.0, end + (2 if end == self.bottom else 0)
@@ -85,29 +93,29 @@ class Lanes:
             marks.append(rect(f"{key}/ground", 12, y - 4, width, low - y + 4, "fill ground"))
             y += 10
             if consumer is self.plan.lanes[0]:
-                marks += margin.heading(self.state, self.plan.lanes, margin.LEFT, y)
+                marks += margin.draw_heading(self.state, self.plan.lanes, margin.LEFT, y)
                 y += margin.LINE + 6
-            marks += margin.below(self.state, consumer, y, whole=consumer is self.plan.expanded)
+            marks += margin.draw_below(self.state, consumer, y, expanded=consumer is self.plan.expanded)
         return marks
 
     # --- background ------------------------------------------------------------------------------
 
-    def ground(self) -> Mark:
+    def draw_settled_area(self) -> Mark:
         """Return the shaded area left of the ack floor line."""
-        floors = [self.plan.edge(c.floor) for c, _, _ in self.tops]
+        floors = [self.plan.edge(c.floor) for c, _, _ in self.extents]
         shape = f"M{LEFT:g} {TOP:g}H{px(floors[0])}"
-        for i in range(1, len(self.tops)):
-            shape += f"V{px(self.jog(i, 0))}H{px(floors[i])}"
+        for i in range(1, len(self.extents)):
+            shape += f"V{px(self.step_y(i, 0))}H{px(floors[i])}"
         return path("settled", f"{shape}V{px(self.bottom)}H{LEFT:g}Z", "panel fill")
 
-    def boundaries(self) -> list[Mark]:
+    def draw_boundaries(self) -> list[Mark]:
         """Return the thin delivered line and the thick ack floor line, which run through all lanes."""
-        ends = [self.plan.edge(c.delivered) for c, _, _ in self.tops]
-        floors = [self.plan.edge(c.floor) for c, _, _ in self.tops]
+        ends = [self.plan.edge(c.delivered) for c, _, _ in self.extents]
+        floors = [self.plan.edge(c.floor) for c, _, _ in self.extents]
         thin, thick = f"M{px(ends[0])} {TOP:g}", f"M{px(floors[0])} {TOP:g}"
-        for i in range(1, len(self.tops)):
-            thick += f"V{px(self.jog(i, 0))}H{px(floors[i])}"
-            thin += f"V{px(self.jog(i, 1))}H{px(ends[i])}"
+        for i in range(1, len(self.extents)):
+            thick += f"V{px(self.step_y(i, 0))}H{px(floors[i])}"
+            thin += f"V{px(self.step_y(i, 1))}H{px(ends[i])}"
         pen, low = Pen(), px(self.bottom)
         title = "The thin line stands after the last message that each consumer has handed out."
         pen.path("delivered", f"{thin}V{low}", "edge ink3 none", title=title)
@@ -115,23 +123,23 @@ class Lanes:
         pen.path("floor", f"{thick}V{low}", "edge ink none", 3, title=title)
         return pen.marks
 
-    def jog(self, i: int, line: int) -> float:
+    def step_y(self, i: int, line: int) -> float:
         """Return the y at which a line (0: ack floor, 1: delivered) steps sideways into lane `i`.
 
         The two lines get different values so that they never overlap.
         """
-        top = self.tops[i][1]
-        band = self.tops[i][0] in self.plan.bands
+        top = self.extents[i][1]
+        band = self.extents[i][0] in self.plan.bands
         return top - 0.5 + (1.5 if line else 0) if band else top - 13 + 6 * line
 
-    def axis(self) -> list[Mark]:
+    def draw_axis(self) -> list[Mark]:
         """Return the sequence labels that fit above the columns, with the selected one highlighted."""
         plan = self.plan
-        selection = facts.selected(self.state)
+        selection = facts.parse_selection(self.state)
         pen = Pen()
         pen.label("axis", 24, 136, "sequence", "t11 ink3")
         if plan.how == "mosaic":
-            return [*pen.marks, *self._ranges()]
+            return [*pen.marks, *self._draw_mosaic_axis()]
         picked = [
             c for c in plan.singles if selection and selection[1] == c.a and selection[0] == plan.stream.name
         ]
@@ -164,7 +172,7 @@ class Lanes:
                 pen.label(f"gap/{column.a}", column.middle, 136, "…", "t11 ink3 middle", title=title)
         return pen.marks
 
-    def _ranges(self) -> list[Mark]:
+    def _draw_mosaic_axis(self) -> list[Mark]:
         """Return the axis labels of a mosaic: the first sequence of some columns, and the last sequence."""
         plan = self.plan
         pen = Pen(f"col/{plan.stream.name}")
@@ -176,7 +184,7 @@ class Lanes:
             if column.x > right and (column.x + width + 12 < last.x or column is plan.columns[0]):
                 pen.label(str(column.a), column.x, 136, text, "t11 ink3 num")
                 right = column.x + width + 26
-        last_seq = max(plan.stream.last, max(c.delivered for c, _, _ in self.tops))
+        last_seq = max(plan.stream.last, max(c.delivered for c, _, _ in self.extents))
         end = last.x + last.w
         width = text_width(format_int(last_seq), "t11")
         if end - width > right - 16:
@@ -185,21 +193,21 @@ class Lanes:
 
     # --- the lanes -------------------------------------------------------------------------------
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Return the marks of all bands and lanes, and record the cells' positions in `places`."""
         marks: list[Mark] = []
         for consumer in self.plan.bands:
-            marks += self.band(consumer)
+            marks += self.draw_band(consumer)
         if self.plan.more:
-            marks.append(self.rest())
+            marks.append(self.draw_overflow())
         for consumer in self.plan.lanes:
-            marks += self.lane(consumer)
+            marks += self.draw_lane(consumer)
         return marks
 
-    def head(self, consumer: Consumer, size: str) -> Mark:
+    def draw_heading(self, consumer: Consumer, size: str) -> Mark:
         """Return the mark with a consumer's name (in font class `size`), its clients and a tooltip."""
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
-        title = f"Consumer {short_name(consumer.name, 60)}: {lane_words(self.state, consumer)}."
+        title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
         clients = list(consumer.clients)
         pen.label("name", 24, y, consumer.name, f"{size} w6", room=84)
         if clients:
@@ -218,7 +226,7 @@ class Lanes:
             title += " Reconstructed from events: a memory consumer has no state file."
         if consumer.paused:
             title += " It is paused."
-        totals = totals_of(self.state, consumer)
+        totals = compute_totals(self.state, consumer)
         counts = {
             "ack pending": totals.ack_pending,
             "redelivered": totals.redelivered,
@@ -228,54 +236,54 @@ class Lanes:
             title, state={"ack floor": consumer.floor, "delivered": consumer.delivered, **counts}
         )
 
-    def band(self, consumer: Consumer) -> list[Mark]:
+    def draw_band(self, consumer: Consumer) -> list[Mark]:
         """Return the marks of a consumer drawn as one thin row: its cells, name and ack pending count."""
         y = self.rows[consumer.key][0]
         if self.plan.how == "mosaic":
-            marks = bars(self.state, self.plan, consumer, y - 8, 16)
+            marks = draw_bars(self.state, self.plan, consumer, y - 8, 16)
         else:
             marks = [
                 m
-                for seq in self.shown(consumer)
-                for m in self.cell(consumer, seq, [y], min(5.0, self.plan.r))
+                for seq in self.visible_seqs(consumer)
+                for m in self.draw_cell(consumer, seq, [y], min(5.0, self.plan.r))
             ]
         key = f"says/{consumer.key}"
         pending = format_int(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
         return [
             *marks,
-            self.head(consumer, "t12"),
-            margin.row(f"{key}/ack pending", y + 4, "ack pending", pending),
+            self.draw_heading(consumer, "t12"),
+            margin.draw_row(f"{key}/ack pending", y + 4, "ack pending", pending),
         ]
 
-    def rest(self) -> Mark:
+    def draw_overflow(self) -> Mark:
         """Return the "n more" row that sums up the consumers with neither a lane nor a band."""
         y = TOP + BAND * len(self.plan.bands) + 16
         pending = sum(c.says.get("pending", 0) for c in self.plan.more)
         pen = Pen("more")
         pen.label("words", 24, y, f"{format_int(len(self.plan.more))} more", "t12 ink3")
-        pen.add(margin.row("more/pending", y, "ack pending", format_int(pending)))
-        return pen.group(f"{more_words(self.state, self.plan)}. They are only counted.")
+        pen.add(margin.draw_row("more/pending", y, "ack pending", format_int(pending)))
+        return pen.group(f"{format_overflow(self.state, self.plan)}. They are only counted.")
 
-    def lane(self, consumer: Consumer) -> list[Mark]:
+    def draw_lane(self, consumer: Consumer) -> list[Mark]:
         """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters."""
         y, rows = self.names[consumer.key], self.rows[consumer.key]
         expanded = consumer is self.plan.expanded
-        marks = [self.head(consumer, "t14"), *self.lines(consumer, y)]
+        marks = [self.draw_heading(consumer, "t14"), *self.draw_line_labels(consumer, y)]
         key = f"lane/{consumer.key}"
         if self.plan.how == "mosaic":
-            marks += bars(self.state, self.plan, consumer, y + 24, 44)
+            marks += draw_bars(self.state, self.plan, consumer, y + 24, 44)
             right = GRID
-            for cell in pins(self.state, self.plan, consumer):
+            for cell in pinned_cells(self.state, self.plan, consumer):
                 x = max(self.plan.edge(cell.seq), right)
                 right = x + 12
-                marks += self.mark(consumer, cell.seq, cell, x, y + 17, 4.6)
+                marks += self.draw_current(consumer, cell.seq, cell, x, y + 17, 4.6)
         else:
-            seqs = self.shown(consumer)
+            seqs = self.visible_seqs(consumer)
             for seq in seqs:
-                marks += self.cell(consumer, seq, rows, self.plan.r)
-            marks += self.gaps(consumer, rows[0])
-            labels, boxes = self.beside(consumer, seqs, rows)
-            marks += [*labels, *self.receivers(consumer, seqs, rows[0], boxes)]
+                marks += self.draw_cell(consumer, seq, rows, self.plan.r)
+            marks += self.draw_gaps(consumer, rows[0])
+            labels, boxes = self.draw_annotations(consumer, seqs, rows)
+            marks += [*labels, *self.draw_receivers(consumer, seqs, rows[0], boxes)]
             retried = any(
                 (tracked := consumer.cells.get(seq)) is not None and tracked.attempt > 1 for seq in seqs
             )
@@ -285,17 +293,17 @@ class Lanes:
                     text = f"attempt {i + 1}"
                     if i + 1 == consumer.max_deliver:
                         text += f" of {consumer.max_deliver}"
-                    elif i + 1 == ROWS:
+                    elif i + 1 == MAX_ROWS:
                         text += " and on"
                     marks.append(label(f"{key}/row/{i + 1}", 24, row + 4, text, "t11 ink3"))
             else:
                 marks.append(label(f"{key}/row", 24, rows[0] + 4, "all attempts", "t11 ink3"))
-        if consumer.key not in self.says:
+        if consumer.key not in self.counters_y:
             lines = 4 if not expanded else 9
-            marks += margin.counters(self.state, consumer, y, lines, whole=expanded)
+            marks += margin.draw_counters(self.state, consumer, y, lines, expanded=expanded)
         return marks
 
-    def lines(self, consumer: Consumer, y: float) -> list[Mark]:
+    def draw_line_labels(self, consumer: Consumer, y: float) -> list[Mark]:
         """Return a lane's "ack floor" and "delivered" labels and the ack pending bracket between them."""
         pen = Pen(f"lane/{consumer.key}")
         a, b = self.plan.edge(consumer.floor), self.plan.edge(consumer.delivered)
@@ -306,15 +314,15 @@ class Lanes:
         pen.label("floor", a - 9, y, [("ack floor ", "t12 ink3 end"), floor])
         pen.label("delivered", b + 8, y, [("delivered ", "t12 ink3"), delivered])
         if b - a >= 9:
-            pen.add(*self.bracket(consumer, a + 7, b - 6, y))
+            pen.add(*self.draw_bracket(consumer, a + 7, b - 6, y))
         return pen.marks
 
-    def bracket(self, consumer: Consumer, a: float, b: float, y: float) -> list[Mark]:
+    def draw_bracket(self, consumer: Consumer, a: float, b: float, y: float) -> list[Mark]:
         """Return the bracket from x = `a` to `b` that shows the acks pending out of max_ack_pending."""
         pen, count, limit = Pen(f"pending/{consumer.key}"), consumer.pending, consumer.limit
         ratio = f"{format_int(count)} of {format_int(limit)}" if limit > 0 else format_int(count)
         available = b - a - 2 * 8
-        pips_width = 7 * limit + 8 if 0 < limit <= PIPS else 0
+        pips_width = 7 * limit + 8 if 0 < limit <= MAX_PIPS else 0
         choices = [
             (f"{ratio} ack pending", pips_width),
             (f"{ratio} ack pending", 0),
@@ -344,7 +352,7 @@ class Lanes:
 
     # --- cells -----------------------------------------------------------------------------------
 
-    def shown(self, consumer: Consumer) -> list[int]:
+    def visible_seqs(self, consumer: Consumer) -> list[int]:
         """Return the sequences that have their own column and belong to this consumer."""
         return [c.a for c in self.plan.singles if self.state.status(consumer, c.a)]
 
@@ -352,11 +360,11 @@ class Lanes:
         """Return the mark key of a cell, e.g. "msg/ORDERS/5@billing"."""
         return f"msg/{consumer.stream}/{seq}@{consumer.name}"
 
-    def side(self, consumer: Consumer, seq: int) -> str:
+    def side_key(self, consumer: Consumer, seq: int) -> str:
         """Return the key prefix for marks that accompany a cell, e.g. "try/ORDERS/5@billing"."""
         return f"try/{consumer.stream}/{seq}@{consumer.name}"
 
-    def level(self, consumer: Consumer, cell: Cell, status: str) -> float | None:
+    def time_left(self, consumer: Consumer, cell: Cell, status: str) -> float | None:
         """Return the remaining fraction of a cell's ack wait or nak delay, or None if neither is running."""
         last, now = cell.last, self.state.now
         if last is None or last.t < 0:
@@ -365,7 +373,7 @@ class Lanes:
             return 1 - (now - last.since) / max(0.001, consumer.wait(cell.attempt))
         return 1 - (now - last.ended) / last.delay if status == "nak" and last.delay > 0 else None
 
-    def cell(self, consumer: Consumer, seq: int, rows: list[float], r: float) -> list[Mark]:
+    def draw_cell(self, consumer: Consumer, seq: int, rows: list[float], r: float) -> list[Mark]:
         """Return the marks of one message at one consumer: its current mark, below its earlier attempts."""
         column = self.plan.column(seq)
         assert column is not None
@@ -373,24 +381,24 @@ class Lanes:
         cell = consumer.cells.get(seq)
         below = seq <= consumer.floor
         if cell is None or len(rows) == 1 or (below and cell.state != "exhausted"):
-            return self.mark(consumer, seq, cell, x, rows[0], r)
+            return self.draw_current(consumer, seq, cell, x, rows[0], r)
         marks: list[Mark] = []
         current = min(cell.attempt, len(rows))
         attempts = {a.n: a for a in cell.attempts}
         for i in range(1, current):
             # With more attempts than rows, the last row shows the newest and the others the earliest.
             attempt = attempts.get(i)
-            key, y = f"{self.side(consumer, seq)}/{i}", rows[i - 1]
-            marks.append(self.earlier(key, cell.seq, i, attempt, x, y, r))
+            key, y = f"{self.side_key(consumer, seq)}/{i}", rows[i - 1]
+            marks.append(self.draw_past_attempt(key, cell.seq, i, attempt, x, y, r))
             stop = rows[i] - (18 if self.is_selected(consumer, seq) and i + 1 == current else 13)
             marks.append(path(f"{key}/link", f"M{px(x)} {px(y + 12)}V{px(stop)}", "edge ink3"))
-        return [*marks, *self.mark(consumer, seq, cell, x, rows[current - 1], r)]
+        return [*marks, *self.draw_current(consumer, seq, cell, x, rows[current - 1], r)]
 
     def is_selected(self, consumer: Consumer, seq: int) -> bool:
         """Return whether the cell of this consumer and sequence is selected."""
-        return facts.selected(self.state) == (consumer.stream, seq, consumer.name)
+        return facts.parse_selection(self.state) == (consumer.stream, seq, consumer.name)
 
-    def earlier(
+    def draw_past_attempt(
         self, key: str, seq: int, i: int, attempt: Attempt | None, x: float, y: float, r: float
     ) -> Mark:
         """Return the mark of finished attempt number `i` of a message; `attempt` is None if it was unseen."""
@@ -400,10 +408,10 @@ class Lanes:
             title += "nobody saw it."
         else:
             title += f"handed to {short_name(attempt.client)}, " if attempt.client else ""
-            title += f"{STATES[state]}."
+            title += f"{STATE_LABELS[state]}."
         return Group(key=key, marks=glyphs.message(key, state, x, y, r), title=title)
 
-    def mark(
+    def draw_current(
         self, consumer: Consumer, seq: int, cell: Cell | None, x: float, y: float, r: float
     ) -> list[Mark]:
         """Return a message's current mark followed by its side icons; record its position in `places`."""
@@ -413,31 +421,34 @@ class Lanes:
         status = (
             consumer.shown(cell, self.state.now) if cell is not None else self.state.status(consumer, seq)
         )
-        level = self.level(consumer, cell, status) if cell is not None else None
+        level = self.time_left(consumer, cell, status) if cell is not None else None
         small = status in ("settled", *SETTLED) and below
         # The renderer draws a ring around the mark, so the signs beside it stay outside the group.
-        parts, side = glyphs.message(key, status, x, y, r, level=level, small=small), self.side(consumer, seq)
+        parts, side = (
+            glyphs.message(key, status, x, y, r, level=level, small=small),
+            self.side_key(consumer, seq),
+        )
         marks: list[Mark] = [m for m in parts if not isinstance(m, Text)]
         signs: list[Mark] = [m for m in parts if isinstance(m, Text)]
         if cell is not None and status == "flight" and cell.last is not None and cell.last.wpi and r >= 7:
             offset = 4.5 if self.is_selected(consumer, seq) else 0
-            signs += refill(side, x + offset, y - offset)
-        state: dict[str, object] = {"state": STATES[status]}
+            signs += draw_wpi_icon(side, x + offset, y - offset)
+        state: dict[str, object] = {"state": STATE_LABELS[status]}
         if cell is not None:
-            state["attempt"] = attempt_words(consumer, cell.attempt)
+            state["attempt"] = format_attempt(consumer, cell.attempt)
             if cell.last is not None and cell.last.client:
                 state["client"] = cell.last.client
         group = Group(
             key=key,
             classes="card",
             marks=marks,
-            title=self.story(consumer, seq, cell, status),
+            title=self.describe_cell(consumer, seq, cell, status),
             state=state,
-            actions=answers(consumer, cell),
+            actions=ack_actions(consumer, cell),
         )
         return [group, *signs]
 
-    def story(self, consumer: Consumer, seq: int, cell: Cell | None, status: str) -> str:
+    def describe_cell(self, consumer: Consumer, seq: int, cell: Cell | None, status: str) -> str:
         """Return the tooltip sentence that describes a message's state at a consumer."""
         name, subject = short_name(consumer.name), self.plan.stream.subjects.get(seq, "")
         message = f"Message {format_int(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
@@ -448,8 +459,8 @@ class Lanes:
         last, to = cell.last, ""
         if last is not None and last.client:
             to = f" to {short_name(last.client)}"
-        attempt = attempt_words(consumer, cell.attempt)
-        text = f"{message} for {name}: attempt {attempt}{to}, {STATES[status]}"
+        attempt = format_attempt(consumer, cell.attempt)
+        text = f"{message} for {name}: attempt {attempt}{to}, {STATE_LABELS[status]}"
         end = consumer.deadline(cell)
         if status == "flight" and end is not None:
             text += f", {format_elapsed(end - self.state.now)} left"
@@ -463,7 +474,9 @@ class Lanes:
             text += f" ({short_name(last.reason, 60)})"
         return text + "."
 
-    def beside(self, consumer: Consumer, seqs: list[int], rows: list[float]) -> tuple[list[Mark], list[Box]]:
+    def draw_annotations(
+        self, consumer: Consumer, seqs: list[int], rows: list[float]
+    ) -> tuple[list[Mark], list[Box]]:
         """Return the countdown, attempt and hint labels that fit near the cells, and all occupied boxes.
 
         The most urgent labels are placed first. Cells that get a label under them are added to `below`.
@@ -481,7 +494,7 @@ class Lanes:
             if cell is not None and cell.state in SETTLED and cell.attempt > 1:
                 x, y = self.places[self.key(consumer, seq)]
                 if y == rows[0]:  # otherwise its attempts are drawn above it
-                    times = f"{self.side(consumer, seq)}/times"
+                    times = f"{self.side_key(consumer, seq)}/times"
                     labels.append((math.inf, times, x, y + 23, f"×{cell.attempt}", "t11 ink2 middle"))
             if cell is None or not cell.waits:
                 continue
@@ -530,7 +543,7 @@ class Lanes:
                     boxes.append((x - 2, row, x + 2, row + 27))
         for line in (consumer.floor, consumer.delivered):
             boxes.append((plan.edge(line) - 1.5, rows[0], plan.edge(line) + 1.5, rows[-1] + 30))
-        selection = facts.selected(self.state)
+        selection = facts.parse_selection(self.state)
         if (
             selection
             and (selection[0], selection[2]) == (consumer.stream, consumer.name)
@@ -556,10 +569,10 @@ class Lanes:
             pen.label(f"{key}/seconds", 24, rows[0] + 23, unit, "t11 ink3")
         if expanded:
             ends = plan.edge(consumer.delivered)
-            pen.add(*self.asides(consumer, seqs, rows, [b for b in boxes if not b[0] < ends < b[2]]))
+            pen.add(*self.draw_hints(consumer, seqs, rows, [b for b in boxes if not b[0] < ends < b[2]]))
         return pen.marks, boxes
 
-    def receivers(self, consumer: Consumer, seqs: list[int], row: float, boxes: list[Box]) -> list[Mark]:
+    def draw_receivers(self, consumer: Consumer, seqs: list[int], row: float, boxes: list[Box]) -> list[Mark]:
         """Return labels under the cells naming the client that got each run of messages; [] unless shared.
 
         Labels that would hit one of `boxes` are dropped; the boxes of the others are appended to it.
@@ -592,7 +605,7 @@ class Lanes:
             if overlaps_any(box, boxes):
                 continue
             boxes.append(box)
-            key = f"{self.side(consumer, run[0])}/to"
+            key = f"{self.side_key(consumer, run[0])}/to"
             if b > a:
                 d = f"M{px(a - 5)} {px(row + 12)}V{px(row + 15)}H{px(b + 5)}V{px(row + 12)}"
                 pen.path(f"{key}/span", d, "edge ink3 none")
@@ -607,7 +620,7 @@ class Lanes:
         assert column is not None
         return column.middle
 
-    def asides(
+    def draw_hints(
         self,
         consumer: Consumer,
         seqs: list[int],
@@ -616,9 +629,9 @@ class Lanes:
     ) -> list[Mark]:
         """Return the "blocks the floor" and "waits for a pull" hints of the expanded lane."""
         pen = Pen()
-        for seq in facts.blocking(consumer)[:1]:
+        for seq in facts.blocking_seqs(consumer)[:1]:
             place = self.places.get(self.key(consumer, seq))
-            selection = facts.selected(self.state)
+            selection = facts.parse_selection(self.state)
             crossed = (
                 selection is not None and selection[2] == consumer.name and selection[1] <= consumer.floor
             )
@@ -626,7 +639,7 @@ class Lanes:
                 x = self.plan.edge(consumer.floor) - 9
                 pen.label("blocks", x, place[1] + 4, "blocks the floor", "t11 ink2 end")
         labelled = False
-        for cell in facts.stuck(self.state, consumer):
+        for cell in facts.stuck_cells(self.state, consumer):
             place = self.places.get(self.key(consumer, cell.seq))
             if place is None or consumer.last_chance(cell):
                 continue
@@ -646,7 +659,7 @@ class Lanes:
                     break
         return pen.marks
 
-    def gaps(self, consumer: Consumer, y: float) -> list[Mark]:
+    def draw_gaps(self, consumer: Consumer, y: float) -> list[Mark]:
         """Return three dots at `y` for each range of omitted sequences, coloured by its status."""
         marks: list[Mark] = []
         for column in self.plan.columns:
@@ -657,7 +670,7 @@ class Lanes:
             status = self.state.status(consumer, middle)
             ink = {"stored": "stored", "settled": "done", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
-            text = STATES.get(status, "not its own")
+            text = STATE_LABELS.get(status, "not its own")
             title = (
                 f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}: {text}."
             )
@@ -665,7 +678,7 @@ class Lanes:
         return marks
 
 
-def answers(consumer: Consumer, cell: Cell | None) -> list[Action]:
+def ack_actions(consumer: Consumer, cell: Cell | None) -> list[Action]:
     """Return the ack, nak, wpi and term actions for a pending message that the lab holds, else []."""
     last = cell.last if cell is not None else None
     if cell is None or last is None or not last.held or not cell.waits or consumer.ack == "none":
@@ -680,7 +693,7 @@ def answers(consumer: Consumer, cell: Cell | None) -> list[Action]:
     ]
 
 
-def refill(key: str, x: float, y: float) -> list[Mark]:
+def draw_wpi_icon(key: str, x: float, y: float) -> list[Mark]:
     """Return the marks of the +WPI icon at the upper right of the cell centred on (x, y)."""
     x, y = x + 10.5, y - 10
     arc = f"M{px(x + 3.64)} {px(y - 2.1)}A4.2 4.2 0 1 1 {px(x - 0.37)} {px(y - 4.18)}"

@@ -11,46 +11,46 @@ from natslab.views.acks import facts
 from natslab.views.acks.state import Consumer, State
 
 MARGIN, END, LINE = 748.0, 876.0, 19.0
-ROOM, ACROSS, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit side by side below a lane
-APART = 152.0  # from one counter to the next in such a row
+COUNTER_WIDTH, PER_ROW, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit side by side below a lane
+PITCH = 152.0  # from one counter to the next in such a row
 _SHORT = {"ack pending": "pending", "unprocessed": "stored", "waiting pulls": "pulls"}
 
 
-def heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
+def draw_heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
     """Return the marks of the "server says" heading, with the time of the consumers' latest report."""
     at = max((c.says_t for c in consumers), default=-1.0)
     pen = Pen()
     pen.label("says/name", x, y, "server says", "t11 w6")
-    pen.path("says/line", f"M{x:g} {y + 13:g}H{x + ROOM:g}", "edge line")
+    pen.path("says/line", f"M{x:g} {y + 13:g}H{x + COUNTER_WIDTH:g}", "edge line")
     if at >= 0:
         text = f"at {at:.1f} s" if at < 100 else f"at {at:.0f} s" if at < 1000 else f"{at:.0f} s"
-        pen.label("says/at", x + ROOM, y, text, "t11 ink3 end num")
+        pen.label("says/at", x + COUNTER_WIDTH, y, text, "t11 ink3 end num")
     return pen.marks
 
 
-def below(state: State, consumer: Consumer, y: float, *, whole: bool) -> list[Mark]:
+def draw_below(state: State, consumer: Consumer, y: float, *, expanded: bool) -> list[Mark]:
     """Return a consumer's counters as a grid from baseline `y`, for use below its lane when narrow.
 
     `expanded` adds its ack settings.
     """
     marks: list[Mark] = []
-    for i, part in enumerate(_parts(state, consumer, whole)):
+    for i, part in enumerate(_group_counters(state, consumer, expanded)):
         base = next(m.y for mark in part for m in walk([mark]) if isinstance(m, Text))
-        x, at = LEFT + APART * (i % ACROSS) - MARGIN, y + LINE * (i // ACROSS) - base
+        x, at = LEFT + PITCH * (i % PER_ROW) - MARGIN, y + LINE * (i // PER_ROW) - base
         marks.append(Group(key=f"{part[0].key}/at", x=x, y=at, marks=part))
     return marks
 
 
-def high(state: State, consumer: Consumer, *, whole: bool) -> float:
+def height_below(state: State, consumer: Consumer, *, expanded: bool) -> float:
     """Return the height in pixels of the counters that `draw_below` draws."""
-    return LINE * -(-len(_parts(state, consumer, whole)) // ACROSS)
+    return LINE * -(-len(_group_counters(state, consumer, expanded)) // PER_ROW)
 
 
-def _parts(state: State, consumer: Consumer, expanded: bool) -> list[list[Mark]]:
+def _group_counters(state: State, consumer: Consumer, expanded: bool) -> list[list[Mark]]:
     """Return the marks of a consumer's counters, grouped into one list per grid entry."""
     parts: list[list[Mark]] = []
     previous = ""
-    for mark in counters(state, consumer, 0.0, 9, whole=expanded):
+    for mark in draw_counters(state, consumer, 0.0, 9, expanded=expanded):
         key = mark.key.rpartition("/")[0] if "/delta/" in mark.key else mark.key
         if not mark.key.endswith(f"{consumer.key}/line"):
             if key == previous:
@@ -61,7 +61,7 @@ def _parts(state: State, consumer: Consumer, expanded: bool) -> list[list[Mark]]
     return parts
 
 
-def counters(state: State, consumer: Consumer, y: float, lines: int, *, whole: bool) -> list[Mark]:
+def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, expanded: bool) -> list[Mark]:
     """Return the marks of a consumer's server counters, in at most `lines` lines from baseline `y`.
 
     `expanded` adds its ack settings below them.
@@ -69,29 +69,29 @@ def counters(state: State, consumer: Consumer, y: float, lines: int, *, whole: b
     key = f"says/{consumer.key}"
     if consumer.says_t < 0:
         return [label(f"{key}/none", MARGIN, y, "not heard yet", "t12 ink3")]
-    mismatches = facts.disagreements(state, consumer)
+    mismatches = facts.find_mismatches(state, consumer)
     rows: list[tuple[str, str, int | None]] = []
     for counter, name in facts.COUNTERS.items():
         cells = mismatches.get(counter, (0, None))[1]
         rows.append((name, format_int(consumer.says[counter]), cells))
     if not consumer.push:
         rows.append(("waiting pulls", format_int(consumer.says["waiting"]), None))
-    elif whole:
+    elif expanded:
         rows.append(("subscriber", "yes" if consumer.says["bound"] else "none", None))
     marks: list[Mark] = []
     for name, value, cells in rows:
         if lines < 1:
             break
-        marks.append(row(f"{key}/{name}", y, name, value))
+        marks.append(draw_row(f"{key}/{name}", y, name, value))
         y, lines = y + LINE, lines - 1
         if cells is not None and lines:
-            marks += _delta(f"{key}/{name}/delta", y, format_int(cells))
+            marks += _draw_mismatch(f"{key}/{name}/delta", y, format_int(cells))
             y, lines = y + LINE, lines - 1
-    if whole:
+    if expanded:
         marks.append(path(f"{key}/line", f"M{MARGIN:g} {y + 5:g}H{END:g}", "edge hair"))
         y += LINE + 5
         for name, value in settings(consumer):
-            marks.append(row(f"{key}/{name}", y, name, value))
+            marks.append(draw_row(f"{key}/{name}", y, name, value))
             y += LINE
     return marks
 
@@ -106,7 +106,7 @@ def settings(consumer: Consumer) -> list[tuple[str, str]]:
     if consumer.ack == "none":
         return [("ack_policy", "none")]
     if consumer.backoff:
-        rows = [("backoff", _steps(consumer.backoff))]
+        rows = [("backoff", _format_backoff(consumer.backoff))]
     else:
         wait = consumer.ack_wait
         rows = [("ack_wait", f"{wait:g} s" if wait < 120 else f"{wait / 60:g} min")]
@@ -116,7 +116,7 @@ def settings(consumer: Consumer) -> list[tuple[str, str]]:
     return rows
 
 
-def _steps(backoff: list[float]) -> str:
+def _format_backoff(backoff: list[float]) -> str:
     """Return as many backoff steps as fit in the margin, e.g. "1, 2, … s"."""
     available = END - MARGIN - text_width("backoff", "t12") - 4
     for count in range(len(backoff), 0, -1):
@@ -126,7 +126,7 @@ def _steps(backoff: list[float]) -> str:
     return text
 
 
-def row(key: str, y: float, name: str, value: str) -> Mark:
+def draw_row(key: str, y: float, name: str, value: str) -> Mark:
     """Return the mark of one margin row: a name, abbreviated if necessary, and its value."""
     if text_width(name, "t12") + text_width(value, "t12 w6") > END - MARGIN - 2:
         name = _SHORT.get(name, name)
@@ -136,7 +136,7 @@ def row(key: str, y: float, name: str, value: str) -> Mark:
     return pen.group()
 
 
-def _delta(key: str, y: float, cells: str) -> list[Mark]:
+def _draw_mismatch(key: str, y: float, cells: str) -> list[Mark]:
     """Return the marks of the "the cells say" warning row with the value `cells`."""
     pen, x, low = Pen(key), MARGIN + 5, px(y - 0.69)
     triangle = f"M{px(x)} {px(y - 8.6)}L{px(x + 4.6)} {low}L{px(x - 4.6)} {low}Z"

@@ -13,17 +13,17 @@ from natslab.views.acks.state import Consumer, State
 
 #: Bar segments from bottom to top: finished, failing, in flight, undelivered.
 ORDER = ("done", "line", "dead", "retry", "flight", "stored")
-_OF = {
+_CATEGORY = {
     "acked": "done", "removed": "line", "settled": "done", "terminated": "dead", "exhausted": "dead",
     "nak": "retry", "expired": "retry", "flight": "flight", "stored": "stored",
 }  # fmt: skip
-WORDS = {
+LABELS = {
     "done": "acked", "line": "removed from the stream", "dead": "given up", "retry": "due again",
     "flight": "delivered", "stored": "stored",
 }  # fmt: skip
 
 
-def counts(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]:
+def count_columns(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]:
     """Return, for each mosaic column, the consumer's number of messages in each category of ORDER."""
     columns, stream = plan.columns, plan.stream
     starts = [c.a for c in columns]
@@ -32,7 +32,7 @@ def counts(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]
     for seq, cell in consumer.cells.items():
         i = bisect.bisect_right(starts, seq) - 1
         if i >= 0 and seq <= columns[i].b:
-            counts[i][_OF[consumer.shown(cell, state.now)]] += 1
+            counts[i][_CATEGORY[consumer.shown(cell, state.now)]] += 1
             tracked[i] += seq <= consumer.delivered
     for a, b in consumer.runs:
         for i in range(max(0, bisect.bisect_right(starts, a) - 1), bisect.bisect_right(starts, b)):
@@ -55,7 +55,7 @@ def counts(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]
             for seq in range(a, c.b + 1) if c.b - a < 5_000 else ():
                 status = state.status(consumer, seq)
                 if status in ("settled", "stored") and seq not in consumer.cells:
-                    counts[i][_OF[status]] += 1
+                    counts[i][_CATEGORY[status]] += 1
             continue
         last = min(c.b, consumer.delivered)
         if last >= a:
@@ -65,11 +65,11 @@ def counts(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]
     return counts
 
 
-def bars(state: State, plan: Plan, consumer: Consumer, top: float, height: float) -> list[Mark]:
+def draw_bars(state: State, plan: Plan, consumer: Consumer, top: float, height: float) -> list[Mark]:
     """Return one stacked bar per non-empty column of a consumer, between `top` and `top + height`."""
     marks: list[Mark] = []
     name = short_name(consumer.name)
-    for column, count in zip(plan.columns, counts(state, plan, consumer), strict=True):
+    for column, count in zip(plan.columns, count_columns(state, plan, consumer), strict=True):
         total = sum(count.values())
         if not total:
             continue
@@ -87,8 +87,8 @@ def bars(state: State, plan: Plan, consumer: Consumer, top: float, height: float
                 y -= h
                 classes = f"{category} fill" + (" inferred" if category == "stored" else "")
                 pen.rect(category, column.x + 0.75, y, column.w - 1.5, h, classes)
-        summary = ", ".join(f"{format_int(count[s])} {WORDS[s]}" for s in ORDER if count[s])
+        summary = ", ".join(f"{format_int(count[s])} {LABELS[s]}" for s in ORDER if count[s])
         last = min(column.b, max(plan.stream.last, consumer.delivered))
         title = f"{format_int(column.a)} to {format_int(last)} for {name}: {summary}."
-        marks.append(pen.group(title, state={WORDS[s]: c for s, c in count.items() if c}))
+        marks.append(pen.group(title, state={LABELS[s]: c for s, c in count.items() if c}))
     return marks

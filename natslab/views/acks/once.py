@@ -10,28 +10,28 @@ from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_known: ContextVar[dict[Any, Any] | None] = ContextVar("known", default=None)
+_cache: ContextVar[dict[Any, Any] | None] = ContextVar("known", default=None)
 
 
 @contextlib.contextmanager
-def picture() -> Iterator[None]:
+def render_scope() -> Iterator[None]:
     """Enable the `per_render` cache inside this context; nested contexts share the outermost cache."""
-    if _known.get() is not None:
+    if _cache.get() is not None:
         yield
         return
-    token = _known.set({})
+    token = _cache.set({})
     try:
         yield
     finally:
-        _known.reset(token)
+        _cache.reset(token)
 
 
-def once(func: F) -> F:
+def per_render(func: F) -> F:
     """Decorate a function to cache its results by argument identity while in a `render_scope`."""
 
     @functools.wraps(func)
     def wrapper(*args: Any) -> Any:
-        cache = _known.get()
+        cache = _cache.get()
         if cache is None:
             return func(*args)
         key = (func, *(id(arg) for arg in args))
@@ -42,12 +42,12 @@ def once(func: F) -> F:
     return cast(F, wrapper)
 
 
-def drawn(find: F) -> F:
+def with_render_scope(find: F) -> F:
     """Decorate a function so that each call runs inside a `render_scope`."""
 
     @functools.wraps(find)
     def wrapper(*args: Any) -> Any:
-        with picture():
+        with render_scope():
             return find(*args)
 
     return cast(F, wrapper)

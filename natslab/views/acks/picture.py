@@ -6,70 +6,78 @@ from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import short_name, shorten
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.acks import margin
-from natslab.views.acks.card import card_of
+from natslab.views.acks.card import build_card
 from natslab.views.acks.lanes import Lanes
-from natslab.views.acks.once import drawn
-from natslab.views.acks.plan import Plan, plan_of
-from natslab.views.acks.state import State, totals_of
-from natslab.views.acks.words import bare, describe, other_words, others, timed
+from natslab.views.acks.once import with_render_scope
+from natslab.views.acks.plan import Plan, build_plan
+from natslab.views.acks.state import State, compute_totals
+from natslab.views.acks.words import (
+    describe,
+    describe_timed,
+    format_stream_counts,
+    idle_streams,
+    other_streams,
+)
 
 TITLE = "Acks"
 SOURCES = "seen in state file, advisories and acks"
 
 
-@drawn
+@with_render_scope
 def draw(state: State) -> Scene:
     """Return the scene: one stream's consumer lanes, the server's counters and the selected cell's card."""
-    sentence, note = timed(state)
+    sentence, note = describe_timed(state)
     sentence = describe(state)[0]
-    plan = plan_of(state)
+    plan = build_plan(state)
     rebuilt = plan is not None and all(c.reconstructed for c in [*plan.lanes, *plan.bands])
     sources = "reconstructed from events: a memory consumer has no state file" if rebuilt else SOURCES
-    scene = blank(state, "acks", TITLE, sources, sentence, note)
+    scene = blank_scene(state, "acks", TITLE, sources, sentence, note)
     scene.width = state.width if plan is None else plan.width
     if plan is None:
-        scene.marks = [_bare(state, name, 142 + 22 * i) for i, name in enumerate(bare(state))]
+        scene.marks = [
+            _draw_idle_stream(state, name, 142 + 22 * i) for i, name in enumerate(idle_streams(state))
+        ]
         scene.height += 22 * len(scene.marks)
         return scene
     lanes = Lanes(state, plan)
     consumers = [*plan.bands, *plan.lanes]
-    content, lines = lanes.everything(), lanes.boundaries()
+    content, lines = lanes.draw(), lanes.draw_boundaries()
     layers = [*content, *lines] if plan.how == "mosaic" else [*lines, *content]
     beside = plan.width == WIDTH
-    counters = margin.heading(state, consumers) if beside else lanes.counters()
-    marks = [lanes.ground(), *lanes.axis(), *layers, *counters]
+    counters = margin.draw_heading(state, consumers) if beside else lanes.draw_counters()
+    marks = [lanes.draw_settled_area(), *lanes.draw_axis(), *layers, *counters]
     bottom = lanes.bottom
-    omitted = left_out(state, plan)
-    card = card_of(state, plan.width, bottom + 24)
+    omitted = describe_omissions(state, plan)
+    card = build_card(state, plan.width, bottom + 24)
     if card is not None:
         key = f"msg/{card.consumer.stream}/{card.seq}@{card.consumer.name}"
         # The card's pointer skips the counters below a lane.
-        counters_y = lanes.says.get(card.consumer.key)
+        counters_y = lanes.counters_y.get(card.consumer.key)
         gap = (counters_y - 6, bottom + 2) if counters_y is not None else None
-        marks += card.marks(lanes.places.get(key), 28 if key in lanes.below else 17, gap)
+        marks += card.draw(lanes.places.get(key), 28 if key in lanes.below else 17, gap)
         bottom = card.bottom
     if omitted:
         bottom += 22
         omitted = shorten(omitted, min(700, plan.width - 48), "t12")
         marks.append(label("left-out", 24, bottom, omitted, "t12 ink3"))
-    for name in others(state, plan.stream.name):
+    for name in other_streams(state, plan.stream.name):
         bottom += 22
-        marks.append(_other(state, plan.width, name, bottom))
+        marks.append(_draw_other_stream(state, plan.width, name, bottom))
     scene.marks, scene.height, scene.legend = marks, bottom + 22, legend(state, plan)
     return scene
 
 
-def _bare(state: State, name: str, y: float) -> Mark:
+def _draw_idle_stream(state: State, name: str, y: float) -> Mark:
     """Return a one-line mark with a stream's counts, used when there are no lanes to draw."""
     pen, held = Pen(f"stream/{name}"), pluralize(state.streams[name].messages, "message")
-    text = f"{short_name(name, 40)}: {held}, {other_words(state, name)}"
+    text = f"{short_name(name, 40)}: {held}, {format_stream_counts(state, name)}"
     pen.label("words", 24, y, shorten(text, state.width - 48, "t12"), "t12 ink3")
     return pen.group(f"{text}.")
 
 
-def left_out(state: State, plan: Plan) -> str:
+def describe_omissions(state: State, plan: Plan) -> str:
     """Return the footnote on omitted or merged sequences and reconstructed consumers; "" if none."""
     parts = []
     if plan.before:
@@ -89,16 +97,16 @@ def left_out(state: State, plan: Plan) -> str:
     return "; ".join(parts)
 
 
-def _other(state: State, width: int, name: str, y: float) -> Mark:
+def _draw_other_stream(state: State, width: int, name: str, y: float) -> Mark:
     """Return the one-line "Also …" mark for a stream that is not in focus."""
-    pen, text = Pen(f"stream/{name}"), f"Also {short_name(name, 30)}: {other_words(state, name)}"
+    pen, text = Pen(f"stream/{name}"), f"Also {short_name(name, 30)}: {format_stream_counts(state, name)}"
     pen.label("words", 24, y, shorten(text, min(700, width - 48), "t12"), "t12 ink3")
     return pen.group(f"{text}. See it: {command('%natslab view acks', short_name(name, 60))}")
 
 
 def legend(state: State, plan: Plan) -> list[Legend]:
     """Return a legend entry for each message state present, counted over the drawn consumers."""
-    totals = [totals_of(state, c) for c in [*plan.lanes, *plan.bands]]
+    totals = [compute_totals(state, c) for c in [*plan.lanes, *plan.bands]]
     inferred = naks = 0
     for consumer in [*plan.lanes, *plan.bands]:
         for cell in consumer.cells.values():

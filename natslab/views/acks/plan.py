@@ -11,18 +11,18 @@ import msgspec
 from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.views.acks.facts import blocking, exhausted, focus, selected, trouble
-from natslab.views.acks.once import once
-from natslab.views.acks.state import KNOWN, Consumer, State, Stream
+from natslab.views.acks.facts import blocking_seqs, exhausted_seqs, focused_stream, parse_selection, severity
+from natslab.views.acks.once import per_render
+from natslab.views.acks.state import MAX_TRACKED, Consumer, State, Stream
 
 LEFT, GRID = 112.0, 118.0  # left edges of the settled area and of the first column
-RIGHT, SLIM = 742.0, NARROW - 30.0  # right edge of the columns: wide and narrow
+RIGHT, NARROW_RIGHT = 742.0, NARROW - 30.0  # right edge of the columns: wide and narrow
 PITCHES = (25.0, 21.0, 17.0, 14.0, 12.0, 10.0)  # from column to column
 GAP = 30.0  # width of a column of omitted sequences
 CONTEXT = 6  # settled columns before the lowest floor
-MOST = 60  # in the one-column-per-sequence layout
-LANES, BANDS = 4, 10  # with more consumers than MAX_LANES, all but one become bands
-ROWS = 5  # attempts of one message drawn below each other
+MAX_COLUMNS = 60  # in the one-column-per-sequence layout
+MAX_LANES, MAX_BANDS = 4, 10  # with more consumers than MAX_LANES, all but one become bands
+MAX_ROWS = 5  # attempts of one message drawn below each other
 
 
 class Column(msgspec.Struct, array_like=True):
@@ -89,30 +89,30 @@ class Plan(msgspec.Struct):
         return [c for c in self.columns if c.a == c.b]
 
 
-@once
-def plan_of(state: State) -> Plan | None:
+@per_render
+def build_plan(state: State) -> Plan | None:
     """Return the layout for the focused stream, or None if it has no consumer or never had a message."""
-    name = focus(state)
+    name = focused_stream(state)
     stream = state.streams.get(name)
     if stream is None:
         return None
-    lanes, bands, hidden = _lanes(state, name)
+    lanes, bands, hidden = _assign_lanes(state, name)
     if not lanes:
         return None
     consumers = [*bands, *lanes]
-    right = RIGHT if bands or state.width == WIDTH else SLIM
+    right = RIGHT if bands or state.width == WIDTH else NARROW_RIGHT
     last = max([stream.last, *(c.delivered for c in consumers)])
     if not last:
         return None
     tracked = sum(len(c.cells) for c in consumers)
-    if not any(c.runs or c.beyond for c in consumers) and tracked <= KNOWN:
-        plan = _cells(state, stream, lanes, bands, hidden, last, right)
+    if not any(c.runs or c.beyond for c in consumers) and tracked <= MAX_TRACKED:
+        plan = _plan_cells(state, stream, lanes, bands, hidden, last, right)
         if plan is not None:
             return plan
-    return _mosaic(stream, lanes, bands, hidden, last, right)
+    return _plan_mosaic(stream, lanes, bands, hidden, last, right)
 
 
-def _lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], list[Consumer]]:
+def _assign_lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], list[Consumer]]:
     """Split the consumers of stream `name` into (lanes, thin bands, those only counted).
 
     The last lane is the expanded one: the selected consumer, else the most severe.
@@ -120,18 +120,18 @@ def _lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], lis
     consumers = state.of_stream(name)
     if not consumers:
         return [], [], []
-    selection = selected(state)
-    worst = max(consumers, key=lambda c: trouble(state, c))
+    selection = parse_selection(state)
+    worst = max(consumers, key=lambda c: severity(state, c))
     expanded = next((c for c in consumers if selection and c.name == selection[2]), worst)
     others = [c for c in consumers if c is not expanded]
-    if len(consumers) <= LANES:
+    if len(consumers) <= MAX_LANES:
         return [*others, expanded], [], []
-    others.sort(key=lambda c: -trouble(state, c))
-    bands = others[:BANDS]
-    return [expanded], bands[::-1], others[BANDS:]
+    others.sort(key=lambda c: -severity(state, c))
+    bands = others[:MAX_BANDS]
+    return [expanded], bands[::-1], others[MAX_BANDS:]
 
 
-def _interesting(state: State, stream: Stream, consumers: list[Consumer], last: int) -> list[int] | None:
+def _required_seqs(state: State, stream: Stream, consumers: list[Consumer], last: int) -> list[int] | None:
     """Return the sorted sequences up to `last` that must be visible, or None if there are too many."""
     seqs: set[int] = {last}
     for consumer in consumers:
@@ -142,54 +142,56 @@ def _interesting(state: State, stream: Stream, consumers: list[Consumer], last: 
                 cell.state in ("terminated", "removed") or cell.attempt > 1
             )):  # fmt: skip
                 seqs.add(seq)
-        if len(seqs) > 4 * MOST:
+        if len(seqs) > 4 * MAX_COLUMNS:
             return None
-    selection = selected(state)
+    selection = parse_selection(state)
     if selection is not None and selection[0] == stream.name and 0 < selection[1] <= last:
         seqs.add(selection[1])
     return sorted(seqs)
 
 
-def _cells(
+def _plan_cells(
     state: State, stream: Stream, lanes: list[Consumer], bands: list[Consumer], hidden: list[Consumer],
     last: int, right: float,
 ) -> Plan | None:  # fmt: skip
     """Return a layout with one column per visible sequence up to `last`, or None if none fits."""
-    seqs = _interesting(state, stream, [*bands, *lanes], last)
+    seqs = _required_seqs(state, stream, [*bands, *lanes], last)
     if seqs is None:
         return None
     low = seqs[0]
     first = max(1, min(stream.first, low))
     starts = sorted(
-        {max(first, low - n) for n in (0, 1, 2, CONTEXT)} | ({first} if last - first < MOST else set())
+        {max(first, low - n) for n in (0, 1, 2, CONTEXT)} | ({first} if last - first < MAX_COLUMNS else set())
     )
     plan: Plan | None = None
 
     def try_layout(pitch: float, columns: list[Column]) -> bool:
         """Lay out `columns` at this pitch; if they fit, store the result in `plan` and return True."""
         nonlocal plan
-        if not columns or len(columns) > MOST:
+        if not columns or len(columns) > MAX_COLUMNS:
             return False
         candidate = Plan(stream, lanes, bands, hidden, columns, pitch, "cells", right)
         candidate.before = columns[0].a - 1 if columns[0].a > first else 0
-        if _place(candidate):
+        if _place_columns(candidate):
             plan = candidate
         return plan is not None
 
     for start in starts:
-        if last - start < MOST and try_layout(PITCHES[0], [Column(s, s) for s in range(start, last + 1)]):
+        if last - start < MAX_COLUMNS and try_layout(
+            PITCHES[0], [Column(s, s) for s in range(start, last + 1)]
+        ):
             return plan
-    squeezed = _squeeze(seqs, low, last)
+    squeezed = _collapse_gaps(seqs, low, last)
     for pitch in PITCHES:
         if try_layout(pitch, squeezed):
             return plan
         start = max(first, low - 1)
-        if last - start < MOST and try_layout(pitch, [Column(s, s) for s in range(start, last + 1)]):
+        if last - start < MAX_COLUMNS and try_layout(pitch, [Column(s, s) for s in range(start, last + 1)]):
             return plan
     return None
 
 
-def _squeeze(seqs: list[int], low: int, last: int) -> list[Column]:
+def _collapse_gaps(seqs: list[int], low: int, last: int) -> list[Column]:
     """Return columns for `seqs` and their neighbours, with each gap of three or more as one column."""
     shown: set[int] = set()
     for seq in seqs:
@@ -205,7 +207,7 @@ def _squeeze(seqs: list[int], low: int, last: int) -> list[Column]:
     return columns
 
 
-def _place(plan: Plan) -> bool:
+def _place_columns(plan: Plan) -> bool:
     """Set each column's x and width in place; return whether the columns and line labels fit."""
     x = 0.0
     for column in plan.columns:
@@ -215,32 +217,32 @@ def _place(plan: Plan) -> bool:
     shift = GRID
     for consumer in plan.lanes:
         available = shift + plan.edge(consumer.floor) - LEFT
-        shift += max(0.0, floor_room(plan, consumer) - available)
+        shift += max(0.0, floor_label_width(plan, consumer) - available)
     for column in plan.columns:
         column.x = round(column.x + shift, 2)
     end = plan.right + 2
-    lines = [plan.edge(c.delivered) + delivered_room(c) for c in plan.lanes]
+    lines = [plan.edge(c.delivered) + delivered_label_width(c) for c in plan.lanes]
     return x + shift <= plan.right + 1 and all(line <= end for line in lines)
 
 
-def floor_room(plan: Plan, consumer: Consumer) -> float:
+def floor_label_width(plan: Plan, consumer: Consumer) -> float:
     """Return the pixels needed by the labels left of a consumer's ack floor line."""
     width = text_width("ack floor ", "t12") + text_width(format_int(consumer.floor), "t12 w6") + 14
     if (
         plan.how == "cells"
         and consumer is plan.expanded
-        and any(s == consumer.floor + 1 for s in blocking(consumer))
+        and any(s == consumer.floor + 1 for s in blocking_seqs(consumer))
     ):
         width = max(width, text_width("blocks the floor", "t11") + 14)
     return width
 
 
-def delivered_room(consumer: Consumer) -> float:
+def delivered_label_width(consumer: Consumer) -> float:
     """Return the pixels needed by the label right of a consumer's delivered line."""
     return text_width("delivered ", "t12") + text_width(format_int(consumer.delivered), "t12 w6") + 8
 
 
-def _mosaic(
+def _plan_mosaic(
     stream: Stream, lanes: list[Consumer], bands: list[Consumer], hidden: list[Consumer],
     last: int, end: float,
 ) -> Plan:  # fmt: skip
@@ -253,14 +255,14 @@ def _mosaic(
     first = max(1, min(stream.first, low + 1))
     start = max(first, low + 1 - max(1, (last - low) // 8)) if low > first else first
     template = Plan(stream, lanes, bands, hidden, [], 10.0, "mosaic", end)
-    left = max(floor_room(template, c) for c in lanes) - (GRID - LEFT)
-    right = max(delivered_room(c) for c in lanes)
+    left = max(floor_label_width(template, c) for c in lanes) - (GRID - LEFT)
+    right = max(delivered_label_width(c) for c in lanes)
     # Add padding beside the bars only if the line labels do not fit without it.
     for pads in ((0.0, 0.0), (left, 0.0), (0.0, right), (left, right)):
-        plan = _bars(template, start, last, *pads)
+        plan = _with_bars(template, start, last, *pads)
         fits = all(
-            plan.edge(c.floor) - LEFT >= floor_room(plan, c)
-            and plan.edge(c.delivered) + delivered_room(c) <= end + 2
+            plan.edge(c.floor) - LEFT >= floor_label_width(plan, c)
+            and plan.edge(c.delivered) + delivered_label_width(c) <= end + 2
             for c in lanes
         )
         if fits:
@@ -269,10 +271,10 @@ def _mosaic(
     return plan
 
 
-def _bars(plan: Plan, start: int, last: int, left: float, right: float) -> Plan:
+def _with_bars(plan: Plan, start: int, last: int, left: float, right: float) -> Plan:
     """Return a copy of `plan` with mosaic columns for `start` to `last`, padded by `left` and `right`."""
     available = plan.right - GRID - left - right
-    size = _nice((last - start + 1) / max(1, int(available / 9)))
+    size = _round_size((last - start + 1) / max(1, int(available / 9)))
     a = (start - 1) // size * size + 1
     pitch = min(25.0, math.floor(available / math.ceil((last - a + 1) / size) * 4) / 4)
     columns, x = [], GRID + left
@@ -282,7 +284,7 @@ def _bars(plan: Plan, start: int, last: int, left: float, right: float) -> Plan:
     return msgspec.structs.replace(plan, columns=columns, pitch=pitch, size=size)
 
 
-def _nice(minimum: float) -> int:
+def _round_size(minimum: float) -> int:
     """Return the smallest round integer (1, 2, 3, 4, 5, 8, 10, 15, 20, 25, …) that is at least `minimum`."""
     scale = 1
     while True:
@@ -292,7 +294,7 @@ def _nice(minimum: float) -> int:
         scale *= 10
 
 
-def attempts_of(consumer: Consumer, plan: Plan, is_stuck: Callable[[int], bool]) -> int:
+def count_attempt_rows(consumer: Consumer, plan: Plan, is_stuck: Callable[[int], bool]) -> int:
     """Return how many rows, 1 to MAX_ROWS, the attempts of the visible messages need.
 
     `is_stuck(seq)` tells whether a message awaits another attempt, which needs one more row.
@@ -303,7 +305,15 @@ def attempts_of(consumer: Consumer, plan: Plan, is_stuck: Callable[[int], bool])
         if cell is not None and (column.a > consumer.floor or cell.state == "exhausted"):
             extra = is_stuck(column.a) and not consumer.last_chance(cell)
             rows = max(rows, cell.attempt + extra)
-    return min(rows, ROWS)
+    return min(rows, MAX_ROWS)
 
 
-__all__ = ["Column", "Plan", "attempts_of", "delivered_room", "exhausted", "floor_room", "plan_of"]
+__all__ = [
+    "Column",
+    "Plan",
+    "build_plan",
+    "count_attempt_rows",
+    "delivered_label_width",
+    "exhausted_seqs",
+    "floor_label_width",
+]

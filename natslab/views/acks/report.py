@@ -5,15 +5,33 @@ from __future__ import annotations
 from typing import Any
 
 from natslab.tape.event import Snap
-from natslab.views.acks.settle import came, cell_for, home, lost, put, remove, settle
-from natslab.views.acks.state import KNOWN, LAG, SETTLED, Cell, Consumer, State, Stream, seconds, wanted
+from natslab.views.acks.settle import (
+    add_cell,
+    ensure_consumer,
+    mark_removed,
+    raise_attempt,
+    remove_range,
+    set_state,
+    settle,
+)
+from natslab.views.acks.state import (
+    LAG,
+    MAX_TRACKED,
+    SETTLED,
+    Cell,
+    Consumer,
+    State,
+    Stream,
+    is_wanted,
+    to_seconds,
+)
 
 
-def stream_report(state: State, event: Snap) -> None:
+def on_stream_report(state: State, event: Snap) -> None:
     """Create, update or delete a stream in the state from the server's report on it."""
     data = event.data
     name = str(data.get("name", ""))
-    if not name or not wanted(state, name):
+    if not name or not is_wanted(state, name):
         return
     if data.get("gone"):
         _forget_stream(state, name)
@@ -25,7 +43,7 @@ def stream_report(state: State, event: Snap) -> None:
     first, last = int(counters.get("first_seq", 0)), int(counters.get("last_seq", 0))
     stream.last = max(stream.last, last) if event.t - stream.active < LAG else last
     if last and first > stream.first:
-        lost(stream, stream.first, first - 1)
+        remove_range(stream, stream.first, first - 1)
     if not counters.get("num_deleted") and stream.last == last:
         # Removals are read from the files after the counters, so this report may be older than one.
         outdated = event.t - stream.dropped < LAG
@@ -42,23 +60,23 @@ def _forget_stream(state: State, name: str) -> None:
         del state.consumers[consumer.key]
 
 
-def consumer_report(state: State, event: Snap) -> None:
+def on_consumer_report(state: State, event: Snap) -> None:
     """Create, update or delete a consumer from the server's report, and reconcile its cells."""
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("name", ""))
-    if not stream or not wanted(state, stream, name):
+    if not stream or not is_wanted(state, stream, name):
         return
     if data.get("gone"):
         old = state.consumers.get(f"{stream}/{name}")
         if old is None or old.changed <= event.t:  # otherwise it has been recreated since
-            _forget(state, stream, name)
+            _forget_consumer(state, stream, name)
         return
-    consumer = home(state, stream, name)
-    _led_by(consumer, event.place)
+    consumer = ensure_consumer(state, stream, name)
+    _set_leader(consumer, event.place)
     _configure(state, consumer, data.get("config") or {})
     consumer.paused = bool(data.get("paused"))
     delivered, floor = data.get("delivered") or {}, data.get("ack_floor") or {}
-    _place(
+    _set_position(
         state,
         consumer,
         event.t,
@@ -80,12 +98,12 @@ def consumer_report(state: State, event: Snap) -> None:
     consumer.says_t = event.t
     if event.t >= consumer.changed:
         consumer.left = consumer.says["stored"]
-    _witnesses(state, consumer, event.t)
+    _check_doubts(state, consumer, event.t)
     if consumer.file_t < 0:
         _reconstruct(state, consumer, event.t)
 
 
-def _led_by(consumer: Consumer, server: str) -> None:
+def _set_leader(consumer: Consumer, server: str) -> None:
     """Record the consumer's leader. After a change, trust its next report: it may remember less."""
     if consumer.place and consumer.place != server:
         consumer.changed = -9.0
@@ -98,8 +116,8 @@ def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None
     if not config:
         return
     consumer.ack = str(config.get("ack_policy") or "explicit")
-    consumer.ack_wait = seconds(config.get("ack_wait")) or 30.0
-    consumer.backoff = [seconds(b) for b in config.get("backoff") or []]
+    consumer.ack_wait = to_seconds(config.get("ack_wait")) or 30.0
+    consumer.backoff = [to_seconds(b) for b in config.get("backoff") or []]
     consumer.max_deliver = int(config.get("max_deliver") or -1)
     consumer.limit = int(config.get("max_ack_pending") or -1)
     filters = config.get("filter_subjects") or [config.get("filter_subject") or ""]
@@ -113,7 +131,7 @@ def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None
         consumer.first = int(config["opt_start_seq"])
 
 
-def _place(
+def _set_position(
     state: State, consumer: Consumer, t: float, dseq: int, delivered: int, floor: int, *, live: bool = False
 ) -> None:
     """Update a consumer's delivered position and ack floor from a report made at tape time `t`.
@@ -129,7 +147,7 @@ def _place(
         for seq in [s for s in consumer.cells if s > delivered]:
             gone = consumer.cells.pop(seq)
             consumer.repeats -= gone.attempt - 1
-            put(consumer, gone, "gone")
+            set_state(consumer, gone, "gone")
         consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
         consumer.dseq, consumer.delivered, consumer.told = dseq, delivered, dseq
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
@@ -140,7 +158,7 @@ def _place(
             if cell.seq > floor or not cell.waits:
                 continue
             if stream.retention == "limits" and cell.seq < stream.first:
-                remove(consumer, cell, t)
+                mark_removed(consumer, cell, t)
             else:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs = [[max(a, floor + 1), b] for a, b in consumer.runs if b > floor]
@@ -154,19 +172,19 @@ def _reconstruct(state: State, consumer: Consumer, t: float) -> None:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs, consumer.beyond = [], 0
     missing = consumer.says["pending"] - consumer.pending
-    purged(state, consumer, t)
-    if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= KNOWN:
+    remove_purged(state, consumer, t)
+    if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= MAX_TRACKED:
         stream = state.streams[consumer.stream]
         between = range(max(consumer.floor, consumer.first - 1) + 1, consumer.delivered + 1)
         rest = [seq for seq in between if seq not in consumer.cells and stream.holds(seq)]
         rest = [seq for seq in rest if state.status(consumer, seq)]
         for seq in rest if len(rest) == missing else ():  # all were delivered unobserved
-            if (new := cell_for(state, consumer, seq)) is not None:
+            if (new := add_cell(state, consumer, seq)) is not None:
                 new.t, new.guessed = t, True
-                put(consumer, new, "flight")
+                set_state(consumer, new, "flight")
 
 
-def purged(state: State, consumer: Consumer, t: float) -> None:
+def remove_purged(state: State, consumer: Consumer, t: float) -> None:
     """Mark pending cells whose messages left the stream as removed, if the server's count confirms it.
 
     The count is needed because some messages purged from mid-stream stay in flight (nats-server 2.15.1).
@@ -176,21 +194,21 @@ def purged(state: State, consumer: Consumer, t: float) -> None:
     gone = [c for c in consumer.cells.values() if c.waits and not state.streams[consumer.stream].holds(c.seq)]
     if gone and len(gone) == consumer.pending - consumer.says["pending"]:
         for cell in gone:
-            remove(consumer, cell, t)
+            mark_removed(consumer, cell, t)
 
 
-def file_report(state: State, event: Snap) -> None:
+def on_file_report(state: State, event: Snap) -> None:
     """Reconcile a consumer's position and cells with the pending and redelivered lists in its state file."""
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
-    if not stream or not wanted(state, stream, name):
+    if not stream or not is_wanted(state, stream, name):
         return
     if "floor" not in data:
         return  # no state file: the event only counts acks not emitted individually
-    consumer = home(state, stream, name)
-    _led_by(consumer, event.place)
+    consumer = ensure_consumer(state, stream, name)
+    _set_leader(consumer, event.place)
     floor, delivered = data["floor"], data["delivered"]
-    _place(state, consumer, event.t, int(delivered[0]), int(delivered[1]), int(floor[1]))
+    _set_position(state, consumer, event.t, int(delivered[0]), int(delivered[1]), int(floor[1]))
     redelivered = {int(seq): int(count) for seq, count in data.get("redelivered") or []}
     pending = {int(entry[0]): int(entry[1]) for entry in data.get("pending") or []}
     consumer.first = consumer.first or next((seq for seq, cseq in pending.items() if cseq == 1), 0)
@@ -201,11 +219,11 @@ def file_report(state: State, event: Snap) -> None:
     consumer.told = max(consumer.told, consumer.file_dseq)
     consumer.doubts.clear()
     for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits and left_out]:
-        put(consumer, consumer.cells.pop(seq), "gone")  # now counted in `beyond`
-    _waits(state, consumer, event.t, pending, redelivered)
-    _over(state, consumer, event.t, pending, horizon)
+        set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `beyond`
+    _mark_pending(state, consumer, event.t, pending, redelivered)
+    _close_unlisted(state, consumer, event.t, pending, horizon)
     if not left_out and not left_out_again:
-        _given_up(state, consumer, event.t, pending, redelivered)
+        _mark_exhausted(state, consumer, event.t, pending, redelivered)
     consumer.beyond, consumer.horizon = left_out, horizon
     consumer.again = sum(1 for seq in redelivered if seq not in consumer.cells)
     if left_out_again:
@@ -214,10 +232,10 @@ def file_report(state: State, event: Snap) -> None:
             c.attempt > 1 and c.state not in SETTLED for s, c in consumer.cells.items() if s > last_listed
         )
         consumer.again += max(0, left_out_again - tracked)
-    _witnesses(state, consumer, event.t)
+    _check_doubts(state, consumer, event.t)
 
 
-def _waits(
+def _mark_pending(
     state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
     """Mark the sequences that the state file lists as pending, adding cells or `runs` for them.
@@ -231,7 +249,7 @@ def _waits(
             consumer.doubts[seq] = "flight"
             continue
         if cell is None:
-            cell = cell_for(state, consumer, seq)
+            cell = add_cell(state, consumer, seq)
             if cell is None:
                 if runs and runs[-1][1] == seq - 1:
                     runs[-1][1] = seq
@@ -239,26 +257,28 @@ def _waits(
                     runs.append([seq, seq])
                 continue
             cell.t = t
-            put(consumer, cell, "flight")
+            set_state(consumer, cell, "flight")
             cell.guessed = True
         elif not cell.waits:
             _reopen(consumer, cell)
-        attempts = _attempts(consumer, redelivered.get(seq, 0))
+        attempts = _count_attempts(consumer, redelivered.get(seq, 0))
         if attempts > cell.attempt:
-            came(consumer, cell, attempts)
+            raise_attempt(consumer, cell, attempts)
             if cell.state != "flight":
-                put(consumer, cell, "flight")
+                set_state(consumer, cell, "flight")
     consumer.runs = runs
 
 
 def _reopen(consumer: Consumer, cell: Cell) -> None:
     """Put a cell back in flight and clear the ending of its current attempt."""
-    put(consumer, cell, "flight")
+    set_state(consumer, cell, "flight")
     if cell.last is not None:
         cell.last.end = ""
 
 
-def _over(state: State, consumer: Consumer, t: float, pending: dict[int, int], horizon: int) -> None:
+def _close_unlisted(
+    state: State, consumer: Consumer, t: float, pending: dict[int, int], horizon: int
+) -> None:
     """Close the pending cells up to sequence `horizon` that the state file no longer lists.
 
     A cell that was delivered very recently is only noted in `doubts`, as the file may be older.
@@ -269,10 +289,10 @@ def _over(state: State, consumer: Consumer, t: float, pending: dict[int, int], h
             if t - cell.t < LAG and not counted:  # the file may predate the delivery
                 consumer.doubts[seq] = "over"
             else:
-                _end(state, consumer, cell, t)
+                _close_cell(state, consumer, cell, t)
 
 
-def _given_up(
+def _mark_exhausted(
     state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
     """Mark messages that the state file counts as redelivered but not pending as exhausted.
@@ -284,57 +304,57 @@ def _given_up(
         if seq in pending or consumer.max_deliver < 1:
             continue
         if cell is None:
-            new = cell_for(state, consumer, seq)
+            new = add_cell(state, consumer, seq)
             if new is not None:
-                came(consumer, new, _attempts(consumer, count))
+                raise_attempt(consumer, new, _count_attempts(consumer, count))
                 new.t, new.guessed = t, True
-                put(consumer, new, "exhausted")
+                set_state(consumer, new, "exhausted")
         elif cell.guessed and cell.state == "acked":
-            put(consumer, cell, "exhausted")
+            set_state(consumer, cell, "exhausted")
     for seq, cell in consumer.cells.items():
         if cell.state == "exhausted" and seq not in redelivered and t - cell.t >= LAG and cell.guessed:
             settle(consumer, cell, t, guessed=True)
 
 
-def _end(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
+def _close_cell(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
     """Set a cell that is no longer pending to its likely outcome: removed, exhausted or settled."""
     stream = state.streams[consumer.stream]
     if stream.retention == "limits" and not stream.holds(cell.seq):
-        remove(consumer, cell, t)
+        mark_removed(consumer, cell, t)
     elif consumer.last_chance(cell) and cell.state != "flight":
-        put(consumer, cell, "exhausted")
+        set_state(consumer, cell, "exhausted")
         cell.guessed = True
     else:
         settle(consumer, cell, t, guessed=True)
 
 
-def _witnesses(state: State, consumer: Consumer, t: float) -> None:
+def _check_doubts(state: State, consumer: Consumer, t: float) -> None:
     """Resolve `doubts` in the state file's favour if counters newer than the events agree with it."""
     if consumer.says_t < consumer.changed or consumer.says.get("pending") != consumer.file_pending:
         return
     if consumer.doubts and consumer.pending != consumer.file_pending:
-        _resolve(state, consumer, t)
+        _resolve_doubts(state, consumer, t)
 
 
-def _resolve(state: State, consumer: Consumer, t: float) -> None:
+def _resolve_doubts(state: State, consumer: Consumer, t: float) -> None:
     """Close or reopen each disputed cell to match the state file, then clear `doubts`."""
     for seq, file_state in consumer.doubts.items():
         cell = consumer.cells.get(seq)
         if cell is None:
             continue
         if file_state == "over" and cell.waits:
-            _end(state, consumer, cell, t)
+            _close_cell(state, consumer, cell, t)
         elif file_state == "flight" and not cell.waits:
             _reopen(consumer, cell)
     consumer.doubts.clear()
 
 
-def _attempts(consumer: Consumer, count: int) -> int:
+def _count_attempts(consumer: Consumer, count: int) -> int:
     """Return the deliveries of a message with `count` redeliveries: count + 1, capped at max_deliver."""
     return min(count + 1, consumer.max_deliver) if consumer.max_deliver > 0 else count + 1
 
 
-def advisory(state: State, event: Snap) -> None:
+def on_advisory(state: State, event: Snap) -> None:
     """Apply an advisory: remove a deleted stream or consumer, or reset a recreated consumer."""
     data = event.data
     kind = str(data.get("type", ""))
@@ -350,14 +370,14 @@ def advisory(state: State, event: Snap) -> None:
         if old is None or max(old.changed, old.says_t) > event.t:
             return
         if data.get("action") == "delete":
-            _forget(state, stream, name)
+            _forget_consumer(state, stream, name)
         elif data.get("action") == "create" and old.dseq:
             state.consumers[old.key] = Consumer(
                 stream=stream, name=name, changed=event.t, since=state.streams[stream].last
             )
 
 
-def _forget(state: State, stream: str, name: str) -> None:
+def _forget_consumer(state: State, stream: str, name: str) -> None:
     """Remove a consumer from the state, if present, and record its name in `state.deleted`."""
     if state.consumers.pop(f"{stream}/{name}", None) is not None:
         state.deleted[stream] = name

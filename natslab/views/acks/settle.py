@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from natslab.tape.event import Ack, Deliver
 from natslab.views.acks.state import (
-    ATTEMPTS,
-    GAPS,
-    KNOWN,
-    LEAST,
-    RUNS,
+    MAX_ATTEMPTS,
+    MAX_GAPS,
+    MAX_RUNS,
+    MAX_TRACKED,
+    MIN_TRACKED,
     SETTLED,
     WAITING,
     Attempt,
@@ -19,10 +19,10 @@ from natslab.views.acks.state import (
 )
 
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
-_CLIENTS = 50
+_MAX_CLIENTS = 50
 
 
-def home(state: State, stream: str, name: str) -> Consumer:
+def ensure_consumer(state: State, stream: str, name: str) -> Consumer:
     """Return the consumer, adding it and its stream to the state if they are new."""
     key = f"{stream}/{name}"
     if key not in state.consumers:
@@ -32,19 +32,19 @@ def home(state: State, stream: str, name: str) -> Consumer:
     return state.consumers[key]
 
 
-def put(consumer: Consumer, cell: Cell, state: str) -> None:
+def set_state(consumer: Consumer, cell: Cell, state: str) -> None:
     """Set a cell's state and update the consumer's count of pending cells."""
     consumer.waiting += (state in WAITING) - cell.waits
     cell.state = state
 
 
-def came(consumer: Consumer, cell: Cell, attempt: int) -> None:
+def raise_attempt(consumer: Consumer, cell: Cell, attempt: int) -> None:
     """Raise a cell's delivery count to at least `attempt`, adding the increase to `consumer.repeats`."""
     consumer.repeats += max(0, attempt - cell.attempt)
     cell.attempt = max(cell.attempt, attempt)
 
 
-def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
+def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
     """Record a delivery as an attempt on the message's cell, and update the consumer's counters."""
     consumer.changed = max(consumer.changed, event.t)
     if event.how == "observed" and event.cseq > consumer.dseq and event.t > consumer.says_t:
@@ -52,7 +52,7 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
     consumer.dseq = max(consumer.dseq, event.cseq)
     if not consumer.first and event.cseq == 1:
         consumer.first = event.seq  # earlier messages were never meant for it
-    if event.client and (event.client in consumer.clients or len(consumer.clients) < _CLIENTS):
+    if event.client and (event.client in consumer.clients or len(consumer.clients) < _MAX_CLIENTS):
         consumer.clients[event.client] = consumer.clients.get(event.client, 0) + 1
     cell = consumer.cells.get(event.seq)
     if cell is not None and event.attempt < cell.attempt and event.how == "inferred":
@@ -65,14 +65,14 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
         if counted or (stale and consumer.beyond and event.seq > consumer.horizon):
             consumer.repeats += event.attempt > 1
             return
-        cell = cell_for(state, consumer, event.seq)
+        cell = add_cell(state, consumer, event.seq)
         if cell is None:
             consumer.repeats += event.attempt > 1
             if not stale:
                 consumer.told += 1
-                _join(consumer, event.seq)
+                _add_to_runs(consumer, event.seq)
             return
-        put(consumer, cell, "acked" if stale else "flight")
+        set_state(consumer, cell, "acked" if stale else "flight")
         cell.guessed = stale
     attempt = next((a for a in cell.attempts if a.n == event.attempt), None)
     if attempt is None:
@@ -82,7 +82,7 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
             previous.end, previous.ended = "expired", min(event.t, previous.since + consumer.wait(previous.n))
         consumer.told += event.cseq > consumer.file_dseq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
-        cell.attempts = sorted([*cell.attempts[-ATTEMPTS + 1 :], attempt], key=lambda a: a.n)
+        cell.attempts = sorted([*cell.attempts[-MAX_ATTEMPTS + 1 :], attempt], key=lambda a: a.n)
     elif event.how == "observed" and attempt.inferred:
         attempt.t, attempt.inferred = event.t, False
     elif attempt.t < 0:
@@ -92,30 +92,30 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
         attempt.cseq, attempt.pending = event.cseq, event.pending
     cell.t = max(cell.t, event.t)
     if event.attempt > cell.attempt:
-        came(consumer, cell, event.attempt)
+        raise_attempt(consumer, cell, event.attempt)
         if cell.waits or not stale:
-            put(consumer, cell, "flight")
+            set_state(consumer, cell, "flight")
     if cell.waits:
         cell.guessed = False
     if consumer.ack == "none":
-        put(consumer, cell, "acked")
+        set_state(consumer, cell, "acked")
         consumer.floor = consumer.delivered
     consumer.doubts.pop(event.seq, None)
 
 
-def answer(state: State, consumer: Consumer, event: Ack) -> None:
+def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
     """Apply an ack, nak, +WPI, term, expiry or exhaustion to its cell, and advance the ack floor."""
-    if _leave(consumer, event.seq) and event.verb in ("ack", "term"):
-        _advance(consumer)
+    if _remove_from_runs(consumer, event.seq) and event.verb in ("ack", "term"):
+        _advance_floor(consumer)
         return
     cell = consumer.cells.get(event.seq)
     if cell is None:
         if event.verb not in ("term", "exhausted") or event.seq > consumer.delivered:
             return
-        cell = cell_for(state, consumer, event.seq)
+        cell = add_cell(state, consumer, event.seq)
         if cell is None:
             return
-        put(consumer, cell, "acked")
+        set_state(consumer, cell, "acked")
         cell.guessed = True
     if not cell.waits and not cell.guessed and not (event.verb == "exhausted" and cell.state != "terminated"):
         return  # the server is done with it
@@ -127,11 +127,11 @@ def answer(state: State, consumer: Consumer, event: Ack) -> None:
             if last is not None:
                 last.wpi = [*last.wpi[-19:], event.t]
                 last.end = ""
-            put(consumer, cell, "flight")
+            set_state(consumer, cell, "flight")
         return
     if event.verb == "exhausted":
-        came(consumer, cell, event.attempt)
-        put(consumer, cell, "exhausted")
+        raise_attempt(consumer, cell, event.attempt)
+        set_state(consumer, cell, "exhausted")
         cell.guessed = False
         consumer.doubts.pop(event.seq, None)
         return
@@ -144,14 +144,14 @@ def answer(state: State, consumer: Consumer, event: Ack) -> None:
         last.silent = last.ended if last.end == "expired" else last.silent
         last.end, last.ended, last.delay = end, event.t, event.delay
         last.by, last.wire, last.reason = event.client, event.wire, event.reason
-    put(consumer, cell, end)
+    set_state(consumer, cell, end)
     cell.guessed = False
     consumer.doubts.pop(event.seq, None)
     if end in SETTLED:
-        _advance(consumer)
+        _advance_floor(consumer)
 
 
-def wide_ack(consumer: Consumer, event: Ack) -> None:
+def ack_preceding(consumer: Consumer, event: Ack) -> None:
     """Settle all pending messages before the acked one and raise the floor, for ack policy "all"."""
     for seq in sorted(consumer.cells):
         if seq >= event.seq:
@@ -173,22 +173,22 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
     end = (
         "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
     )
-    put(consumer, cell, end)
+    set_state(consumer, cell, end)
     cell.guessed, cell.t = guessed, max(cell.t, t)
     if cell.last is not None and not cell.last.end:
         cell.last.end, cell.last.ended = end, t
 
 
-def remove(consumer: Consumer, cell: Cell, t: float) -> None:
+def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
     """Mark a cell as removed: its message left the stream at time `t` without being acked."""
-    put(consumer, cell, "removed")
+    set_state(consumer, cell, "removed")
     cell.guessed, cell.t = False, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
         cell.last.end, cell.last.ended = "removed", t
     consumer.doubts.pop(cell.seq, None)
 
 
-def _advance(consumer: Consumer) -> None:
+def _advance_floor(consumer: Consumer) -> None:
     """Advance the ack floor as the server does: to just before the first pending or exhausted message.
 
     If none is pending, it moves to the last delivery. It stays put while some deliveries are untracked.
@@ -212,9 +212,9 @@ def _advance(consumer: Consumer) -> None:
         consumer.floor += 1
 
 
-def cell_for(state: State, consumer: Consumer, seq: int) -> Cell | None:
+def add_cell(state: State, consumer: Consumer, seq: int) -> Cell | None:
     """Add and return a cell for `seq`, evicting a settled one at the limit; None if none can be evicted."""
-    limit = max(LEAST, KNOWN // max(1, len(state.consumers)))
+    limit = max(MIN_TRACKED, MAX_TRACKED // max(1, len(state.consumers)))
     if len(consumer.cells) >= limit:
         old = next((s for s, c in consumer.cells.items() if c.state in SETTLED), None)
         if old is None:
@@ -224,19 +224,19 @@ def cell_for(state: State, consumer: Consumer, seq: int) -> Cell | None:
     return cell
 
 
-def _join(consumer: Consumer, seq: int) -> None:
+def _add_to_runs(consumer: Consumer, seq: int) -> None:
     """Track a pending message without a cell in `consumer.runs`, or count it in `beyond` if they are full."""
     runs = consumer.runs
     if runs and runs[-1][1] == seq - 1:
         runs[-1][1] = seq
-    elif len(runs) < RUNS:
+    elif len(runs) < MAX_RUNS:
         runs.append([seq, seq])
         runs.sort()
     else:
         consumer.beyond += 1
 
 
-def _leave(consumer: Consumer, seq: int) -> bool:
+def _remove_from_runs(consumer: Consumer, seq: int) -> bool:
     """Remove a sequence from `consumer.runs`; return whether it was in one."""
     for i, (a, b) in enumerate(consumer.runs):
         if a <= seq <= b:
@@ -245,7 +245,7 @@ def _leave(consumer: Consumer, seq: int) -> bool:
     return False
 
 
-def lost(stream: Stream, a: int, b: int) -> None:
+def remove_range(stream: Stream, a: int, b: int) -> None:
     """Record that sequences `a` to `b` left the stream, updating its gaps, `first` and `last`."""
     if b < stream.first or b < a:
         return
@@ -258,5 +258,5 @@ def lost(stream: Stream, a: int, b: int) -> None:
             merged.append(list(run))
     while merged and merged[0][0] <= stream.first:
         stream.first = max(stream.first, merged.pop(0)[1] + 1)
-    stream.gaps = merged[-GAPS:]
+    stream.gaps = merged[-MAX_GAPS:]
     stream.last = max(stream.last, b)

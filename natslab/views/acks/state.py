@@ -8,20 +8,20 @@ import msgspec
 
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
-from natslab.views.acks.once import once
+from natslab.views.acks.once import per_render
 
-KNOWN = 5_000  # sequences tracked individually, across all consumers
-LEAST = 50  # each consumer may track at least this many
-ATTEMPTS = 8  # attempts kept per message
-RUNS = 2_000  # ranges of pending messages that are not tracked individually
-GAPS = 2_000  # ranges of sequences removed from a stream
+MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
+MIN_TRACKED = 50  # each consumer may track at least this many
+MAX_ATTEMPTS = 8  # attempts kept per message
+MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
+MAX_GAPS = 2_000  # ranges of sequences removed from a stream
 LAG = 0.5  # seconds by which a report may be older than the events before it
-STILL = 1.5  # seconds without events after which counters and cells must agree
+IDLE_AFTER = 1.5  # seconds without events after which counters and cells must agree
 
 #: A cell's states. The first three are the server's "ack pending".
 WAITING = ("flight", "nak", "expired")
 SETTLED = ("acked", "terminated", "removed")
-LATE = 2.0  # seconds within which a late removal event overrides an inferred ack
+REMOVAL_LAG = 2.0  # seconds within which a late removal event overrides an inferred ack
 
 
 class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
@@ -240,7 +240,7 @@ class State(ViewState, kw_only=True):
         subject = stream.subjects.get(seq)
         if seq < consumer.first or (consumer.filters and (subject is None or not consumer.wants(subject))):
             return ""
-        if consumer.newest and seq <= consumer.since and seq not in newest_of(self, consumer):
+        if consumer.newest and seq <= consumer.since and seq not in last_per_subject(self, consumer):
             return ""
         if seq > consumer.delivered:
             return "stored" if stream.holds(seq) else ""
@@ -267,11 +267,11 @@ class State(ViewState, kw_only=True):
 
     def totals(self, stream: str, consumer: str) -> Totals:
         """Return the named consumer's message counts by state; when idle they match the server's counters."""
-        return totals_of(self, self.consumer(stream, consumer))
+        return compute_totals(self, self.consumer(stream, consumer))
 
 
-@once
-def totals_of(state: State, consumer: Consumer) -> Totals:
+@per_render
+def compute_totals(state: State, consumer: Consumer) -> Totals:
     """Return a consumer's message counts by state at `state.now`, counting each message once."""
     count = dict.fromkeys((*WAITING, *SETTLED, "exhausted"), 0)
     redelivered, given_up = consumer.again, 0
@@ -288,21 +288,21 @@ def totals_of(state: State, consumer: Consumer) -> Totals:
         retry=count["nak"] + count["expired"],
         stored=state.stored(consumer),
         redelivered=redelivered,
-        acked=count["acked"] + settled_of(state, consumer),
+        acked=count["acked"] + count_untracked_settled(state, consumer),
         terminated=count["terminated"],
         exhausted=count["exhausted"],
         removed=count["removed"],
     )
 
 
-@once
-def settled_of(state: State, consumer: Consumer) -> int:
+@per_render
+def count_untracked_settled(state: State, consumer: Consumer) -> int:
     """Return the number of messages that the consumer has settled and that have no cell."""
     stream = state.streams[consumer.stream]
     a, b = max(consumer.first, 1), consumer.delivered
     cells = sum(1 for s in consumer.cells if a <= s <= b)
     runs = consumer.pending - consumer.waiting
-    if consumer.newest or not consumer.first or (consumer.filters and not _all_known(stream, a, b)):
+    if consumer.newest or not consumer.first or (consumer.filters and not _all_subjects_known(stream, a, b)):
         # Only the number of delivered messages is known, not their sequences.
         return max(0, consumer.dseq - consumer.repeats - len(consumer.cells) - runs)
     if consumer.filters:
@@ -320,7 +320,7 @@ def settled_of(state: State, consumer: Consumer) -> int:
     return max(0, present + lost - cells - runs)
 
 
-def _all_known(stream: Stream, a: int, b: int) -> bool:
+def _all_subjects_known(stream: Stream, a: int, b: int) -> bool:
     """Return whether the subject of every stored message from `a` to `b` is known.
 
     Always False unless the stream has limits retention.
@@ -330,8 +330,8 @@ def _all_known(stream: Stream, a: int, b: int) -> bool:
     return sum(1 for s in stream.subjects if a <= s <= b and stream.holds(s)) == stream.within(a, b)
 
 
-@once
-def newest_of(state: State, consumer: Consumer) -> frozenset[int]:
+@per_render
+def last_per_subject(state: State, consumer: Consumer) -> frozenset[int]:
     """Return the sequences known to be the last of their subject when the consumer was created."""
     stream = state.streams[consumer.stream]
     latest: dict[str, int] = {}
@@ -349,7 +349,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def wanted(state: State, stream: str, consumer: str = "") -> bool:
+def is_wanted(state: State, stream: str, consumer: str = "") -> bool:
     """Return whether the view's filters include this stream or consumer.
 
     Without filters, internal streams (buckets, object stores, MQTT) are excluded.
@@ -359,6 +359,6 @@ def wanted(state: State, stream: str, consumer: str = "") -> bool:
     return state.of[0] == stream and (len(state.of) < 2 or not consumer or consumer in state.of[1:])
 
 
-def seconds(value: Any) -> float:
+def to_seconds(value: Any) -> float:
     """Convert a server duration in nanoseconds to seconds; None gives 0."""
     return float(value or 0) / 1e9

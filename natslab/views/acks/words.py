@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_elapsed, format_int, join_names, pluralize
 from natslab.drawing.text import first_fitting, short_name
-from natslab.views._contract import Table, new_stream, silent, unheard
+from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
 from natslab.views.acks import facts
-from natslab.views.acks.once import drawn
-from natslab.views.acks.plan import Plan, plan_of
-from natslab.views.acks.state import Cell, Consumer, State, Totals, totals_of
+from natslab.views.acks.once import with_render_scope
+from natslab.views.acks.plan import Plan, build_plan
+from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals
 
-STATES = {
+STATE_LABELS = {
     "flight": "delivered, not acked",
     "nak": "nak: comes again",
     "expired": "not answered in time",
@@ -23,7 +23,7 @@ STATES = {
 }
 
 
-def messages_of(seqs: list[int]) -> str:
+def format_messages(seqs: list[int]) -> str:
     """Return sequences as text: "Message 6", "Messages 6 and 9", "Messages 6, 7, 8 and others"."""
     if len(seqs) == 1:
         return f"Message {format_int(seqs[0])}"
@@ -34,50 +34,50 @@ def messages_of(seqs: list[int]) -> str:
     return f"Messages {', '.join(format_int(s) for s in seqs[:3])} and others"
 
 
-@drawn
+@with_render_scope
 def describe(state: State) -> tuple[str, str]:
     """Return the headline and the note about what matters most now, without times."""
-    return _words(state, timed=False)
+    return _summarize(state, timed=False)
 
 
-@drawn
-def timed(state: State) -> tuple[str, str]:
+@with_render_scope
+def describe_timed(state: State) -> tuple[str, str]:
     """Return the headline and the note for the scene, including the time left to the next deadline."""
-    return _words(state, timed=True)
+    return _summarize(state, timed=True)
 
 
-def _words(state: State, *, timed: bool) -> tuple[str, str]:
+def _summarize(state: State, *, timed: bool) -> tuple[str, str]:
     """Return (headline, note) for the most serious condition; `timed` adds the time to the next deadline."""
-    plan = plan_of(state)
+    plan = build_plan(state)
     if plan is None:
-        return _empty(state)
+        return _describe_empty(state)
     consumers = [*plan.lanes[::-1], *plan.bands[::-1]]
     names = [c.stream for c in consumers[:1]] + [c.key for c in consumers]
-    stale_note = silent(state, [c.place for c in consumers], names)
+    stale_note = describe_staleness(state, [c.place for c in consumers], names)
     if stale_note:
-        return _last_heard(state, plan, consumers, stale_note)
-    for check in (_blocked, _differs, _stuck, _full):
+        return _describe_stale(state, plan, consumers, stale_note)
+    for check in (_describe_blocked, _describe_mismatch, _describe_stuck, _describe_full):
         for consumer in consumers:
             problem = check(state, consumer)
             if problem is not None:
                 sentence, note = problem
-                return sentence, " ".join(s for s in (note, _next(state, consumers, timed)) if s)
-    return _calm(state, plan, consumers, timed)
+                return sentence, " ".join(s for s in (note, _describe_deadline(state, consumers, timed)) if s)
+    return _describe_healthy(state, plan, consumers, timed)
 
 
-def _last_heard(state: State, plan: Plan, consumers: list[Consumer], stale_note: str) -> tuple[str, str]:
+def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_note: str) -> tuple[str, str]:
     """Return the last known headline and `stale_note`, ignoring deadlines as no server responds."""
-    for check in (_blocked, _full):
+    for check in (_describe_blocked, _describe_full):
         for consumer in consumers:
             problem = check(state, consumer)
             if problem is not None:
                 return problem[0], stale_note
-    return _calm(state, plan, consumers, timed=False)[0], stale_note
+    return _describe_healthy(state, plan, consumers, timed=False)[0], stale_note
 
 
-def _blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
+def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about exhausted messages above the ack floor, or None if there are none."""
-    seqs = facts.blocking(consumer)
+    seqs = facts.blocking_seqs(consumer)
     if not seqs:
         return None
     name, single = short_name(consumer.name), len(seqs) == 1
@@ -86,13 +86,13 @@ def _blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
     if len(used) > 1:
         attempts = "all attempts"
     it, stays = ("it", "it stays") if single else ("them", "they stay")
-    lead = f"{messages_of(seqs)} used {attempts}"
+    lead = f"{format_messages(seqs)} used {attempts}"
     sentence = first_fitting(
         f"{lead}: {stays} stored, but {name} will never get {it} again.",
         f"{lead}: {name} will never get {it} again.",
         f"{lead} of {name}.",
     )
-    ahead = facts.acked_ahead(consumer)
+    ahead = facts.count_acked_ahead(consumer)
     if seqs[0] != consumer.floor + 1:
         return sentence, ""
     blocker = "It" if single else f"Message {format_int(seqs[0])}"
@@ -102,9 +102,9 @@ def _blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
     return sentence, note + "."
 
 
-def _differs(state: State, consumer: Consumer) -> tuple[str, str] | None:
+def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about the first counter on which server and cells differ, or None."""
-    mismatches = facts.disagreements(state, consumer)
+    mismatches = facts.find_mismatches(state, consumer)
     if not mismatches:
         return None
     key, (server, cells) = next(iter(mismatches.items()))
@@ -115,9 +115,9 @@ def _differs(state: State, consumer: Consumer) -> tuple[str, str] | None:
     )
 
 
-def _stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
+def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about messages due for redelivery while no client pulls, or None."""
-    cells = facts.stuck(state, consumer)
+    cells = facts.stuck_cells(state, consumer)
     if not cells:
         return None
     name, seqs = short_name(consumer.name), [c.seq for c in cells]
@@ -125,23 +125,23 @@ def _stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
     if all(consumer.last_chance(c) for c in cells):
         outcome = f"{name} gives {'it' if single else 'them'} up at its next pull."
         attempts = "the only attempt" if cells[0].attempt == 1 else f"all {cells[0].attempt} attempts"
-        lead = f"{messages_of(seqs)} used {attempts} without an ack"
+        lead = f"{format_messages(seqs)} used {attempts} without an ack"
         sentence = first_fitting(f"{lead}; {outcome}", f"{lead}.")
         return sentence, "" if sentence.endswith(outcome) else outcome
     timed_out = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
-        f"{messages_of(seqs)} {'is' if single else 'are'} due again, but nobody pulls from {name}.",
+        f"{format_messages(seqs)} {'is' if single else 'are'} due again, but nobody pulls from {name}.",
         "ack_wait ended in silence, and the next attempt waits for a pull."
         if timed_out
         else "The next attempt waits for a pull.",
     )
 
 
-def _full(state: State, consumer: Consumer) -> tuple[str, str] | None:
+def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) if the consumer is at or over max_ack_pending, else None."""
-    if not facts.full(consumer):
+    if not facts.is_full(consumer):
         return None
-    waiting = totals_of(state, consumer).stored
+    waiting = compute_totals(state, consumer).stored
     backlog = f"; {pluralize(waiting, 'message waits', 'messages wait')}" if waiting else ""
     needed = consumer.pending - consumer.limit + 1
     if needed > 1:
@@ -157,10 +157,12 @@ def _full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     )
 
 
-def _next(state: State, consumers: list[Consumer], timed: bool) -> str:
+def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> str:
     """Return a sentence naming the consumers' next ack deadline, or ""; `timed` adds the time left."""
     ends = [
-        (soonest[0], c, soonest[1]) for c in consumers if (soonest := facts.soonest(state, c)) is not None
+        (soonest[0], c, soonest[1])
+        for c in consumers
+        if (soonest := facts.next_deadline(state, c)) is not None
     ]
     if not ends:
         return ""
@@ -170,7 +172,7 @@ def _next(state: State, consumers: list[Consumer], timed: bool) -> str:
     return f"Next deadline: message {format_int(cell.seq)}{owner}{when}."
 
 
-def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
+def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
     """Return (headline, note) for consumers without problems: acks pending, nothing delivered, or done."""
     waiting = [c for c in consumers if c.pending]
     if waiting:
@@ -181,11 +183,11 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
             for c in waiting[0].cells.values()
             if c.state == "nak" and c.last is not None and c.last.delay
         ]
-        note = _next(state, consumers, timed)
+        note = _describe_deadline(state, consumers, timed)
         if not note and delayed:
-            note = f"{messages_of(sorted(delayed))} comes again when its delay is over."
+            note = f"{format_messages(sorted(delayed))} comes again when its delay is over."
         return first_fitting(*(f"{join_names(variant)}." for variant in variants)), note
-    totals = [(c, totals_of(state, c)) for c in consumers]
+    totals = [(c, compute_totals(state, c)) for c in consumers]
     exhausted = [c for c, t in totals if t.exhausted]
     ends = [
         word
@@ -208,7 +210,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
         owner = short_name(first.name) if len(consumers) == 1 else "each consumer"
         return (
             f"{stream} has {quantity}; {owner} has handed out none yet.",
-            _nothing_for(consumers, totals)
+            _explain_no_match(consumers, totals)
             or f"Fetch some: {command('%js consumer next', first.stream, first.name)}"
             if not first.push
             else "It hands them out as soon as somebody subscribes.",
@@ -220,9 +222,9 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
     if all(c.ack == "none" for c in consumers):
         sentence = f"{owner} {'asks' if len(consumers) == 1 else 'ask'} for no ack: handed out is done."
     elif exhausted:
-        seqs = facts.exhausted(exhausted[0])
+        seqs = facts.exhausted_seqs(exhausted[0])
         sentence = (
-            f"{messages_of(seqs)} used all attempts of {short_name(exhausted[0].name)}; "
+            f"{format_messages(seqs)} used all attempts of {short_name(exhausted[0].name)}; "
             f"everything else that was handed out is {done}."
         )
     else:
@@ -235,7 +237,7 @@ def _calm(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> t
     return sentence, note
 
 
-def _nothing_for(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]]) -> str:
+def _explain_no_match(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]]) -> str:
     """Return why a fetch would get nothing, if the server agrees; "" if it might get a message."""
     if any(t.stored for _, t in totals) or any(c.says.get("stored", 1) for c in consumers):
         return ""
@@ -248,21 +250,21 @@ def _nothing_for(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]
     return "What is stored came before it begins; it takes what comes from now on."
 
 
-def _empty(state: State) -> tuple[str, str]:
+def _describe_empty(state: State) -> tuple[str, str]:
     """Return (headline, hint) for when there are no lanes: no server, stream, consumer or message."""
-    if unheard(state):
-        return unheard(state), "What consumers wait for appears here when one is up."
+    if describe_outage(state):
+        return describe_outage(state), "What consumers wait for appears here when one is up."
     if not state.streams:
         if state.of:
             return (
                 f"There is no stream {short_name(state.of[0], 40)}.",
-                f"Make one: {new_stream(state.of[0])}",
+                f"Make one: {stream_add_command(state.of[0])}",
             )
         return (
             "There is no stream yet.",
             "A stream keeps messages: %js stream add ORDERS --subjects 'orders.>' --defaults",
         )
-    name = facts.focus(state)
+    name = facts.focused_stream(state)
     stream, title = state.streams[name], short_name(name, 40)
     consumers = state.of_stream(name)
     if not consumers:
@@ -292,9 +294,9 @@ def _empty(state: State) -> tuple[str, str]:
     )
 
 
-def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -> str:
+def format_counts(state: State, consumer: Consumer, totals: Totals | None = None) -> str:
     """Return a consumer's counts as text, e.g. "ack floor 5, delivered 16, 6 of 8 ack pending"."""
-    totals = totals or totals_of(state, consumer)
+    totals = totals or compute_totals(state, consumer)
     limit = f" of {format_int(consumer.limit)}" if consumer.limit > 0 else ""
     parts = [
         f"ack floor {format_int(consumer.floor)}",
@@ -306,7 +308,7 @@ def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -
         (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
         (totals.redelivered, "redelivered"),
         (totals.stored, "stored"),
-        (facts.acked_ahead(consumer), "acked above the floor"),
+        (facts.count_acked_ahead(consumer), "acked above the floor"),
         (totals.acked, "acked"),
         (totals.terminated, "terminated"),
         (totals.removed, "removed from the stream"),
@@ -314,12 +316,12 @@ def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -
     ):
         if count:
             parts.append(f"{format_int(count)} {name}")
-    for key, (server, _) in facts.disagreements(state, consumer).items():
+    for key, (server, _) in facts.find_mismatches(state, consumer).items():
         parts.append(f"the server says {format_int(server)} {facts.COUNTERS[key]}")
     return ", ".join(parts)
 
 
-def attempt_words(consumer: Consumer, attempt: int) -> str:
+def format_attempt(consumer: Consumer, attempt: int) -> str:
     """Return an attempt number as "2 of 3", or as "2" if the consumer has no max_deliver."""
     return f"{attempt} of {consumer.max_deliver}" if consumer.max_deliver > 0 else str(attempt)
 
@@ -332,78 +334,82 @@ def listed_cells(plan: Plan, consumer: Consumer) -> list[Cell]:
     ]
 
 
-def pins(state: State, plan: Plan, consumer: Consumer) -> list[Cell]:
+def pinned_cells(state: State, plan: Plan, consumer: Consumer) -> list[Cell]:
     """Return the few cells that a mosaic shows individually, by sequence; [] for other layouts.
 
     They are some exhausted and overdue cells, the one with the next deadline, and the selected one.
     """
     if plan.how != "mosaic":
         return []
-    cells = [consumer.cells[s] for s in facts.blocking(consumer)[:4]]
-    cells += [consumer.cells[s] for s in facts.exhausted(consumer)[:4]]
-    cells += facts.overdue(state, consumer)[:4]
-    soonest = facts.soonest(state, consumer)
+    cells = [consumer.cells[s] for s in facts.blocking_seqs(consumer)[:4]]
+    cells += [consumer.cells[s] for s in facts.exhausted_seqs(consumer)[:4]]
+    cells += facts.overdue_cells(state, consumer)[:4]
+    soonest = facts.next_deadline(state, consumer)
     if soonest is not None:
         cells.append(soonest[1])
-    selection = facts.selected(state)
+    selection = facts.parse_selection(state)
     if selection is not None and selection[2] == consumer.name and selection[1] in consumer.cells:
         cells.append(consumer.cells[selection[1]])
     unique = {c.seq: c for c in cells if c.seq >= plan.columns[0].a}
     return [unique[s] for s in sorted(unique)]
 
 
-@drawn
+@with_render_scope
 def table(state: State) -> Table:
     """Return the table: a row per consumer, per notable message of it, and per stream not drawn."""
     columns = ["consumer", "message", "state", "attempt", "client", "subject"]
     rows: list[list[str]] = []
     keys: list[str] = []
-    plan = plan_of(state)
+    plan = build_plan(state)
     if plan is not None:
         for consumer in [*plan.lanes[::-1], *plan.bands[::-1]]:
-            rows.append([consumer.name, "", lane_words(state, consumer), "", ", ".join(consumer.clients), ""])
+            rows.append(
+                [consumer.name, "", format_counts(state, consumer), "", ", ".join(consumer.clients), ""]
+            )
             keys.append(f"lane/{consumer.key}")
-            cells = listed_cells(plan, consumer) if plan.how == "cells" else pins(state, plan, consumer)
+            cells = (
+                listed_cells(plan, consumer) if plan.how == "cells" else pinned_cells(state, plan, consumer)
+            )
             for cell in cells:
                 last = cell.last
                 rows.append(
                     [
                         consumer.name,
                         str(cell.seq),
-                        STATES[consumer.shown(cell, state.now)],
-                        attempt_words(consumer, cell.attempt),
+                        STATE_LABELS[consumer.shown(cell, state.now)],
+                        format_attempt(consumer, cell.attempt),
                         last.client if last else "",
                         plan.stream.subjects.get(cell.seq, ""),
                     ]
                 )
                 keys.append(f"msg/{consumer.stream}/{cell.seq}@{consumer.name}")
         if plan.more:
-            rows.append([f"{len(plan.more)} more", "", more_words(state, plan), "", "", ""])
+            rows.append([f"{len(plan.more)} more", "", format_overflow(state, plan), "", "", ""])
             keys.append("more")
-    for stream in others(state, plan.stream.name) if plan is not None else bare(state):
+    for stream in other_streams(state, plan.stream.name) if plan is not None else idle_streams(state):
         held = pluralize(state.streams[stream].messages, "message")
-        rows.append([stream, "", f"{held}, {other_words(state, stream)}", "", "", ""])
+        rows.append([stream, "", f"{held}, {format_stream_counts(state, stream)}", "", "", ""])
         keys.append(f"stream/{stream}")
     return Table(columns, rows, keys)
 
 
-def more_words(state: State, plan: Plan) -> str:
+def format_overflow(state: State, plan: Plan) -> str:
     """Return a summary of the consumers that are not drawn, e.g. "3 more consumers: 7 ack pending"."""
     pending = sum(c.pending for c in plan.more)
     return f"{pluralize(len(plan.more), 'more consumer')}: {format_int(pending)} ack pending"
 
 
-def others(state: State, focused: str) -> list[str]:
+def other_streams(state: State, focused: str) -> list[str]:
     """Return the names of up to six streams other than `focused`."""
     return [n for n in state.streams if n != focused][:6]
 
 
-def bare(state: State) -> list[str]:
+def idle_streams(state: State) -> list[str]:
     """Return up to eight stream names to list when there are no lanes; [] if all servers are unavailable."""
     return list(state.streams)[:8] if not state.servers or "up" in state.servers.values() else []
 
 
-def other_words(state: State, stream: str) -> str:
+def format_stream_counts(state: State, stream: str) -> str:
     """Return a summary of a stream's consumers, e.g. "2 consumers, 5 ack pending"."""
     consumers = state.of_stream(stream)
     pending = sum(c.pending for c in consumers)

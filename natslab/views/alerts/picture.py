@@ -6,7 +6,7 @@ from natslab._util.text import command, format_elapsed
 from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.alerts import words
 from natslab.views.alerts.state import Row, State
 
@@ -34,7 +34,7 @@ class _Axis:
 
 def draw(state: State) -> Scene:
     """Return the scene: the rules' values and alerts over time, the faults, and kill/restart buttons."""
-    scene = blank(state, "alerts", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "alerts", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     if not state.rows:
         scene.controls = [Action("natslab metrics", "Start the rules", reads=True)]
@@ -42,8 +42,8 @@ def draw(state: State) -> Scene:
     axis = _Axis(state)
     baselines = [HEAD + 42 + ROW * i + GAP * (i // 4) for i in range(len(state.rows))]
     bottom = baselines[-1] + 14
-    scene.marks += [*_faults(state, axis, bottom), *_frame(state, axis, bottom)]
-    scene.marks += [_row(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]
+    scene.marks += [*_draw_faults(state, axis, bottom), *_draw_frame(state, axis, bottom)]
+    scene.marks += [_draw_rule(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]
     alerts = [episode for row in state.rows.values() for episode in row.alerts]
     scene.height = bottom + 30
     scene.legend = [
@@ -58,7 +58,7 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
+def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     """Return the column headings, the "now" line and the label of the axis's time span."""
     pen = Pen("board")
     pen.label("rule", 24, HEAD, "rule", "t11 ink3")
@@ -72,7 +72,7 @@ def _frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     return pen.marks
 
 
-def _faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
+def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     """Return a labelled band for each fault; hovering over it highlights the rules that it triggered."""
     marks: list[Mark] = []
     starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 24]
@@ -89,10 +89,10 @@ def _faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     return marks
 
 
-def _row(row: Row, axis: _Axis, y: float) -> Mark:
+def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     """Return one rule's row: its name, threshold, value curve, pending and firing periods, and timings."""
     rule = row.reading
-    pen, threshold = Pen(f"rule/{rule.name}"), words.measure(rule, rule.threshold)
+    pen, threshold = Pen(f"rule/{rule.name}"), words.format_value(rule, rule.threshold)
     pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=140)
     if axis.wide:
         pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", room=50)
@@ -111,15 +111,15 @@ def _row(row: Row, axis: _Axis, y: float) -> Mark:
                 pen.add(
                     *legend_glyph("tick", f"{pen.key}/{i}/cleared", max(ended, fired + 14), 0, "done fill")
                 )
-    _figures(pen, row, axis)
-    status = f"{rule.name} is {words.verdict(row)} {words.whom(row)}".strip()
+    _draw_timings(pen, row, axis)
+    status = f"{rule.name} is {words.format_status(row)} {words.format_targets(row)}".strip()
     return pen.group(f"{status}. It fires after {format_elapsed(rule.hold)} above {threshold}.", y=y)
 
 
-def _figures(pen: Pen, row: Row, axis: _Axis) -> None:
+def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
     if not row.episodes:
-        peak = f"at most {words.measure(row.reading, row.peak)}"
+        peak = f"at most {words.format_value(row.reading, row.peak)}"
         pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", room=axis.edge - axis.right - 10)
         return
     episode = (row.alerts or row.episodes)[-1]

@@ -11,7 +11,7 @@ from natslab.tape.event import Event, Link, Mark, Server, Snap
 from natslab.tape.overview import Overview
 from natslab.views._contract import ViewState, fold_common
 
-POINTS, EPISODES, FAULTS = 160, 12, 12
+MAX_POINTS, MAX_EPISODES, MAX_FAULTS = 160, 12, 12
 
 
 class Episode(msgspec.Struct):
@@ -93,25 +93,27 @@ def fold(state: State, event: Event) -> None:
             row = state.rows.setdefault(reading.name, Row(reading))
             row.reading, row.peak = reading, max(row.peak, reading.value)
             if reading.name in state.thresholds:
-                _judge(row, state.thresholds[reading.name], event.t)
-            _point(row, event.t)
-            _episode(state, row, event.t)
+                _apply_threshold(row, state.thresholds[reading.name], event.t)
+            _add_point(row, event.t)
+            _update_episode(state, row, event.t)
     elif isinstance(event, Snap) and event.what == "overview" and state.foreign:
         state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).troubles]
     elif not state.rows:
         return
     elif isinstance(event, Server) and event.state != "starting":
         healthy = event.state in ("up", "removed")
-        _fault(state, event.name, "" if healthy else f"{event.name} {event.state}", event.t)
+        _set_fault(state, event.name, "" if healthy else f"{event.name} {event.state}", event.t)
     elif isinstance(event, Link):
         wire = f"{event.a}-{event.b}"
-        _fault(state, wire, "" if event.state in ("open", "removed") else f"{wire} {event.state}", event.t)
+        _set_fault(
+            state, wire, "" if event.state in ("open", "removed") else f"{wire} {event.state}", event.t
+        )
     # Commands that act on servers and links are covered by the Server and Link events.
     elif isinstance(event, Mark) and event.what == "fault" and not re.match(r"%|nats|server ", event.text):
-        _fault(state, "", event.text, event.t)
+        _set_fault(state, "", event.text, event.t)
 
 
-def _fault(state: State, target: str, label: str, t: float) -> None:
+def _set_fault(state: State, target: str, label: str, t: float) -> None:
     """End the open fault of `target` and start a new one named `label`, unless that is "".
 
     If the open fault already has this label, nothing changes.
@@ -122,10 +124,10 @@ def _fault(state: State, target: str, label: str, t: float) -> None:
                 return
             fault.ended = t
     if label:
-        state.faults = [*state.faults, Fault(target, label, t)][-FAULTS:]
+        state.faults = [*state.faults, Fault(target, label, t)][-MAX_FAULTS:]
 
 
-def _judge(row: Row, threshold: float, t: float) -> None:
+def _apply_threshold(row: Row, threshold: float, t: float) -> None:
     """Re-evaluate a row's reading against a custom threshold, setting its `threshold` and `firing`.
 
     The tape has only a rule's highest value, not whose it was, so `firing` becomes [""] or [].
@@ -135,29 +137,29 @@ def _judge(row: Row, threshold: float, t: float) -> None:
     reading.firing = [""] if reading.value > threshold and t - since >= reading.hold else []
 
 
-def _point(row: Row, t: float) -> None:
+def _add_point(row: Row, t: float) -> None:
     """Append the current reading to a row's curve, merging flat stretches and capping the point count."""
     points, value = row.points, row.reading.value
     if len(points) > 1 and points[-2][1] == points[-1][1] == value:
         points.pop()
     points.append((t, value))
-    if len(points) > POINTS:  # drop the point that changes the area under the curve least
+    if len(points) > MAX_POINTS:  # drop the point that changes the area under the curve least
 
         def area(i: int) -> tuple[float, float]:
             """Return the significance of point `i`: twice its triangle's area, then the time it spans."""
             (t0, v0), (t1, v1), (t2, v2) = points[i - 1 : i + 2]
             return abs((t1 - t0) * (v2 - v0) - (t2 - t0) * (v1 - v0)), t2 - t0
 
-        del points[min(range(1, POINTS), key=area)]
+        del points[min(range(1, MAX_POINTS), key=area)]
 
 
-def _episode(state: State, row: Row, t: float) -> None:
+def _update_episode(state: State, row: Row, t: float) -> None:
     """Start, fire or end a row's episode from its reading; a cleared alert ends its user-marked fault."""
     current = row.lasting
     if row.reading.value > row.reading.threshold:
         if current is None:
             current = Episode(t, max((f.began for f in state.faults if f.ended is None), default=None))
-            if len(row.episodes) >= EPISODES:
+            if len(row.episodes) >= MAX_EPISODES:
                 row.episodes.remove(min(row.episodes, key=lambda episode: episode.fired is not None))
             row.episodes.append(current)
         if row.reading.firing and current.fired is None:

@@ -5,21 +5,21 @@ from __future__ import annotations
 from natslab._util.text import format_int, join_names
 from natslab.drawing.text import short_name
 from natslab.tape.alerts import Reading
-from natslab.views._contract import Table, unheard
+from natslab.views._contract import Table, describe_outage
 from natslab.views.alerts.state import Row, State
 
 
-def measure(reading: Reading, value: float) -> str:
+def format_value(reading: Reading, value: float) -> str:
     """Return `value` with the unit of a rule's reading, or as a whole number if it has no unit."""
     return f"{round(value, 1):g} {reading.unit}" if reading.unit else format_int(round(value))
 
 
-def verdict(row: Row) -> str:
+def format_status(row: Row) -> str:
     """Return a rule's status: "firing", "cleared" or "quiet" if it never fired."""
     return "firing" if row.reading.firing else "cleared" if row.alerts else "quiet"
 
 
-def whom(row: Row) -> str:
+def format_targets(row: Row) -> str:
     """Return the comma-separated names for which a rule is firing; "" if there are none."""
     return ", ".join(row.reading.firing)
 
@@ -27,7 +27,7 @@ def whom(row: Row) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on which alerts are firing, and a note on those that have cleared."""
     if not state.rows:
-        return unheard(state) or "No rules are evaluated.", "Start them: %natslab metrics"
+        return describe_outage(state) or "No rules are evaluated.", "Start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
     note = f"Fired and cleared: {join_names(cleared)}." if cleared else ""
     if state.firing:
@@ -41,7 +41,7 @@ def describe(state: State) -> tuple[str, str]:
 def table(state: State) -> Table:
     """Return a table with a row per rule: name, threshold, status and what it fires for."""
     rows = [
-        [name, measure(row.reading, row.reading.threshold), verdict(row), whom(row)]
+        [name, format_value(row.reading, row.reading.threshold), format_status(row), format_targets(row)]
         for name, row in state.rows.items()
     ]
     return Table(["rule", "above", "state", "for whom"], rows, [f"rule/{name}" for name in state.rows])

@@ -7,34 +7,34 @@ import zlib
 from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.views._contract import fold_common
-from natslab.views.deadletters.state import UNSURE, Letter, Message, State, key_of
+from natslab.views.deadletters.state import UNSURE, Letter, Message, State, message_key
 
-LETTERS, MESSAGES, ATTEMPTS = 200, 2_000, 20  # the newest are kept
+MAX_LETTERS, MAX_MESSAGES, MAX_ATTEMPTS = 200, 2_000, 20  # the newest are kept
 
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store) and event.seq and event.count == 1:
-        _stored(state, event)
+        _handle_store(state, event)
     elif isinstance(event, Deliver):
-        message = _message(state, event.stream, event.seq)
+        message = _ensure_message(state, event.stream, event.seq)
         message.subject = message.subject or event.subject
     elif isinstance(event, Ack) and event.verb != "wpi" and not (event.removed or event.ignored):
-        _answered(state, event)
+        _handle_ack(state, event)
     elif isinstance(event, Drop) and event.stream:
-        _dropped(state, event)
+        _handle_drop(state, event)
     elif isinstance(event, Snap) and event.what == "stream":
-        _reported(state, event)
+        _apply_stream_report(state, event)
     elif isinstance(event, Snap) and event.what == "pending" and not event.data.get("singly", True):
         stream = event.data["stream"]
         if state.shows(stream, event.data["consumer"]) and stream not in state.fast:
             state.fast.append(stream)
-    if len(state.messages) > 2 * MESSAGES:
-        _forget(state)
+    if len(state.messages) > 2 * MAX_MESSAGES:
+        _evict_messages(state)
 
 
-def _forget(state: State) -> None:
+def _evict_messages(state: State) -> None:
     """Drop the older half of `state.messages`, except those on a dead letter's trail."""
     needed = set()
     for trail in state.trails():
@@ -42,20 +42,20 @@ def _forget(state: State) -> None:
         if not trail.followed:
             trail.original.digest = ""  # once its duplicates are evicted it would look unique
     numbered = enumerate(state.messages.items())
-    state.messages = {key: m for i, (key, m) in numbered if i > MESSAGES or id(m) in needed}
+    state.messages = {key: m for i, (key, m) in numbered if i > MAX_MESSAGES or id(m) in needed}
 
 
-def _message(state: State, stream: str, seq: int) -> Message:
+def _ensure_message(state: State, stream: str, seq: int) -> Message:
     """Return the tracked message with this stream and sequence, creating it if needed."""
-    return state.messages.setdefault(key_of(stream, seq), Message(stream, seq))
+    return state.messages.setdefault(message_key(stream, seq), Message(stream, seq))
 
 
-def _stored(state: State, event: Store) -> None:
+def _handle_store(state: State, event: Store) -> None:
     """Record a stored message, or a duplicate publish, with its time, subject, text and payload digest."""
     if event.duplicate:
         message = state.messages[f"duplicate/{event.n}"] = Message(event.stream, event.seq, duplicate=True)
     else:
-        message = _message(state, event.stream, event.seq)
+        message = _ensure_message(state, event.stream, event.seq)
     message.t, message.subject = min(message.t or event.t, event.t), event.subject or message.subject
     if event.payload:
         message.text = preview_payload(event.payload, event.size)
@@ -64,32 +64,32 @@ def _stored(state: State, event: Store) -> None:
             message.digest = f"{event.size}:{zlib.crc32(event.payload):x}"
 
 
-def _answered(state: State, event: Ack) -> None:
+def _handle_ack(state: State, event: Ack) -> None:
     """Record how a delivery attempt ended, and add a dead letter on a term or on reaching max_deliver."""
     if not state.shows(event.stream, event.consumer):
         return
-    message = _message(state, event.stream, event.seq)
+    message = _ensure_message(state, event.stream, event.seq)
     if message.acked(event.consumer):
         return  # responses after an ack change nothing
     if event.verb != "exhausted":
         answers = message.answers.setdefault(event.consumer, {})
         if answers.get(event.attempt) != "term":
             answers[event.attempt] = event.verb
-        answers.pop(event.attempt - ATTEMPTS, None)
+        answers.pop(event.attempt - MAX_ATTEMPTS, None)
     if event.verb in ("term", "exhausted"):
         term = event.verb == "term"
         letter = Letter(event.stream, event.consumer, event.seq, event.t, event.attempt, term, event.reason)
-        state.letters.setdefault(key_of(event.stream, event.seq, event.consumer), letter)
-        if len(state.letters) > LETTERS:
+        state.letters.setdefault(message_key(event.stream, event.seq, event.consumer), letter)
+        if len(state.letters) > MAX_LETTERS:
             stream = state.letters.pop(next(iter(state.letters))).stream
             state.earlier[stream] = state.earlier.get(stream, 0) + 1
 
 
-def _dropped(state: State, event: Drop) -> None:
+def _handle_drop(state: State, event: Drop) -> None:
     """Mark the messages that a Drop event removed as gone, or as UNSURE if it names no sequence."""
     last = event.last or event.seq
-    if event.seq and last - event.seq < MESSAGES:
-        keys = (key_of(event.stream, seq) for seq in range(event.seq, last + 1))
+    if event.seq and last - event.seq < MAX_MESSAGES:
+        keys = (message_key(event.stream, seq) for seq in range(event.seq, last + 1))
         touched = [state.messages[key] for key in keys if key in state.messages]
     else:
         touched = [m for m in state.messages.values() if m.stream == event.stream]
@@ -103,7 +103,7 @@ def _dropped(state: State, event: Drop) -> None:
             message.gone = UNSURE
 
 
-def _reported(state: State, event: Snap) -> None:
+def _apply_stream_report(state: State, event: Snap) -> None:
     """Track whether a stream is a mirror; if it was deleted, forget its messages and dead letters."""
     name = event.data["name"]
     state.mirrors = [mirror for mirror in state.mirrors if mirror != name]

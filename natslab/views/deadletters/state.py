@@ -8,7 +8,7 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-ROWS = 8  # dead letters shown
+MAX_ROWS = 8  # dead letters shown
 UNSURE = "?"  # messages were removed from its stream, but it is not known which
 
 Status: TypeAlias = Literal["stored", "parked", "redriven", "done", "dead again", "gone", "not known"]
@@ -56,7 +56,7 @@ class Trail(NamedTuple):
     followed: bool  # whether its payload is unique enough to match copies
 
 
-def key_of(stream: str, seq: int, consumer: str = "") -> str:
+def message_key(stream: str, seq: int, consumer: str = "") -> str:
     """Return the mark key that all views use for a message: "msg/<stream>/<seq>[@<consumer>]"."""
     return f"msg/{stream}/{seq}@{consumer}" if consumer else f"msg/{stream}/{seq}"
 
@@ -88,16 +88,16 @@ class State(ViewState, kw_only=True):
         for message in self.messages.values() if self.letters else ():
             if message.digest and message.stream not in self.mirrors:
                 by_digest.setdefault(message.digest, []).append(message)
-        return [self._trail(key, letter, by_digest) for key, letter in self.letters.items()]
+        return [self._build_trail(key, letter, by_digest) for key, letter in self.letters.items()]
 
-    def _death(self, message: Message, consumer: str) -> float:
+    def _dead_since(self, message: Message, consumer: str) -> float:
         """Return the tape time when `message` became a dead letter of `consumer`; infinity if it did not."""
-        letter = self.letters.get(key_of(message.stream, message.seq, consumer))
+        letter = self.letters.get(message_key(message.stream, message.seq, consumer))
         return letter.t if letter else float("inf")
 
-    def _trail(self, key: str, letter: Letter, by_digest: dict[str, list[Message]]) -> Trail:
+    def _build_trail(self, key: str, letter: Letter, by_digest: dict[str, list[Message]]) -> Trail:
         """Return a dead letter's trail; its copy and redrive are later messages with the same payload."""
-        original = self.messages[key_of(letter.stream, letter.seq)]
+        original = self.messages[message_key(letter.stream, letter.seq)]
         same = by_digest.get(original.digest, [])
         # An equal payload is ambiguous unless it is an earlier round of the same dead letter.
         followed = bool(same) and not any(
@@ -105,7 +105,7 @@ class State(ViewState, kw_only=True):
             and m is not original
             and not m.duplicate
             and m.t <= letter.t
-            and self._death(m, letter.consumer) > original.t
+            and self._dead_since(m, letter.consumer) > original.t
             for m in same
         )
         later = (
@@ -119,16 +119,16 @@ class State(ViewState, kw_only=True):
         copies = (m for m in later if m.stream != letter.stream and not m.duplicate)
         copy = next((m for m in copies if not resent or m.t < resent.t), None)
         return Trail(
-            key, letter, self._status(letter, original, copy, resent), original, copy, redrive, followed
+            key, letter, self._classify(letter, original, copy, resent), original, copy, redrive, followed
         )
 
-    def _status(
+    def _classify(
         self, letter: Letter, original: Message, copy: Message | None, resent: Message | None
     ) -> Status:
         """Return a dead letter's status, e.g. "parked" or "done", from its original, copy and redrive."""
         if original.acked(letter.consumer) or (resent and resent.acked(letter.consumer)):
             return "done"
-        if resent and key_of(resent.stream, resent.seq, letter.consumer) in self.letters:
+        if resent and message_key(resent.stream, resent.seq, letter.consumer) in self.letters:
             return "dead again"
         if resent and resent.gone in ("", UNSURE, "acked"):
             return "redriven"
@@ -139,9 +139,9 @@ class State(ViewState, kw_only=True):
         return "not known" if UNSURE in (original.gone, copy and copy.gone) else "gone"
 
 
-def shown(trails: list[Trail]) -> list[Trail]:
+def select_trails(trails: list[Trail]) -> list[Trail]:
     """Return the newest trails that fit, preferring unresolved ones, sorted by stream, consumer and seq."""
-    chosen = sorted(trails, key=lambda trail: trail.status not in ("done", "dead again"))[-ROWS:]
+    chosen = sorted(trails, key=lambda trail: trail.status not in ("done", "dead again"))[-MAX_ROWS:]
     return sorted(chosen, key=lambda trail: (trail.letter.stream, trail.letter.consumer, trail.letter.seq))
 
 

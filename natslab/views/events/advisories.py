@@ -10,7 +10,7 @@ import msgspec
 #: The action of a stream or consumer advisory -> verb.
 _ACTIONS = {"create": "created", "delete": "deleted", "modify": "changed"}
 #: Other advisories: the last token of their type -> (kind, verb).
-_OTHERS = {
+_OTHER_TYPES = {
     "snapshot_create": ("stream", "backup begun"),
     "snapshot_complete": ("stream", "backup made"),
     "restore_create": ("stream", "restore begun"),
@@ -40,7 +40,7 @@ class Found(msgspec.Struct):
     names: tuple[str, ...] = ()
 
 
-def advisory(data: dict[str, Any]) -> Found | None:
+def parse_advisory(data: dict[str, Any]) -> Found | None:
     """Return the entry fields for a JetStream advisory; None if unknown or covered by other events."""
     kind = str(data.get("type", "")).rpartition(".")[2]
     stream, consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
@@ -63,17 +63,17 @@ def advisory(data: dict[str, Any]) -> Found | None:
     if kind == "consumer_pause":
         return Found("consumer", "paused" if data.get("paused") else "goes on", item, names=names)
     if kind == "api_audit":
-        return _audit(data)
+        return _parse_audit(data)
     if kind == "domain_leader_elected":
         return None  # its leader is a peer id; the RAFT events name it
-    if kind in _OTHERS:
-        group, verb = _OTHERS[kind]
+    if kind in _OTHER_TYPES:
+        group, verb = _OTHER_TYPES[kind]
         note = str(data.get("reason") or data.get("client_id") or "")
         return Found(group, verb, item or str(data.get("server") or ""), note=note, names=names)
     return None
 
 
-def _audit(data: dict[str, Any]) -> Found | None:
+def _parse_audit(data: dict[str, Any]) -> Found | None:
     """Return the entry fields for an audited purge, message delete, step-down or peer removal, or None.
 
     These API requests have no advisory of their own.
@@ -99,7 +99,9 @@ def _audit(data: dict[str, Any]) -> Found | None:
     return None
 
 
-def health(cache: dict[str, dict[str, int]], server: str, data: dict[str, Any]) -> Iterator[tuple[str, int]]:
+def diff_health_counters(
+    cache: dict[str, dict[str, int]], server: str, data: dict[str, Any]
+) -> Iterator[tuple[str, int]]:
     """Yield (verb, increase) for each health counter in a varz report that grew, and update `cache`.
 
     A server's first report yields nothing.

@@ -8,52 +8,54 @@ from natslab._util.text import format_interval
 from natslab.drawing.text import sanitize_text
 from natslab.tape.event import FOUND, Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views._contract import fold_common
-from natslab.views.events.advisories import advisory, health
+from natslab.views.events.advisories import diff_health_counters, parse_advisory
 from natslab.views.events.state import (
-    CLIENTS,
-    GROUPS,
-    ITEMS,
-    KEPT,
-    LATE,
-    LIVES,
-    NEAR,
-    TOGETHER,
-    WIRES,
+    MAX_CLIENTS,
+    MAX_ENTRIES,
+    MAX_GROUPS,
+    MAX_ITEMS,
+    MAX_LIVES,
+    MAX_WIRES,
+    MERGE_DEPTH,
+    MERGE_WINDOW,
+    REORDER_DEPTH,
     Entry,
     Life,
     State,
-    wants,
+    passes_filter,
 )
 
 META = "_meta_"
-SOON = 0.05  # seconds by which a crash may show at its connections before it is reported
+CRASH_WINDOW = 0.05  # seconds by which a crash may show at its connections before it is reported
 
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap):
-        _snap(state, event)
+        _handle_snapshot(state, event)
     elif isinstance(event, Conn):
-        _conn(state, event)
+        _handle_connection(state, event)
     elif isinstance(event, Ack):
-        _ack(state, event)
+        _handle_ack(state, event)
     elif isinstance(event, Server):
-        _server(state, event)
+        _handle_server(state, event)
     elif isinstance(event, Link):
-        _link(state, event)
+        _handle_link(state, event)
     elif isinstance(event, Leader):
-        leads(state, event, _group(state, event.group), event.leader)
+        record_leader(state, event, _group_title(state, event.group), event.leader)
     elif isinstance(event, Quorum):
-        quorum(state, event, _group(state, event.group), event.lost)
+        record_quorum(state, event, _group_title(state, event.group), event.lost)
     elif isinstance(event, Drop):
         if event.client and event.why.startswith("slow consumer"):
-            tell(state, event, "client", "dropped", event.client, count=event.count, places=[event.place])
+            add_entry(
+                state, event, "client", "dropped", event.client, count=event.count, places=[event.place]
+            )
     elif isinstance(event, Mark):
-        _mark(state, event)
+        _handle_mark(state, event)
 
 
-def tell(
+def add_entry(
     state: State,
     event: Base,
     kind: str,
@@ -71,19 +73,19 @@ def tell(
     Do nothing if it fails the view's filter; `names` are extra names that the filter may match.
     """
     servers = [p for p in dict.fromkeys(places) if p]
-    if not wants(state, kind, (item, *servers, *names)):
+    if not passes_filter(state, kind, (item, *servers, *names)):
         return
     note = sanitize_text(note)[:160]
     state.total += count
     state.counts[kind] = state.counts.get(kind, 0) + count
     # A leader change merges only with the last entry: anything in between may be its cause.
-    for entry in reversed(state.entries[-(1 if kind == "leader" else NEAR) :]):
+    for entry in reversed(state.entries[-(1 if kind == "leader" else MERGE_DEPTH) :]):
         same = (entry.kind, entry.verb, entry.about, entry.note) == (kind, verb, about, note)
-        if same and abs(event.t - entry.last) <= TOGETHER:
+        if same and abs(event.t - entry.last) <= MERGE_WINDOW:
             entry.count += count
             entry.last = max(entry.last, event.t)
             entry.guess = entry.guess or event.how == "inferred"
-            if item not in entry.items and len(entry.items) < ITEMS:
+            if item not in entry.items and len(entry.items) < MAX_ITEMS:
                 entry.items.append(item)
             entry.places += [p for p in servers if p not in entry.places]
             return
@@ -104,33 +106,33 @@ def tell(
     )
     # Some sources report slightly late, but all share one clock: insert in time order.
     position = len(state.entries)
-    for i in range(position - 1, max(-1, position - 1 - LATE), -1):
-        if _after(state.entries[i], entry):
+    for i in range(position - 1, max(-1, position - 1 - REORDER_DEPTH), -1):
+        if _belongs_after(state.entries[i], entry):
             position = i
-        elif not _death(entry):
+        elif not _is_server_down(entry):
             break  # a crash keeps looking: its effects may precede other entries
     state.entries.insert(position, entry)
-    del state.entries[:-KEPT]
+    del state.entries[:-MAX_ENTRIES]
 
 
-def _death(entry: Entry) -> bool:
+def _is_server_down(entry: Entry) -> bool:
     """Return whether an entry reports that a server went down."""
     return entry.kind == "server" and entry.verb == "down"
 
 
-def _after(other: Entry, entry: Entry) -> bool:
+def _belongs_after(other: Entry, entry: Entry) -> bool:
     """Return whether `other` sorts after `entry`: it is an effect of it, or later and not its cause."""
-    if _led_to(entry, other):
+    if _caused(entry, other):
         return True
-    return other.t > entry.t and not _led_to(other, entry)
+    return other.t > entry.t and not _caused(other, entry)
 
 
-def _led_to(crash: Entry, effect: Entry) -> bool:
+def _caused(crash: Entry, effect: Entry) -> bool:
     """Return whether `crash` is a server going down and `effect` a disconnect or reconnect it caused.
 
     Clients may reconnect to another server before the crash is reported.
     """
-    if not _death(crash) or abs(effect.t - crash.t) >= SOON:
+    if not _is_server_down(crash) or abs(effect.t - crash.t) >= CRASH_WINDOW:
         return False
     lost = effect.verb == "lost" and bool(set(crash.places) & set(effect.places))
     return lost or (effect.kind, effect.verb) == ("client", "moved")
@@ -139,7 +141,7 @@ def _led_to(crash: Entry, effect: Entry) -> bool:
 # --- servers and wires ------------------------------------------------------------------------
 
 
-def _server(state: State, event: Server) -> None:
+def _handle_server(state: State, event: Server) -> None:
     """Record a server's new state and add an entry for the change, except for "starting"."""
     name, previous = event.name, state.known.get(event.name, "")
     state.clusters[name] = event.cluster or state.clusters.get(name, "")
@@ -150,24 +152,24 @@ def _server(state: State, event: Server) -> None:
         return
     state.known[name] = event.state
     state.lives.append(Life(event.n, name, event.state))
-    del state.lives[:-LIVES]
+    del state.lives[:-MAX_LIVES]
     verb: str = event.state
     if event.state == "up":
         verb = {"down": "again", "frozen": "goes on", "removed": "again"}.get(previous, "up")
     elif event.state == "removed" and state.foreign:
         verb = "no longer reported"
     note = event.version if verb == "up" else event.why
-    tell(state, event, "server", verb, name, places=[name], note=note, names=[event.cluster])
+    add_entry(state, event, "server", verb, name, places=[name], note=note, names=[event.cluster])
 
 
-def _link(state: State, event: Link) -> None:
+def _handle_link(state: State, event: Link) -> None:
     """Track a link's state and add an entry if it was cut, held, delayed, healed, connected or lost."""
     key = f"{event.a}>{event.b}"
     previous, was_connected = state.wires.get(key, ("", False))
     if event.state == "removed":
         state.wires.pop(key, None)
         return
-    if len(state.wires) < WIRES or key in state.wires:
+    if len(state.wires) < MAX_WIRES or key in state.wires:
         state.wires[key] = event.state, event.connected
     verb, note = "", ""
     if event.state in ("cut", "held", "delayed") and event.state != previous:
@@ -182,13 +184,13 @@ def _link(state: State, event: Link) -> None:
         verb, note = "lost", event.why
     if verb:
         about = event.type if verb in ("connected", "lost") else ""
-        tell(state, event, "wire", verb, key, places=[event.a, event.b], about=about, note=note)
+        add_entry(state, event, "wire", verb, key, places=[event.a, event.b], about=about, note=note)
 
 
 # --- clients ----------------------------------------------------------------------------------
 
 
-def _conn(state: State, event: Conn) -> None:
+def _handle_connection(state: State, event: Conn) -> None:
     """Track a client's connection and add an entry for it, ignoring the lab's internal accounts."""
     if event.account in ("SYS", "LAB") and not state.foreign:
         return
@@ -198,23 +200,23 @@ def _conn(state: State, event: Conn) -> None:
         verb = "moved"
     if event.state == "closed":
         state.clients.pop(event.client, None)
-    elif event.client in state.clients or len(state.clients) < CLIENTS:
+    elif event.client in state.clients or len(state.clients) < MAX_CLIENTS:
         state.clients[event.client] = event.place, event.state
     verb, note = ("found", "") if event.why == FOUND else (verb, event.why)
-    tell(state, event, "client", verb, event.client, places=[event.place], note=note)
+    add_entry(state, event, "client", verb, event.client, places=[event.place], note=note)
 
 
 # --- failed deliveries ------------------------------------------------------------------------
 
 
-def _ack(state: State, event: Ack) -> None:
+def _handle_ack(state: State, event: Ack) -> None:
     """Add an entry for a nak, term, expired ack wait or exhausted max_deliver; ignore other acks."""
     if event.verb not in ("nak", "term", "exhausted", "expired") or event.removed or event.ignored:
         return
     note = event.reason if event.verb == "term" else ""
     if event.verb == "exhausted":
         note = str(event.attempt)
-    tell(
+    add_entry(
         state,
         event,
         "message",
@@ -230,20 +232,20 @@ def _ack(state: State, event: Ack) -> None:
 # --- RAFT -------------------------------------------------------------------------------------
 
 
-def _group(state: State, group: str) -> str:
+def _group_title(state: State, group: str) -> str:
     """Return a RAFT group's title ("meta", "stream X", "consumer X Y"), or its id if that is unknown."""
     return "meta" if group == META else state.groups.get(group, group)
 
 
-def leads(state: State, event: Base, title: str, leader: str) -> None:
+def record_leader(state: State, event: Base, title: str, leader: str) -> None:
     """Record the leader of the group `title` ("" for none) and add an entry if it changed."""
     previous = state.leaders.get(title)
     if previous == leader or (previous is None and not leader):
         return
-    if title in state.leaders or len(state.leaders) < GROUPS:
+    if title in state.leaders or len(state.leaders) < MAX_GROUPS:
         state.leaders[title] = leader
     names = title.split(" ")[1:]
-    tell(
+    add_entry(
         state,
         event,
         "leader",
@@ -255,22 +257,22 @@ def leads(state: State, event: Base, title: str, leader: str) -> None:
     )
 
 
-def quorum(state: State, event: Base, title: str, lost: bool) -> None:
+def record_quorum(state: State, event: Base, title: str, lost: bool) -> None:
     """Record whether the group `title` has lost its quorum and add an entry if that changed."""
     if state.unsafe.get(title, False) == lost:
         return
-    if title in state.unsafe or len(state.unsafe) < GROUPS:
+    if title in state.unsafe or len(state.unsafe) < MAX_GROUPS:
         state.unsafe[title] = lost
     verb = "quorum lost" if lost else "quorum back"
-    tell(state, event, "leader", verb, title, places=[event.place], names=title.split(" ")[1:])
+    add_entry(state, event, "leader", verb, title, places=[event.place], names=title.split(" ")[1:])
 
 
-def _named(state: State, group: str, title: str) -> None:
+def _retitle_entries(state: State, group: str, title: str) -> None:
     """Replace the RAFT group id `group` with `title` in earlier leader entries, removing duplicates."""
     entries = [entry for entry in state.entries if entry.kind == "leader"]
     for entry in [entry for entry in entries if group in entry.items]:
         same = [e for e in entries if (e.verb, e.about) == (entry.verb, entry.about) and title in e.items]
-        if not any(abs(e.t - entry.t) <= TOGETHER for e in same):
+        if not any(abs(e.t - entry.t) <= MERGE_WINDOW for e in same):
             entry.items[entry.items.index(group)] = title
             continue
         entry.items.remove(group)
@@ -281,45 +283,45 @@ def _named(state: State, group: str, title: str) -> None:
             state.entries.remove(entry)
 
 
-def _snap(state: State, event: Snap) -> None:
+def _handle_snapshot(state: State, event: Snap) -> None:
     """Apply a snapshot: learn a RAFT group's title, or add entries for an advisory or varz counters."""
     data = event.data
     if event.what == "group":
         group, stream, consumer = (str(data.get(k) or "") for k in ("group", "stream", "consumer"))
-        if group == META or data.get("gone") or not stream or len(state.groups) >= GROUPS:
+        if group == META or data.get("gone") or not stream or len(state.groups) >= MAX_GROUPS:
             return
         title = state.groups[group] = f"consumer {stream} {consumer}" if consumer else f"stream {stream}"
         if group in state.leaders:
             state.leaders.setdefault(title, state.leaders.pop(group))
         if group in state.unsafe:
             state.unsafe.setdefault(title, state.unsafe.pop(group))
-        _named(state, group, title)
+        _retitle_entries(state, group, title)
     elif event.what == "advisory":
-        parsed = advisory(data)
+        parsed = parse_advisory(data)
         if parsed is None:
             return
         if parsed.kind == "leader" and parsed.verb in ("leads", "quorum lost"):
             title = parsed.item
             if parsed.verb == "leads":
-                leads(state, event, title, parsed.where)
+                record_leader(state, event, title, parsed.where)
             elif (leader := state.leaders.get(title, "")) and leader != event.place:
-                tell(state, event, "leader", "stood down", title, places=[event.place], about=leader,
+                add_entry(state, event, "leader", "stood down", title, places=[event.place], about=leader,
                      names=parsed.names)  # fmt: skip
             else:
-                quorum(state, event, title, True)
+                record_quorum(state, event, title, True)
             return
         places = [parsed.where or event.place]
-        tell(state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
+        add_entry(state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
              about=parsed.about, note=parsed.note, names=parsed.names)  # fmt: skip
     elif event.what == "varz":
-        for verb, count in health(state.health, event.place, data):
-            tell(state, event, "health", verb, event.place, count=count, places=[event.place])
+        for verb, count in diff_health_counters(state.health, event.place, data):
+            add_entry(state, event, "health", verb, event.place, count=count, places=[event.place])
 
 
 # --- user actions -----------------------------------------------------------------------------
 
 
-def _mark(state: State, event: Mark) -> None:
+def _handle_mark(state: State, event: Mark) -> None:
     """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused."""
     if event.what == "run":
         return
@@ -334,4 +336,4 @@ def _mark(state: State, event: Mark) -> None:
     verb = "did" if event.ok else "refused"
     if kind == "check":
         verb = event.what if event.ok else "failed"
-    tell(state, event, kind, verb, text, names=text.split(), about=str(event.n))
+    add_entry(state, event, kind, verb, text, names=text.split(), about=str(event.n))

@@ -13,10 +13,10 @@ from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.views.events.state import Entry, State
 
-MOST = 9
+MAX_LANES = 9
 
 
-class Places(NamedTuple):
+class Columns(NamedTuple):
     """The horizontal positions of the events picture's columns, in pixels."""
 
     time: float  # right edge of the times
@@ -27,15 +27,18 @@ class Places(NamedTuple):
     end: float  # right edge of the text
 
 
-WIDE, SLIM = Places(84.0, 96.0, 118.0, 24.0, 22.0, 876.0), Places(72.0, 82.0, 93.0, 18.0, 14.0, NARROW - 24.0)
+WIDE, SLIM = (
+    Columns(84.0, 96.0, 118.0, 24.0, 22.0, 876.0),
+    Columns(72.0, 82.0, 93.0, 18.0, 14.0, NARROW - 24.0),
+)
 
 
-def places(state: State) -> Places:
+def column_positions(state: State) -> Columns:
     """Return the column positions for the picture's width, wide or narrow."""
     return WIDE if state.width == WIDTH else SLIM
 
 
-STATES = {"up": "", "lame duck": "", "frozen": "2 3", "starting": "2 3"}
+DASHES = {"up": "", "lame duck": "", "frozen": "2 3", "starting": "2 3"}
 
 
 class Lane(msgspec.Struct):
@@ -46,38 +49,38 @@ class Lane(msgspec.Struct):
     x: float
 
 
-def lanes_of(state: State) -> tuple[list[Lane], float]:
+def build_lanes(state: State) -> tuple[list[Lane], float]:
     """Return lanes for up to nine current or former servers, by cluster and name, and their right edge."""
-    names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MOST]
-    texts = [_short(state, n) for n in names]
-    cols = places(state)
+    names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural_key(n)))[:MAX_LANES]
+    texts = [_local_name(state, n) for n in names]
+    cols = column_positions(state)
     max_width = 52.0 if cols is WIDE else min(40.0, 140.0 / max(1, len(texts)))
     width = max([cols.pitch, *(min(text_width(t, "t11") + 8, max_width) for t in texts)])
     lanes = [
-        Lane(name, _cut(text, width), round(cols.first + width * (i + 0.5), 2))
+        Lane(name, _fit_heading(text, width), round(cols.first + width * (i + 0.5), 2))
         for i, (name, text) in enumerate(zip(names, texts, strict=True))
     ]
     return lanes, cols.first + width * len(lanes)
 
 
-def _cut(text: str, width: float) -> str:
+def _fit_heading(text: str, width: float) -> str:
     """Return `text` shortened to fit a lane of `width` px, or "…" if not even one letter fits."""
     cut = fit(text, width - 6, "t11")
     return cut if text_width(cut, "t11") <= width else "…"
 
 
-def _short(state: State, name: str) -> str:
+def _local_name(state: State, name: str) -> str:
     """Return a server's name without its cluster prefix, sanitised for display."""
     cluster = state.clusters.get(name, "")
     return sanitize_text((name.removeprefix(f"{cluster}-") if cluster else name) or name)
 
 
-def several(state: State, lanes: list[Lane]) -> bool:
+def spans_clusters(state: State, lanes: list[Lane]) -> bool:
     """Return whether the lanes' servers belong to more than one cluster."""
     return len({state.clusters.get(lane.name, "") for lane in lanes} - {""}) > 1
 
 
-def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
+def draw_headings(state: State, lanes: list[Lane], y: float) -> list[Mark]:
     """Return the server names above the lanes, with cluster names if there are several clusters."""
     pen = Pen("lane")
     groups: dict[str, list[Lane]] = {}
@@ -85,9 +88,9 @@ def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
         title = f"Server {sanitize_text(lane.name)}."
         pen.label(f"{lane.name}/name", lane.x, y, lane.text, "t11 ink2 middle", title=title)
         groups.setdefault(state.clusters.get(lane.name, ""), []).append(lane)
-    if several(state, lanes):
+    if spans_clusters(state, lanes):
         for name, group in groups.items():
-            max_width = group[-1].x - group[0].x + places(state).pitch - 4
+            max_width = group[-1].x - group[0].x + column_positions(state).pitch - 4
             text = fit(name, max_width, "t11")
             if name and text_width(text, "t11") <= max_width:
                 middle = (group[0].x + group[-1].x) / 2
@@ -95,13 +98,13 @@ def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
     return pen.marks
 
 
-def lines(
+def draw_lifelines(
     state: State, lanes: list[Lane], shown: list[Entry], rows: list[float], top: float, end: float
 ) -> list[Mark]:
     """Return each server's vertical line: solid while up, dotted while frozen, absent while down."""
     marks: list[Mark] = []
     for lane in lanes:
-        start, status = top, _before(state, lane.name, shown[0].n)
+        start, status = top, _state_before(state, lane.name, shown[0].n)
         n = 0
         for life in state.lives:
             if life.name != lane.name or life.n < shown[0].n:
@@ -109,13 +112,13 @@ def lines(
             y = next(
                 (row for e, row in zip(reversed(shown), reversed(rows), strict=True) if e.n <= life.n), top
             )
-            marks += _stretch(f"lane/{lane.name}/{n}", lane.x, start, y, status)
+            marks += _draw_segment(f"lane/{lane.name}/{n}", lane.x, start, y, status)
             start, status, n = max(start, y), life.state, n + 1
-        marks += _stretch(f"lane/{lane.name}/{n}", lane.x, start, end, status)
+        marks += _draw_segment(f"lane/{lane.name}/{n}", lane.x, start, end, status)
     return marks
 
 
-def _before(state: State, name: str, n: int) -> str:
+def _state_before(state: State, name: str, n: int) -> str:
     """Return a server's state just before event number `n`; "" if it is not known."""
     states = [life.state for life in state.lives if life.name == name and life.n < n]
     if states:
@@ -124,15 +127,15 @@ def _before(state: State, name: str, n: int) -> str:
     return "" if later else state.known.get(name, "")
 
 
-def _stretch(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]:
+def _draw_segment(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]:
     """Return a lifeline segment styled for a server state; [] if it is down or the segment is too short."""
-    if state not in STATES or y1 - y0 < 1:
+    if state not in DASHES or y1 - y0 < 1:
         return []
-    dash = STATES[state]
+    dash = DASHES[state]
     return [path(key, f"M{x:g} {y0:g}V{y1:g}", "edge line none", 1.5, dash=dash)]
 
 
-def spots(key: str, entry: Entry, lanes: list[Lane], y: float) -> list[Mark]:
+def draw_lane_dots(key: str, entry: Entry, lanes: list[Lane], y: float) -> list[Mark]:
     """Return a dot or cross in the lane of each server of an entry, joined by a line for link events."""
     xs = [lane.x for lane in lanes if lane.name in entry.places]
     pen = Pen(key)

@@ -6,63 +6,81 @@ from natslab._util.text import format_int, join_names
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
-from natslab.views._contract import REPORTED, blank
-from natslab.views.events.lanes import SLIM, Places, heads, lanes_of, lines, places, several, spots
-from natslab.views.events.signs import sign
+from natslab.views._contract import REPORT_SOURCES, blank_scene
+from natslab.views.events.lanes import (
+    SLIM,
+    Columns,
+    build_lanes,
+    column_positions,
+    draw_headings,
+    draw_lane_dots,
+    draw_lifelines,
+    spans_clusters,
+)
+from natslab.views.events.signs import draw_icon
 from natslab.views.events.state import KINDS, Entry, State
-from natslab.views.events.text import Run, detail, line_of, sentence_of, weight
-from natslab.views.events.words import describe, key_of, older_of, shown_of
+from natslab.views.events.text import Run, entry_runs, format_detail, format_sentence, importance_of
+from natslab.views.events.words import count_older, describe, entry_key, visible_entries
 
 TITLE = "Events"
 SOURCES = "told by servers, clients and wires"
-ROW, IDLE = 24.0, 26.0  # row pitch; extra height of an idle gap
-PAUSE = 5.0  # idle seconds that are drawn as a gap
-SOON = 1.0  # seconds; a row this close to the previous one shows a relative time
+ROW, GAP_HEIGHT = 24.0, 26.0  # row pitch; extra height of an idle gap
+MIN_GAP = 5.0  # idle seconds that are drawn as a gap
+RELATIVE_WITHIN = 1.0  # seconds; a row this close to the previous one shows a relative time
 
 
 def draw(state: State) -> Scene:
     """Return the scene: the newest entries on a time axis, with lanes that show their servers."""
-    scene = blank(state, "events", TITLE, REPORTED if state.foreign else SOURCES, *describe(state))
+    scene = blank_scene(
+        state, "events", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *describe(state)
+    )
     scene.width = state.width
-    cols = places(state)
-    shown = shown_of(state)
+    cols = column_positions(state)
+    shown = visible_entries(state)
     if not shown:
         if state.of:
             kinds = f"kinds of things: {', '.join(KINDS.values())}; or a name"
             scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", max_width=cols.end - 24)]
         return scene
-    lanes, left = lanes_of(state)
-    head = 142.0 if several(state, lanes) else 128.0
+    lanes, left = build_lanes(state)
+    head = 142.0 if spans_clusters(state, lanes) else 128.0
     top = head + 24
-    rows, gaps, y = _rows(shown, top, bool(older_of(state)))
+    rows, gaps, y = _layout_rows(shown, top, bool(count_older(state)))
     bottom = y + 4
     filters = fit(join_names(list(state.of)), 300, "t11") if state.of else ""
     pen = Pen()
     pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
-    pen.add(*heads(state, lanes, head))
+    pen.add(*draw_headings(state, lanes, head))
     total = f"{format_int(state.total)} {f'about {filters}' if filters else 'in all'}"
     pen.label("total/", cols.end, head, total, "t11 ink3 end num")
     first, top = top, top - 16
-    pen.add(*lines(state, lanes, shown, rows, top, bottom))
+    pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
     x = max(left, cols.axis + 8) + cols.gap
-    if older_of(state):
-        pen.label("more/", x + 16, first + 4, f"{format_int(older_of(state))} before", "t12 ink3")
+    if count_older(state):
+        pen.label("more/", x + 16, first + 4, f"{format_int(count_older(state))} before", "t12 ink3")
     for key, row_y, seconds in gaps:
-        pen.add(_gap(key, cols, row_y, seconds))
+        pen.add(_draw_gap(key, cols, row_y, seconds))
     previous: Entry | None = None
     for entry, row_y in zip(shown, rows, strict=True):
         pen.add(
-            _line(entry, cols, row_y, x, _when(entry, previous), spots(key_of(entry), entry, lanes, row_y))
+            _draw_entry(
+                entry,
+                cols,
+                row_y,
+                x,
+                _format_time(entry, previous),
+                draw_lane_dots(entry_key(entry), entry, lanes, row_y),
+            )
         )
         previous = entry
     scene.marks = pen.marks
     scene.height = bottom + 16
-    scene.legend = _legend(state)
+    scene.legend = _build_legend(state)
     return scene
 
 
-def _rows(
+def _layout_rows(
     shown: list[Entry], top: float, older: bool
 ) -> tuple[list[float], list[tuple[str, float, float]], float]:
     """Return each entry's y, the idle gaps as (key, y, seconds), and the y below the last row."""
@@ -70,29 +88,29 @@ def _rows(
     rows, gaps = [], []
     for i, entry in enumerate(shown):
         idle = entry.t - shown[i - 1].last if i else 0.0
-        if idle >= PAUSE:
-            gaps.append((f"gap/{entry.n}/{entry.kind}", y - ROW / 2 + IDLE / 2, idle))
-            y += IDLE
+        if idle >= MIN_GAP:
+            gaps.append((f"gap/{entry.n}/{entry.kind}", y - ROW / 2 + GAP_HEIGHT / 2, idle))
+            y += GAP_HEIGHT
         rows.append(y)
         y += ROW
     return rows, gaps, y - ROW / 2
 
 
-def clock(t: float) -> str:
+def format_clock(t: float) -> str:
     """Return a tape time in seconds as minutes, seconds and tenths, e.g. "01:23.4"."""
     tenths = max(0, round(10 * t))
     return f"{tenths // 600:02}:{tenths // 10 % 60:02}.{tenths % 10}"
 
 
-def _when(entry: Entry, previous: Entry | None) -> str:
+def _format_time(entry: Entry, previous: Entry | None) -> str:
     """Return an entry's time as "01:23.4", or as "+12 ms" if it is within a second of the previous one."""
-    if previous is None or entry.t - previous.t >= SOON:
-        return clock(entry.t)
+    if previous is None or entry.t - previous.t >= RELATIVE_WITHIN:
+        return format_clock(entry.t)
     ms = max(0, round(1000 * (entry.t - previous.t)))
     return f"+{ms} ms"
 
 
-def _gap(key: str, cols: Places, y: float, seconds: float) -> Mark:
+def _draw_gap(key: str, cols: Columns, y: float, seconds: float) -> Mark:
     """Return a zigzag break in the time axis at `y`, labelled with the idle time."""
     x, text = cols.axis, f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
     zig = "L".join(f"{x + (3 if i % 2 else -3):g} {y - 8 + 4 * i:g}" for i in range(5))
@@ -103,33 +121,33 @@ def _gap(key: str, cols: Places, y: float, seconds: float) -> Mark:
     return pen.group(f"{text} in which nothing happened.", state={"seconds": round(seconds, 1)})
 
 
-def _line(entry: Entry, cols: Places, y: float, x: float, time_text: str, dots: list[Mark]) -> Mark:
+def _draw_entry(entry: Entry, cols: Columns, y: float, x: float, time_text: str, dots: list[Mark]) -> Mark:
     """Return one entry's row: its time, lane dots, icon and text, with a tooltip."""
-    pen = Pen(key_of(entry))
+    pen = Pen(entry_key(entry))
     if entry.kind in ("fault", "check"):  # a user action
         pen.rect("band", x - 10, y - 11, cols.end - x + 10, 22, "panel2 fill", 5)
     pen.label("time", cols.time, y + 4, time_text, "t11 mono ink3 end")
     pen.path("tick", f"M{cols.axis - 2.5:g} {y:g}H{cols.axis + 2.5:g}", "edge ink3")
-    pen.add(*dots, *sign(pen.key, entry, x, y))
-    pen.label("text", x + 16, y + 4.5, _fitted(entry, cols, x + 20, weight(entry)))
+    pen.add(*dots, *draw_icon(pen.key, entry, x, y))
+    pen.label("text", x + 16, y + 4.5, _fit_runs(entry, cols, x + 20, importance_of(entry)))
     details: dict[str, object] = {"kind": entry.kind}
     if entry.count > 1:
         details["how many"] = entry.count
     if entry.places:
         details["where"] = ", ".join(entry.places)
-    if detail(entry):
-        details["detail"] = detail(entry)
+    if format_detail(entry):
+        details["detail"] = format_detail(entry)
     guess = " Nobody said so: it follows from other events." if entry.guess else ""
-    return pen.group(f"{sentence_of(entry)}{guess}", state=details)
+    return pen.group(f"{format_sentence(entry)}{guess}", state=details)
 
 
-def _fitted(entry: Entry, cols: Places, x: float, strong: int) -> list[Run]:
+def _fit_runs(entry: Entry, cols: Columns, x: float, strong: int) -> list[Run]:
     """Return an entry's text runs shortened to the space right of `x`, plus its detail if that fits."""
     ink = "" if strong else " ink2"
     runs: list[Run] = []
     remaining = cols.end - x
     guess: list[Run] = [("≈ ", "")] if entry.guess else []
-    for text, classes in [*guess, *line_of(entry)]:
+    for text, classes in [*guess, *entry_runs(entry)]:
         size = "t12" if "mono" in classes or cols is SLIM else "t13"
         style = f"{size} {classes}{ink if 'w6' not in classes else ''}".strip()
         cut = fit(text, remaining, style)
@@ -138,7 +156,7 @@ def _fitted(entry: Entry, cols: Places, x: float, strong: int) -> list[Run]:
         # Leading and trailing spaces of a run are significant.
         runs.append((cut, style))
         remaining -= text_width(cut, style)
-    extra = detail(entry)
+    extra = format_detail(entry)
     if entry.verb == "refused":
         extra = "refused"
     if extra and remaining > 60:
@@ -146,7 +164,7 @@ def _fitted(entry: Entry, cols: Places, x: float, strong: int) -> list[Run]:
     return runs
 
 
-def _legend(state: State) -> list[Legend]:
+def _build_legend(state: State) -> list[Legend]:
     """Return a legend entry for each kind of event that occurred, with its total count."""
     glyphs = {
         "server": Legend("fill ink", "circle", KINDS["server"]),

@@ -10,7 +10,7 @@ from natslab.drawing.shapes import translate_path
 from natslab.views.events.state import Entry
 
 
-def sign(key: str, entry: Entry, x: float, y: float) -> list[Mark]:
+def draw_icon(key: str, entry: Entry, x: float, y: float) -> list[Mark]:
     """Return the marks of an entry's icon, 14 px wide and centred on (x, y)."""
     pen, verb = Pen(key), entry.verb
 

@@ -6,11 +6,11 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-KEPT = 300  # entries
-ITEMS = 12  # names stored per entry; all are counted
-NEAR, TOGETHER = 4, 1.5  # similar events merge within this many entries and seconds
-LATE = 12  # a late event is inserted at most this many entries back
-CLIENTS, WIRES, GROUPS, LIVES = 2_000, 400, 500, 200
+MAX_ENTRIES = 300  # entries
+MAX_ITEMS = 12  # names stored per entry; all are counted
+MERGE_DEPTH, MERGE_WINDOW = 4, 1.5  # similar events merge within this many entries and seconds
+REORDER_DEPTH = 12  # a late event is inserted at most this many entries back
+MAX_CLIENTS, MAX_WIRES, MAX_GROUPS, MAX_LIVES = 2_000, 400, 500, 200
 
 #: Each kind of entry -> its plural label.
 KINDS = {
@@ -87,6 +87,6 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def wants(state: State, kind: str, names: tuple[str, ...]) -> bool:
+def passes_filter(state: State, kind: str, names: tuple[str, ...]) -> bool:
     """Return whether an event of this kind, concerning these names, passes the view's filter."""
     return not state.of or any(o in (kind, KINDS[kind]) or o in names for o in state.of)

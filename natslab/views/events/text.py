@@ -10,37 +10,37 @@ from natslab.views.events.state import Entry
 
 Run = tuple[str, str]
 NAME = "w6"  # the style class of names in a line
-LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
+LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
 
-def line_of(entry: Entry) -> list[Run]:
+def entry_runs(entry: Entry) -> list[Run]:
     """Return an entry's line as (text, classes) runs, with names in bold."""
-    return [(text, classes) for text, classes in _LINES[entry.kind](entry) if text]
+    return [(text, classes) for text, classes in _FORMATTERS[entry.kind](entry) if text]
 
 
-def text_of(entry: Entry) -> str:
+def format_entry(entry: Entry) -> str:
     """Return an entry's line as plain text, followed by its detail in parentheses if it has one."""
-    line = "".join(text for text, _ in line_of(entry))
-    return f"{line}{f' ({detail(entry)})' if detail(entry) else ''}"
+    line = "".join(text for text, _ in entry_runs(entry))
+    return f"{line}{f' ({format_detail(entry)})' if format_detail(entry) else ''}"
 
 
-def sentence_of(entry: Entry) -> str:
+def format_sentence(entry: Entry) -> str:
     """Return an entry's line as a sentence with a full stop, without its detail."""
-    line = line_of(entry)
+    line = entry_runs(entry)
     sentence = "".join(text for text, _ in line)
     if line[0][1] != NAME:  # a name keeps its case
         sentence = f"{sentence[:1].upper()}{sentence[1:]}"
     return f"{sentence}."
 
 
-def detail(entry: Entry) -> str:
+def format_detail(entry: Entry) -> str:
     """Return the reason, version or explanation shown beside an entry's line; "" if there is none."""
     if entry.kind == "wire" and entry.verb == "delayed":
         return "each way"
     if entry.verb == "stood down":
         return f"too few of its servers were in reach; {short_name(entry.about, 20)} leads it"
-    if (entry.kind, entry.verb) in _MEANS:
-        return _MEANS[entry.kind, entry.verb]
+    if (entry.kind, entry.verb) in _EXPLANATIONS:
+        return _EXPLANATIONS[entry.kind, entry.verb]
     if entry.kind in ("message", "stream") and entry.verb in ("exhausted", "purged"):
         return ""
     if entry.kind == "server" and (entry.note in ("killed", "stopped") or entry.verb == "removed"):
@@ -50,7 +50,7 @@ def detail(entry: Entry) -> str:
     return entry.note
 
 
-_MEANS = {
+_EXPLANATIONS = {
     ("server", "frozen"): "its connections stay open, nothing answers",
     ("wire", "held"): "its connections stay open, nothing passes",
     ("message", "expired"): "nobody tells; from the consumer's ack_wait",
@@ -60,7 +60,7 @@ _MEANS = {
 }
 
 
-def _names(
+def _names_run(
     entry: Entry, show: Callable[[str], str] = lambda name: short_name(name, 24), limit: int = 4
 ) -> Run:
     """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
@@ -69,58 +69,62 @@ def _names(
     return join_names([*shown, f"{format_int(omitted)} more"] if omitted > 0 else shown), NAME
 
 
-def _are(entry: Entry) -> str:
+def _is_or_are(entry: Entry) -> str:
     """Return "is" if the entry is a single event about one item, otherwise "are"."""
     return "is" if len(entry.items) == 1 and entry.count == 1 else "are"
 
 
-def _were(entry: Entry) -> str:
+def _was_or_were(entry: Entry) -> str:
     """Return "was" if the entry is a single event about one item, otherwise "were"."""
     return "was" if len(entry.items) == 1 and entry.count == 1 else "were"
 
 
-def _server(entry: Entry) -> list[Run]:
+def _server_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a server entry, e.g. "n1 was killed"."""
     single = len(entry.items) == 1
-    down = {"killed": f" {_were(entry)} killed", "stopped": f" {_were(entry)} stopped"}
+    down = {"killed": f" {_was_or_were(entry)} killed", "stopped": f" {_was_or_were(entry)} stopped"}
     phrases = {
-        "up": f" {_are(entry)} up",
-        "again": f" {_are(entry)} up again",
+        "up": f" {_is_or_are(entry)} up",
+        "again": f" {_is_or_are(entry)} up again",
         "goes on": " goes on" if single else " go on",
-        "frozen": f" {_are(entry)} frozen",
-        "down": down.get(entry.note, f" {_are(entry)} down"),
+        "frozen": f" {_is_or_are(entry)} frozen",
+        "down": down.get(entry.note, f" {_is_or_are(entry)} down"),
         "lame duck": " sends its clients away" if single else " send their clients away",
-        "removed": f" {_were(entry)} taken out of the lab",
+        "removed": f" {_was_or_were(entry)} taken out of the lab",
     }
-    return [_names(entry), (phrases.get(entry.verb, f" {_are(entry)} {entry.verb}"), "")]
+    return [_names_run(entry), (phrases.get(entry.verb, f" {_is_or_are(entry)} {entry.verb}"), "")]
 
 
-def _pair(key: str) -> str:
+def _format_link(key: str) -> str:
     """Return the link key "a>b" as "a–b", with shortened names."""
     a, _, b = key.partition(">")
     return f"{short_name(a, 16)}–{short_name(b, 16)}"
 
 
-def _wire(entry: Entry) -> list[Run]:
+def _wire_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a link entry, e.g. "the wire n1–n2 was cut"."""
     single = len(entry.items) == 1
     if entry.verb in ("connected", "lost"):
-        kind = LINKS.get(entry.about, "link")
+        kind = LINK_NOUNS.get(entry.about, "link")
         phrase = "connects" if entry.verb == "connected" else "has no connection any more"
         if single:
-            return [(f"the {kind} ", ""), _names(entry, _pair), (f" {phrase}", "")]
+            return [(f"the {kind} ", ""), _names_run(entry, _format_link), (f" {phrase}", "")]
         phrase = "connect" if entry.verb == "connected" else "have no connection any more"
-        return [(f"{pluralize(len(entry.items), kind)} {phrase}: ", ""), _names(entry, _pair, 6)]
+        return [(f"{pluralize(len(entry.items), kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
     phrase = {
-        "cut": f"{_were(entry)} cut",
-        "held": f"{_are(entry)} held",
-        "healed": f"{_are(entry)} whole again",
+        "cut": f"{_was_or_were(entry)} cut",
+        "held": f"{_is_or_are(entry)} held",
+        "healed": f"{_is_or_are(entry)} whole again",
         "delayed": f"{'takes' if single else 'take'} {entry.note} longer",
     }.get(entry.verb, entry.verb)
-    return [("the wire " if single else "the wires ", ""), _names(entry, _pair, 6), (f" {phrase}", "")]
+    return [
+        ("the wire " if single else "the wires ", ""),
+        _names_run(entry, _format_link, 6),
+        (f" {phrase}", ""),
+    ]
 
 
-def _client(entry: Entry) -> list[Run]:
+def _client_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a client entry, e.g. "shop connected to n1"."""
     servers = join_names([short_name(p, 20) for p in entry.places]) if entry.places else ""
     if len(entry.places) > 4:
@@ -133,10 +137,10 @@ def _client(entry: Entry) -> list[Run]:
         return [(clients, NAME), (f" threw {count} away: {handler} too slow", "")]
     phrases = {
         "connected": f" connected to {servers}" if servers else " connected",
-        "found": f" {_were(entry)} already at {servers}",
-        "moved": f" {_are(entry)} connected again, now to {servers}"
+        "found": f" {_was_or_were(entry)} already at {servers}",
+        "moved": f" {_is_or_are(entry)} connected again, now to {servers}"
         if servers
-        else f" {_are(entry)} connected again",
+        else f" {_is_or_are(entry)} connected again",
         "lost": " lost its connection" if single else " lost their connections",
         "closed": f" left {servers}" if servers else " left",
     }
@@ -146,10 +150,10 @@ def _client(entry: Entry) -> list[Run]:
     repeats = f" {format_int(entry.count)} times" if single and entry.count > 1 else ""
     if single:
         return [(short_name(entry.items[0], 24), NAME), (phrases[entry.verb] + repeats, "")]
-    return [(f"{format_int(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names(entry)]
+    return [(f"{format_int(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names_run(entry)]
 
 
-def _whole(item: str, kind: str) -> str:
+def _format_asset(item: str, kind: str) -> str:
     """Return "STREAM", or "CONSUMER of STREAM" for a consumer, from the item "STREAM [CONSUMER]"."""
     stream, _, consumer = item.partition(" ")
     if kind == "consumer" and consumer:
@@ -157,25 +161,25 @@ def _whole(item: str, kind: str) -> str:
     return short_name(stream, 24)
 
 
-def _stored(entry: Entry) -> list[Run]:
+def _asset_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a stream or consumer entry, e.g. "stream ORDERS was created"."""
     kind, single = entry.kind, len(entry.items) == 1 and entry.count == 1
     if entry.verb == "purged" and single:
         count = int(entry.note) if entry.note.isdecimal() else 0
         return [
             (f"{pluralize(count, 'message')} of ", ""),
-            _names(entry),
+            _names_run(entry),
             (" were purged" if count != 1 else " was purged", ""),
         ]
     if entry.verb == "message deleted":
         messages = "a message" if entry.count == 1 else pluralize(entry.count, "message")
-        stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names(entry)
+        stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names_run(entry)
         return [(f"{messages} of ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
     phrase = {
-        "created": f"{_were(entry)} created",
-        "deleted": f"{_were(entry)} deleted",
-        "changed": f"{_were(entry)} changed",
-        "paused": f"{_were(entry)} paused",
+        "created": f"{_was_or_were(entry)} created",
+        "deleted": f"{_was_or_were(entry)} deleted",
+        "changed": f"{_was_or_were(entry)} changed",
+        "paused": f"{_was_or_were(entry)} paused",
         "goes on": "goes on" if single else "go on",
         "backup begun": "is being backed up",
         "backup made": "was backed up",
@@ -185,21 +189,21 @@ def _stored(entry: Entry) -> list[Run]:
         "batch abandoned": "gave up an atomic batch",
         "pinned": "is pinned to one client",
         "unpinned": "is pinned to no client any more",
-        "purged": f"{_were(entry)} purged",
+        "purged": f"{_was_or_were(entry)} purged",
     }.get(entry.verb, entry.verb)
     if single:
-        return [(f"{kind} ", ""), (_whole(entry.items[0], kind), NAME), (f" {phrase}", "")]
+        return [(f"{kind} ", ""), (_format_asset(entry.items[0], kind), NAME), (f" {phrase}", "")]
     if len(entry.items) == 1:
         return [
             (f"{kind} ", ""),
-            (_whole(entry.items[0], kind), NAME),
+            (_format_asset(entry.items[0], kind), NAME),
             (f" {phrase.replace('were', 'was')} {format_int(entry.count)} times", ""),
         ]
-    names = _names(entry, lambda item: _whole(item, kind))
+    names = _names_run(entry, lambda item: _format_asset(item, kind))
     return [(f"{format_int(entry.count)} {kind}s {phrase}: ", ""), names]
 
 
-def group_of(title: str) -> str:
+def format_group(title: str) -> str:
     """Return a RAFT group's title for a sentence, e.g. "the meta group" or "consumer billing of ORDERS"."""
     kind, _, rest = title.partition(" ")
     if title == "meta":
@@ -207,13 +211,13 @@ def group_of(title: str) -> str:
     if kind == "stream" and rest:
         return f"stream {short_name(rest, 24)}"
     if kind == "consumer" and rest:
-        return f"consumer {_whole(rest, 'consumer')}"
+        return f"consumer {_format_asset(rest, 'consumer')}"
     return f"group {short_name(title, 24)}"
 
 
-def _leader(entry: Entry) -> list[Run]:
+def _leader_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a leader or quorum entry, e.g. "n2 leads stream ORDERS"."""
-    groups = join_names([group_of(item) for item in entry.items[:3]])
+    groups = join_names([format_group(item) for item in entry.items[:3]])
     omitted = len(entry.items) - 3
     groups += f" and {format_int(omitted)} more" if omitted > 0 else ""
     if entry.verb == "leads":
@@ -233,7 +237,7 @@ def _leader(entry: Entry) -> list[Run]:
     return [runs[entry.verb]]
 
 
-def _message(entry: Entry) -> list[Run]:
+def _message_runs(entry: Entry) -> list[Run]:
     """Return the text runs for messages that were nakked, terminated, timed out or hit max_deliver."""
     stream, _, consumer = entry.about.partition(" ")
     messages = (
@@ -261,7 +265,7 @@ def _message(entry: Entry) -> list[Run]:
     ]
 
 
-def _health(entry: Entry) -> list[Run]:
+def _health_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a server health entry, e.g. "n1 cut off a slow consumer"."""
     server = (short_name(entry.items[0], 24), NAME)
     slow = "a slow consumer" if entry.count == 1 else f"{format_int(entry.count)} slow consumers"
@@ -275,28 +279,28 @@ def _health(entry: Entry) -> list[Run]:
     return [server, (phrases.get(entry.verb, f" {entry.verb}"), "")]
 
 
-def _fault(entry: Entry) -> list[Run]:
+def _fault_runs(entry: Entry) -> list[Run]:
     """Return a fault command as one monospace run, prefixed with "%"."""
     return [(f"%{entry.items[0]}", "mono")]
 
 
-def _check(entry: Entry) -> list[Run]:
+def _check_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a passed or failed check, or for a bet."""
     prefix = {"check": "a check passed: ", "bet": "a bet: "}.get(entry.verb, "a check failed: ")
     return [(prefix, ""), (short_name(entry.items[0], 80), NAME)]
 
 
-_LINES: dict[str, Callable[[Entry], list[Run]]] = {
-    "server": _server,
-    "wire": _wire,
-    "client": _client,
-    "stream": _stored,
-    "consumer": _stored,
-    "leader": _leader,
-    "message": _message,
-    "health": _health,
-    "fault": _fault,
-    "check": _check,
+_FORMATTERS: dict[str, Callable[[Entry], list[Run]]] = {
+    "server": _server_runs,
+    "wire": _wire_runs,
+    "client": _client_runs,
+    "stream": _asset_runs,
+    "consumer": _asset_runs,
+    "leader": _leader_runs,
+    "message": _message_runs,
+    "health": _health_runs,
+    "fault": _fault_runs,
+    "check": _check_runs,
 }
 
 #: Importance by kind and verb: 2 a problem, 1 worth a headline, 0 (omitted) routine.
@@ -314,6 +318,6 @@ _WEIGHTS = {
 }
 
 
-def weight(entry: Entry) -> int:
+def importance_of(entry: Entry) -> int:
     """Return an entry's importance: 2 for a problem, 1 if it is worth a headline, otherwise 0."""
     return _WEIGHTS[entry.kind].get(entry.verb, 0)

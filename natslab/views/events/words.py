@@ -4,46 +4,48 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name
-from natslab.views._contract import Table, unheard
+from natslab.views._contract import Table, describe_outage
 from natslab.views.events.state import KINDS, Entry, State
-from natslab.views.events.text import sentence_of, text_of, weight
+from natslab.views.events.text import format_entry, format_sentence, importance_of
 
-ROWS = 18  # entries that are drawn
-SELDOM = "What changed from one report to the next, at the time of the report. Advisories are not heard."
+MAX_ROWS = 18  # entries that are drawn
+POLLING_NOTE = (
+    "What changed from one report to the next, at the time of the report. Advisories are not heard."
+)
 
 
-def shown_of(state: State) -> list[Entry]:
+def visible_entries(state: State) -> list[Entry]:
     """Return the newest entries, which are the ones drawn, oldest first."""
-    return state.entries[-ROWS:]
+    return state.entries[-MAX_ROWS:]
 
 
-def older_of(state: State) -> int:
+def count_older(state: State) -> int:
     """Return the number of events that happened before the visible entries."""
-    return state.total - sum(e.count for e in shown_of(state))
+    return state.total - sum(e.count for e in visible_entries(state))
 
 
 def describe(state: State) -> tuple[str, str]:
     """Return the newest notable entry as the headline, and a note with event counts; no times."""
-    shown = shown_of(state)
+    shown = visible_entries(state)
     if not shown:
-        if unheard(state):
-            return unheard(state), "What happens appears here when one is up."
+        if describe_outage(state):
+            return describe_outage(state), "What happens appears here when one is up."
         if state.foreign:
-            return "No such change was reported." if state.of else "No change was reported.", SELDOM
+            return "No such change was reported." if state.of else "No change was reported.", POLLING_NOTE
         if state.of:
             return (
                 f"Nothing happened yet that concerns {join_names([short_name(o, 30) for o in state.of[:3]])}.",
                 "",
             )
         return "Nothing happened yet.", "Servers, clients, streams, faults: whatever happens appears here."
-    notable = [e for e in shown if weight(e)] or shown
-    headline = sentence_of(notable[-1])
+    notable = [e for e in shown if importance_of(e)] or shown
+    headline = format_sentence(notable[-1])
     if len(headline) > SENTENCE:
         headline = f"{headline[: SENTENCE - 2].rstrip()}…"
-    return headline, SELDOM if state.foreign else _note(state)
+    return headline, POLLING_NOTE if state.foreign else _describe_counts(state)
 
 
-def _note(state: State) -> str:
+def _describe_counts(state: State) -> str:
     """Return a sentence with the total number of events and, if it fits, the counts per kind."""
     if state.total == 1:
         return "One thing happened so far."
@@ -57,33 +59,33 @@ def _note(state: State) -> str:
 def table(state: State) -> Table:
     """Return a table of the visible entries, oldest first, between a count of older ones and the totals."""
     result = Table(columns=["kind", "where", "what"], rows=[], keys=[])
-    shown = shown_of(state)
+    shown = visible_entries(state)
     if not shown:
         if state.of:
             result.rows.append(
                 [
                     "",
                     "",
-                    f"nothing about {sanitize_text(join_names(list(state.of)))}. {unheard(state)}".strip(),
+                    f"nothing about {sanitize_text(join_names(list(state.of)))}. {describe_outage(state)}".strip(),
                 ]
             )
             result.keys.append("nothing/")
         return result
-    if older_of(state):
-        result.rows.append(["", "", f"{format_int(older_of(state))} before"])
+    if count_older(state):
+        result.rows.append(["", "", f"{format_int(count_older(state))} before"])
         result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.guess else ""
         result.rows.append(
-            [entry.kind, sanitize_text(", ".join(entry.places)), sanitize_text(guess + text_of(entry))]
+            [entry.kind, sanitize_text(", ".join(entry.places)), sanitize_text(guess + format_entry(entry))]
         )
-        result.keys.append(key_of(entry))
+        result.keys.append(entry_key(entry))
     counts = ", ".join(f"{KINDS[kind]} {format_int(n)}" for kind, n in sorted(state.counts.items()))
     result.rows.append(["all", "", f"{format_int(state.total)}: {counts}"])
     result.keys.append("total/")
     return result
 
 
-def key_of(entry: Entry) -> str:
+def entry_key(entry: Entry) -> str:
     """Return the key of an entry's mark."""
     return f"ev/{entry.n}/{entry.kind}/{entry.verb}"

@@ -87,7 +87,7 @@ class Case:
         """Return the column of `server`, or None if it is not on the path."""
         return next((column for column in self.columns if column.server == server), None)
 
-    def blame(self, loss: Loss, text: str, evidence: str = "") -> None:
+    def add_loss(self, loss: Loss, text: str, evidence: str = "") -> None:
         """Append a loss and, if it is the first of its cause on that server, set a "guilty" finding there."""
         column = self.column(loss.server)
         if column is not None and all(loss[:2] != earlier[:2] for earlier in self.losses):

@@ -12,11 +12,11 @@ from natslab.tape.event import Hop
 from natslab.tape.subject import matches
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
-from natslab.views.routing.journey import parts_of
+from natslab.views.routing.journey import split_by_server
 from natslab.views.routing.state import LINKS, Message
-from natslab.views.routing.verdicts import Verdict, verdicts_of
+from natslab.views.routing.verdicts import Verdict, build_verdicts
 
-ALIKE = 0.85  # similarity (0 to 1) at which a subject counts as a misspelling
+TYPO_CUTOFF = 0.85  # similarity (0 to 1) at which a subject counts as a misspelling
 
 
 def case_of(state: State) -> Case | None:
@@ -26,39 +26,39 @@ def case_of(state: State) -> Case | None:
         in_progress = [m for m in state.pending.values() if state.wants(m.published_as, m.subject)]
         message = max((m for m in (*state.messages, *in_progress) if m.hops), key=lambda m: m.n, default=None)
         if state.untraced is not None and (message is None or state.untraced.pub.n > message.n):
-            return _untraced(state, state.untraced)
-    return _traced(state, message) if message is not None and message.hops else None
+            return _diagnose_untraced(state, state.untraced)
+    return _diagnose_traced(state, message) if message is not None and message.hops else None
 
 
-def _untraced(state: State, publish: Untraced) -> Case:
+def _diagnose_untraced(state: State, publish: Untraced) -> Case:
     """Return the diagnosis of an untraced publish, from its permission error or stream ack if any."""
     pub, ack = publish.pub, publish.ack
     column = Column(pub.place or "server")
     case = Case(pub.id, pub.client, pub.subject, pub.dry, [column], traced=False)
     if publish.refusal:
-        _refused(state, case, column, pub.client, publish.refusal)
+        _blame_refusal(state, case, column, pub.client, publish.refusal)
     elif ack is not None:
         column.findings["permission"] = Finding("cleared", "may publish", "a stream answered")
         column.findings["interest"] = Finding("cleared", "a stream takes it", ack.stream)
         case.told = "got the stream's answer"
-        _store(case, column, ack.stream, ack.error, "had it already" if ack.duplicate else "stored it")
+        _record_store(case, column, ack.stream, ack.error, "had it already" if ack.duplicate else "stored it")
     else:
         case.gap = "it was not traced"
     return case
 
 
-def _traced(state: State, message: Message) -> Case:
+def _diagnose_traced(state: State, message: Message) -> Case:
     """Return the diagnosis of a traced message: its servers in drawing order, receivers and losses."""
     case = Case(message.id, message.publisher, message.published_as, message.dry, copies=message.deliveries)
     sent = {h.hop: h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error}
-    for part in parts_of(message):
+    for part in split_by_server(message):
         hops, egress = [hop for _, hop in part.hops], sent.pop(part.link, None)
         column = case.column(part.place)
         if column is None:
             after = max(0.0, hops[0].t - message.hops[0].t)
             column = Column(part.place, "told", egress.place if egress else "", part.via, after)
             case.columns.append(column)
-        _read(state, case, column, hops)
+        _apply_hops(state, case, column, hops)
     for egress in sent.values():
         if case.column(egress.client) is None:
             case.columns.append(Column(egress.client, "silent", egress.place, egress.via))
@@ -68,14 +68,14 @@ def _traced(state: State, message: Message) -> Case:
     elif message.id in state.pending:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
-        _expected(state, case, message)
+        _explain_absent(state, case, message)
     if case.losses and not case.told and not message.reply and not state.foreign:
         case.told = "got no error"
-    case.columns = [c for root in case.columns if not root.parent for c in _in_order(case, root)]
+    case.columns = [c for root in case.columns if not root.parent for c in _order_columns(case, root)]
     return case
 
 
-def _in_order(case: Case, column: Column) -> list[Column]:
+def _order_columns(case: Case, column: Column) -> list[Column]:
     """Return `column`, its route peers, then recursively the servers behind them, in a stable order.
 
     The servers' traces may arrive in any order.
@@ -86,10 +86,10 @@ def _in_order(case: Case, column: Column) -> list[Column]:
     rest.sort(key=lambda c: (c.server in parents, natural_key(c.server)))
     cluster = [column, *(c for c in rest if c.parent == column.server and c.via == "route")]
     behind = [c for peer in reversed(cluster) for c in rest if c.parent == peer.server and c not in cluster]
-    return [*cluster, *(descendant for child in behind for descendant in _in_order(case, child))]
+    return [*cluster, *(descendant for child in behind for descendant in _order_columns(case, child))]
 
 
-def _read(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
+def _apply_hops(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
     """Fill a column's findings and listeners from that server's hops, adding any losses to `case`."""
     ingress, findings = hops[0], column.findings
     findings["mapping"] = Finding("cleared", "not mapped", ingress.subject)
@@ -102,7 +102,7 @@ def _read(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
             "cleared", interested, ", ".join(sorted({h.sub for h in outgoing if h.sub}))
         )
     if ingress.error:
-        _refused(state, case, column, ingress.client, ingress.error)
+        _blame_refusal(state, case, column, ingress.client, ingress.error)
     for hop in hops:
         if hop.step == "map" and hop.to:
             findings["mapping"] = Finding(
@@ -112,22 +112,22 @@ def _read(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
             evidence = "The trace has a mapping step without a new subject."
             advice = "A mapping that names its own subject loses what its weights leave of the whole."
             loss = Loss(column.server, "mapping", "a mapping dropped it", evidence, advice)
-            case.blame(loss, "mapped to nothing")
+            case.add_loss(loss, "mapped to nothing")
         elif hop.step in ("export", "import"):
             findings["account"] = Finding("cleared", "goes on into", hop.account)
             if not case.copies:
                 case.gap = f"its trace ends at the border of account {short_name(hop.account)}"
     for hop in outgoing:
         if hop.step == "store":
-            _store(case, column, hop.stream, hop.error, "would store it" if case.dry else "stored it")
+            _record_store(case, column, hop.stream, hop.error, "would store it" if case.dry else "stored it")
         elif hop.error:
-            _withheld(case, column, hop)
+            _blame_withheld(case, column, hop)
         elif hop.via not in LINKS:
             caption = "would get it" if case.dry else "got it"
             column.listeners.append(Listener(hop.client, "delivered", caption))
 
 
-def _rule(state: State, client: str, refusal: str) -> str:
+def _permission_advice(state: State, client: str, refusal: str) -> str:
     """Return advice for a permission error: the rule and its smallest fix if known, else a general hint."""
     for violation in reversed(state.violations):
         if violation.client == client and violation.rule and violation.said.lower() == refusal.lower():
@@ -137,17 +137,17 @@ def _rule(state: State, client: str, refusal: str) -> str:
     return "See the permissions of its user."
 
 
-def _refused(state: State, case: Case, column: Column, sender: str, error: str) -> None:
+def _blame_refusal(state: State, case: Case, column: Column, sender: str, error: str) -> None:
     """Add a permission loss to `case` for a publish that the server rejected on arrival."""
     denied = "permission" in error.lower()
     reason = f"{short_name(sender)} may not publish it" if denied else "the server refused it"
-    advice = _rule(state, sender, error) if denied else "See the server's log."
-    case.blame(Loss(column.server, "permission", reason, error, advice, True), "refused", case.subject)
+    advice = _permission_advice(state, sender, error) if denied else "See the server's log."
+    case.add_loss(Loss(column.server, "permission", reason, error, advice, True), "refused", case.subject)
     if not column.parent:
         case.told = "was told, but only in its error callback"
 
 
-def _withheld(case: Case, column: Column, hop: Hop) -> None:
+def _blame_withheld(case: Case, column: Column, hop: Hop) -> None:
     """Add a lost listener and a loss for an egress hop that failed, e.g. because of a deny rule."""
     name = short_name(hop.client)
     suspect: Suspect
@@ -158,41 +158,41 @@ def _withheld(case: Case, column: Column, hop: Hop) -> None:
         suspect, problem = "interest", "did not take it"
         advice = f"See whether {name} is still connected and subscribed."
     column.listeners.append(Listener(hop.client, "lost", "waits"))
-    case.blame(
+    case.add_loss(
         Loss(column.server, suspect, f"{name} {problem}", hop.error, advice, True), "kept from", hop.client
     )
 
 
-def _store(case: Case, column: Column, stream: str, error: str, caption: str) -> None:
+def _record_store(case: Case, column: Column, stream: str, error: str, caption: str) -> None:
     """Add a stream as a listener: count a stored copy in `case`, or add a loss if there is an `error`."""
     stream = stream or "the stream"
     if error:
         column.listeners.append(Listener(stream, "lost", "refused it"))
         reason, advice = f"{short_name(stream)} did not store it", "The stream view shows its limits."
-        case.blame(Loss(column.server, "interest", reason, error, advice, True), "not stored", stream)
+        case.add_loss(Loss(column.server, "interest", reason, error, advice, True), "not stored", stream)
     else:
         column.listeners.append(Listener(stream, "stored", caption))
         case.copies += 1
 
 
-def _expected(state: State, case: Case, message: Message) -> None:
+def _explain_absent(state: State, case: Case, message: Message) -> None:
     """Add listeners and losses to `case` for subscribers that the trace does not mention.
 
     Causes: a refused subscription, a server without interest, another account, a mapping, or no subscriber.
     """
     subs = [sub for sub in state.subs.values() if not state.hides(sub.subject)]
-    absent = [v for v in verdicts_of(state, message, subs) if v.hop is None]
+    absent = [v for v in build_verdicts(state, message, subs) if v.hop is None]
     end, step = case.columns[-1], message.mapping
     served = {hop.queue for hop in message.hops if hop.queue}
     visited = {column.server for column in case.columns}
     for v in absent:
         server = state.places.get(v.sub.client, "")
         if v.matched and (refusal := state.refusals.get(v.sub.key)):
-            _not_subscribed(state, case, v.sub.client, refusal)
+            _blame_subscription(state, case, v.sub.client, refusal)
         elif state.foreign:
             continue  # it may have unsubscribed since the last report
         elif v.matched and server and server not in visited and v.sub.queue not in served:
-            _cut_off(state, case, message, v, server)
+            _blame_unreached(state, case, message, v, server)
     for v in absent:
         name, unexplained = short_name(v.sub.client), not case.copies and not case.losses
         if v.account:
@@ -210,13 +210,13 @@ def _expected(state: State, case: Case, message: Message) -> None:
             finding = "mapped to", message.subject
         else:
             continue
-        _stand(state, case, Listener(v.sub.client, "lost" if unexplained else "passed", caption))
+        _place_listener(state, case, Listener(v.sub.client, "lost" if unexplained else "passed", caption))
         if unexplained:
-            case.blame(loss, *finding)
+            case.add_loss(loss, *finding)
     if any(v.unknown for v in absent):
         case.gap = "a trace leaves out MQTT clients"
     elif not case.copies and not case.losses:
-        _nobody(state, case, message, absent)
+        _blame_no_interest(state, case, message, absent)
     for column in case.columns:
         if column.status == "told":
             column.findings.setdefault(
@@ -224,7 +224,7 @@ def _expected(state: State, case: Case, message: Message) -> None:
             )
 
 
-def _stand(state: State, case: Case, listener: Listener) -> None:
+def _place_listener(state: State, case: Case, listener: Listener) -> None:
     """Append a listener to its server's column; if there is none, to the last, with its server's name."""
     server = state.places.get(listener.name, "")
     column = case.column(server)
@@ -233,16 +233,16 @@ def _stand(state: State, case: Case, listener: Listener) -> None:
     (column or case.columns[-1]).listeners.append(listener)
 
 
-def _not_subscribed(state: State, case: Case, client: str, refusal: str) -> None:
+def _blame_subscription(state: State, case: Case, client: str, refusal: str) -> None:
     """Add a lost listener and a permission loss for a client whose subscription the server refused."""
     column = case.column(state.places.get(client, "")) or case.columns[-1]
-    reason, advice = f"{short_name(client)} may not subscribe", _rule(state, client, refusal)
-    _stand(state, case, Listener(client, "lost", "waits"))
+    reason, advice = f"{short_name(client)} may not subscribe", _permission_advice(state, client, refusal)
+    _place_listener(state, case, Listener(client, "lost", "waits"))
     evidence = f"{client} had been told: {refusal}"
-    case.blame(Loss(column.server, "permission", reason, evidence, advice), "kept from", client)
+    case.add_loss(Loss(column.server, "permission", reason, evidence, advice), "kept from", client)
 
 
-def _cut_off(state: State, case: Case, message: Message, verdict: Verdict, server: str) -> None:
+def _blame_unreached(state: State, case: Case, message: Message, verdict: Verdict, server: str) -> None:
     """Add a subscriber on a server that the message never reached, plus a column and a loss if it is new."""
     column = case.column(server)
     if column is None:
@@ -257,11 +257,11 @@ def _cut_off(state: State, case: Case, message: Message, verdict: Verdict, serve
             evidence += f" The link between them was {wire.state}."
         advice = "A server passes on only what another has asked for. The topology view shows their links."
         reason = f"it was not sent on to {short_name(server)}, where {short_name(verdict.sub.client)} listens"
-        case.blame(Loss(parent, "interest", reason, evidence, advice), "no interest from", server)
+        case.add_loss(Loss(parent, "interest", reason, evidence, advice), "no interest from", server)
     column.listeners.append(Listener(verdict.sub.client, "passed", "waits"))
 
 
-def _nobody(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
+def _blame_no_interest(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
     """Add a loss for a message that matched no subscription, naming a former, similar or later one."""
     subject = message.subject
     ended = [sub_end for sub_end in state.left if sub_end.n < message.n and matches(sub_end.subject, subject)]
@@ -272,14 +272,14 @@ def _nobody(state: State, case: Case, message: Message, absent: list[Verdict]) -
     if ended:
         reason = f"{short_name(ended[-1].client)} {ended[-1].how}"
         evidence += f" {ended[-1].client} had listened to {ended[-1].subject} before."
-        _stand(state, case, Listener(ended[-1].client, "lost", ended[-1].how))
-    elif nearest := closest(subject.lower(), by_subject, ALIKE):
+        _place_listener(state, case, Listener(ended[-1].client, "lost", ended[-1].how))
+    elif nearest := closest(subject.lower(), by_subject, TYPO_CUTOFF):
         sub = by_subject[nearest]
         evidence += f" The nearest is {sub.subject}, of {sub.client}."
         advice = "If that one was meant, compare the two letter by letter."
-        _stand(state, case, Listener(sub.client, "passed", f"listens to {sub.subject}"))
+        _place_listener(state, case, Listener(sub.client, "passed", f"listens to {sub.subject}"))
     elif late and not state.foreign:
-        _stand(state, case, Listener(late[0].client, "passed", "subscribed later"))
-    case.blame(
+        _place_listener(state, case, Listener(late[0].client, "passed", "subscribed later"))
+    case.add_loss(
         Loss(case.columns[-1].server, "interest", reason, evidence, advice), "nobody asks for", subject
     )

@@ -8,40 +8,40 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import sanitize_text, short_name, text_width, wrap_runs
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.state import State
-from natslab.views.journey.way import Plan, draw_way, plan_of
-from natslab.views.journey.words import finding_of, words_of
+from natslab.views.journey.way import Plan, draw_path, plan_columns
+from natslab.views.journey.words import finding_of, summarize
 
 TITLE = "Journey"
 SOURCES = "seen by the servers' message trace"
 
-DOT = 24  # px between the dots of recent messages
+DOT_PITCH = 24  # px between the dots of recent messages
 
 
 def draw(state: State) -> Scene:
     """Return the scene for the selected message, or else the newest: its path, findings and loss."""
     case = case_of(state)
     sources = SOURCES if case is None or case.traced else "told by the lab's clients"
-    scene = blank(state, "journey", TITLE, sources, *words_of(state, case))
+    scene = blank_scene(state, "journey", TITLE, sources, *summarize(state, case))
     scene.width = state.width
     if case is None:
         return scene
-    pen, plan = Pen(), plan_of(case, state.width)
-    y = _recent(pen, state, case, plan, 110)  # at the top, so that it stays under the pointer
-    y = draw_way(pen, state, case, plan, y + 12)
-    y = _suspects(pen, case, plan, y)
+    pen, plan = Pen(), plan_columns(case, state.width)
+    y = _draw_recent(pen, state, case, plan, 110)  # at the top, so that it stays under the pointer
+    y = draw_path(pen, state, case, plan, y + 12)
+    y = _draw_findings(pen, case, plan, y)
     if case.loss is not None:
-        y = _card(pen, case.loss, plan, y)
+        y = _draw_loss_card(pen, case.loss, plan, y)
     scene.height = y + 10
-    scene.marks, scene.legend = pen.marks, _legend(case)
+    scene.marks, scene.legend = pen.marks, _build_legend(case)
     scene.controls = [Action(command("nats trace", case.subject), "Send a dry run")]
     return scene
 
 
-def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
+def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float) -> float:
     """Draw the grid of findings, a row per cause and a column per server, and return the y below it."""
     wide = plan.width == WIDTH
     pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
@@ -60,20 +60,20 @@ def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
         for column in plan.columns:
             finding = finding_of(case, column, suspect)
             cell = Pen(f"finding/{column.server}/{suspect}")
-            _sign(cell, finding)
+            _draw_verdict(cell, finding)
             # same as before: draw a line instead of the text
             if finding == previous and finding.verdict == "cleared":
                 cell.path("thread", f"M{px(min(-12, text_end - plan.pitch))} 0.5H-12", "edge line")
                 text_end = 12
             else:
-                previous, text_end = finding, _words(cell, finding, plan.pitch - 38) + 8
+                previous, text_end = finding, _draw_finding_text(cell, finding, plan.pitch - 38) + 8
             title = sanitize_text(f"{column.server}, {question} {finding.words} {finding.evidence}".strip())
             pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": finding.verdict}))
         y += 42
     return y - 14
 
 
-def _sign(pen: Pen, finding: Finding) -> None:
+def _draw_verdict(pen: Pen, finding: Finding) -> None:
     """Draw a finding's symbol at the origin: a cross if guilty, a tick if cleared, a dash if unknown."""
     if finding.verdict == "guilty":
         pen.circle("ring", 0, 0, 12.5, "edge ink base-ground", 2)
@@ -84,7 +84,7 @@ def _sign(pen: Pen, finding: Finding) -> None:
         pen.path("dash", "M-4 0H4", "edge ink3 round", 1.5)
 
 
-def _words(pen: Pen, finding: Finding, max_width: float) -> float:
+def _draw_finding_text(pen: Pen, finding: Finding, max_width: float) -> float:
     """Draw a finding's text and evidence beside its symbol, and return the x at which the text ends."""
     classes = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[finding.verdict]
     pen.label("words", 20, -2 if finding.evidence else 4, finding.words, classes, room=max_width)
@@ -93,7 +93,7 @@ def _words(pen: Pen, finding: Finding, max_width: float) -> float:
     return 20 + min(max_width, text_width(finding.words, classes))
 
 
-def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
+def _draw_loss_card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
     """Draw a card with a loss's evidence and advice, pointing at its server, and return the y below it."""
     max_width, server = plan.right - 24 - 36, short_name(loss.server)
     evidence = wrap_runs([(sanitize_text(loss.evidence), "t12 mono" if loss.quoted else "t13")], max_width, 3)
@@ -109,13 +109,13 @@ def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
     return top + height + 14
 
 
-def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
+def _draw_recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
     """Draw a clickable dot per recent traced message and return the y below; `y` if there are no others."""
     if all(message.id == case.id for message in state.messages):
         return y
     y, left = y + 18, 214 if plan.width == WIDTH else 150
     pen.label("recent", 24, y + 4, "recent messages", "t11 ink3")
-    for i, message in enumerate(state.messages[-((plan.right - left) // DOT) :]):
+    for i, message in enumerate(state.messages[-((plan.right - left) // DOT_PITCH) :]):
         dot = Pen(f"msg/{message.id}")
         # the renderer itself rings the selected mark
         ring = message.id == case.id and state.selection != dot.key
@@ -130,11 +130,11 @@ def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
             fate = "its end is not known"
             dot.add(*glyphs.message(f"{dot.key}/sign", "unseen", 0, 0, 7))
         title = f"{message.published_as}, {'a dry run ' if message.dry else ''}from {message.publisher}"
-        pen.add(dot.group(f"{sanitize_text(title)}: {fate}.", x=left + DOT * i, y=y, classes="card"))
+        pen.add(dot.group(f"{sanitize_text(title)}: {fate}.", x=left + DOT_PITCH * i, y=y, classes="card"))
     return y + 12
 
 
-def _legend(case: Case) -> list[Legend]:
+def _build_legend(case: Case) -> list[Legend]:
     """Return legend entries that count the delivered, stored, lost and unreached copies, if nonzero."""
     fates = [listener.fate for column in case.columns for listener in column.listeners]
     would, stored = "would be " if case.dry else "", fates.count("stored")

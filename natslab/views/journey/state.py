@@ -8,10 +8,10 @@ from natslab.tape.event import Conn, Event, Link, Pub, Snap, Store, Sub
 from natslab.tape.permissions import Violation
 from natslab.views import routing
 
-KEPT = 200  # link changes, ended subscriptions and violations that are kept
+MAX_HISTORY = 200  # link changes, ended subscriptions and violations that are kept
 
 
-class Left(msgspec.Struct):
+class EndedSub(msgspec.Struct):
     """A subscription that ended at event `n`; `how` is "had unsubscribed" or "was disconnected"."""
 
     n: int
@@ -32,7 +32,7 @@ class State(routing.State, kw_only=True):
     """The state of the journey view; `of` filters by subject, as in the routing view."""
 
     wires: list[Link] = []
-    left: list[Left] = []
+    left: list[EndedSub] = []
     refusals: dict[str, str] = {}  # subscription key -> the error with which it was refused
     violations: list[Violation] = []
     untraced: Untraced | None = None  # the newest
@@ -52,24 +52,24 @@ def fold(state: State, event: Event) -> None:
         if state.untraced is not None and event.id == state.untraced.pub.id:
             state.untraced.ack = event
     elif isinstance(event, Conn):
-        _conn(state, event)
+        _handle_connection(state, event)
     elif isinstance(event, Sub) and event.state == "closed":
-        _leave(state, event, event.subject, "had unsubscribed")
+        _record_ended(state, event, event.subject, "had unsubscribed")
     elif isinstance(event, Sub):
         state.refusals.pop(f"sub/{event.client}/{event.sid}", None)
     elif isinstance(event, Link):
-        state.wires = [*state.wires[-KEPT:], event]
+        state.wires = [*state.wires[-MAX_HISTORY:], event]
     elif isinstance(event, Snap) and event.what == "violation":
-        state.violations = [*state.violations[-KEPT:], msgspec.convert(event.data, Violation)]
+        state.violations = [*state.violations[-MAX_HISTORY:], msgspec.convert(event.data, Violation)]
     routing.fold(state, event)
 
 
-def _conn(state: State, event: Conn) -> None:
+def _handle_connection(state: State, event: Conn) -> None:
     """Record a disconnected client's subscriptions as ended, and any permission violation it reports."""
     if event.state != "open":
         for sub in state.subs.values():
             if sub.client == event.client and sub.open:
-                _leave(state, event, sub.subject, "was disconnected")
+                _record_ended(state, event, sub.subject, "was disconnected")
     elif event.client not in state.places:
         # A new client with the same name: the old one's subscriptions say nothing about it.
         state.left = [ended for ended in state.left if ended.client != event.client]
@@ -84,7 +84,7 @@ def _conn(state: State, event: Conn) -> None:
             state.refusals[sub.key] = event.why
 
 
-def _leave(state: State, event: Conn | Sub, subject: str, how: str) -> None:
+def _record_ended(state: State, event: Conn | Sub, subject: str, how: str) -> None:
     """Append an ended subscription to `state.left`, unless the view hides its subject."""
     if not state.hides(subject):
-        state.left = [*state.left[-KEPT:], Left(event.n, event.client, subject, how)]
+        state.left = [*state.left[-MAX_HISTORY:], EndedSub(event.n, event.client, subject, how)]

@@ -16,7 +16,7 @@ from natslab.views.journey.state import State
 
 R = 20  # radius of a server
 LANE = 22  # px between links that pass over other servers
-ROW, LISTENERS = 36, 4  # listener pitch; listeners drawn per server
+ROW, MAX_LISTENERS = 36, 4  # listener pitch; listeners drawn per server
 
 
 @dataclass
@@ -30,7 +30,7 @@ class Plan:
     pitch: float
 
 
-def plan_of(case: Case, width: int) -> Plan:
+def plan_columns(case: Case, width: int) -> Plan:
     """Return the layout; if not all servers fit, keep the first and those on the path to a loss."""
     left, limit = (214, 4) if width == WIDTH else (52, 3)
     wanted = [case.columns[0].server]
@@ -47,7 +47,7 @@ def plan_of(case: Case, width: int) -> Plan:
     )
 
 
-def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> float:
+def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> float:
     """Draw the publisher, servers, links and listeners from `top` down, and return the y below them."""
     wide, first = plan.width == WIDTH, plan.x[plan.columns[0].server]
     joined = [c for c in plan.columns if c.parent and c.parent in plan.x]
@@ -70,10 +70,10 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
     pen.add(publisher.group(sanitize_text(f"{case.publisher} published to {case.subject}.")))
 
     for column in sorted(joined, key=lambda c: c.status == "told"):
-        _link(pen, column, plan, y, y - 14 - LANE * (over.index(column) + 1) if column in over else y)
-    bottom = max(_listeners(pen, case, column, plan, y) for column in plan.columns)
+        _draw_link(pen, column, plan, y, y - 14 - LANE * (over.index(column) + 1) if column in over else y)
+    bottom = max(_draw_listeners(pen, case, column, plan, y) for column in plan.columns)
     for column in plan.columns:
-        _server(pen, column, plan.x[column.server], y)
+        _draw_server(pen, column, plan.x[column.server], y)
     if rest := [c for c in case.columns if c.server not in plan.x]:
         pen.label(
             "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')}, in the table", "t11 ink3"
@@ -92,7 +92,7 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
     return bottom
 
 
-def _server(pen: Pen, column: Column, x: float, y: float) -> None:
+def _draw_server(pen: Pen, column: Column, x: float, y: float) -> None:
     """Draw a server's named disc at (x, y), dashed if it sent no trace or never got the message."""
     disc, reported = Pen(f"srv/{column.server}"), column.status == "told"
     classes = f"{'t13' if len(column.server) < 4 else 't11'} w6 middle"
@@ -114,7 +114,7 @@ def _server(pen: Pen, column: Column, x: float, y: float) -> None:
     pen.add(disc.group(f"{sanitize_text(column.server)} {tooltips[column.status]}.", x=x, y=y))
 
 
-def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
+def _draw_link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
     """Draw the link from a column's parent to its server at height `lane`, with its latency or a loss."""
     link, a, b = Pen(f"way/{column.server}"), plan.x[column.parent], plan.x[column.server]
     d = points_path([(a, y), (b, y)] if lane == y else [(a, y), (a, lane), (b, lane), (b, y)])
@@ -132,7 +132,7 @@ def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
     pen.add(link.group(sanitize_text(f"The {column.via or 'way'} from {column.parent} to {column.server}.")))
 
 
-def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> float:
+def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> float:
     """Draw one server's listeners below it, losses first, and return the y below them."""
     rows = list(column.listeners)
     drawn = any(
@@ -141,7 +141,7 @@ def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> 
     if case.loss is not None and case.loss.server == column.server and not drawn:
         rows.append(Listener("", "lost", "it ends here"))
     rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural_key(entry.name)))
-    hidden = rows[LISTENERS - 1 :] if rows[LISTENERS:] else []
+    hidden = rows[MAX_LISTENERS - 1 :] if rows[MAX_LISTENERS:] else []
     x, max_width = plan.x[column.server], plan.pitch - 62
     bottom = top + 58 + ROW * (len(rows) - len(hidden))
     # thick lines are drawn last

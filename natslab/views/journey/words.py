@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import command, join_names, spell_number
 from natslab.drawing.text import join_note, sanitize_text, short_name, shorten
 from natslab.tape.subject import example
-from natslab.views._contract import Table, unheard
+from natslab.views._contract import Table, describe_outage
 from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.state import State
@@ -13,10 +13,10 @@ from natslab.views.journey.state import State
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline that says whom the current message reached or where it was lost, and a note."""
-    return words_of(state, case_of(state))
+    return summarize(state, case_of(state))
 
 
-def words_of(state: State, case: Case | None) -> tuple[str, str]:
+def summarize(state: State, case: Case | None) -> tuple[str, str]:
     """Return the headline and note for a diagnosis, or a hint on how to trace if `case` is None."""
     if case is None:
         if state.foreign:
@@ -25,7 +25,9 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
         if not state.servers:
             return "There is no server yet.", "Start one: %natslab up"
         line = command("%nats trace", sanitize_text(example(state.of[0])) if state.of else "orders.new")
-        return unheard(state) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
+        return describe_outage(
+            state
+        ) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
     subject, loss = short_name(case.subject, 32), case.loss
     names = [short_name(name) for name in case.receivers]
     receivers = join_names([*names[:2], "others"] if names[3:] else names)

@@ -13,12 +13,12 @@ from natslab.drawing.text import preview_payload, sanitize_text
 from natslab.tape.event import Conn, Deliver, Drop, Event, Snap, Store, Sub
 from natslab.views._contract import fold_common
 from natslab.views.kv.state import (
-    ENTRIES,
-    GHOSTS,
-    INBOXES,
-    STREAM,
-    TRIES,
-    WATCHERS,
+    MAX_ENTRIES,
+    MAX_INBOXES,
+    MAX_REMOVED,
+    MAX_TRIES,
+    MAX_WATCHERS,
+    STREAM_PREFIX,
     Bucket,
     Entry,
     Key,
@@ -48,47 +48,47 @@ def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store):
-        bucket = _bucket(state, event.stream or _stream_of(event.subject))
+        bucket = _get_bucket(state, event.stream or _stream_of(event.subject))
         if bucket is not None:
-            (_refuse if event.code else _store)(state, bucket, event)
+            (_handle_refusal if event.code else _handle_store)(state, bucket, event)
     elif isinstance(event, Drop):
-        bucket = _bucket(state, event.stream, known=True)
+        bucket = _get_bucket(state, event.stream, existing=True)
         if bucket is not None and event.seq:
-            _drop(bucket, event)
+            _handle_drop(bucket, event)
     elif isinstance(event, Deliver):
-        bucket = _bucket(state, event.stream, known=True)
+        bucket = _get_bucket(state, event.stream, existing=True)
         if bucket is not None:
-            _deliver(state, bucket, event)
+            _handle_delivery(state, bucket, event)
     elif isinstance(event, Snap):
         if event.what == "stream":
-            _stream(state, event.data, event.t, event.place)
+            _apply_stream_report(state, event.data, event.t, event.place)
         elif event.what == "consumer":
-            _consumer(state, event.data, event.t)
+            _apply_consumer_report(state, event.data, event.t)
     elif isinstance(event, Sub):
-        _sub(state, event)
+        _handle_subscription(state, event)
     elif isinstance(event, Conn) and event.state == "closed":
         for inbox in [i for i, client in state.inboxes.items() if client == event.client]:
-            _closed(state, inbox, event.t)
+            _close_inbox(state, inbox, event.t)
 
 
-def _bucket(state: State, stream: str, *, known: bool = False) -> Bucket | None:
+def _get_bucket(state: State, stream: str, *, existing: bool = False) -> Bucket | None:
     """Return the bucket stored in `stream`, creating it if needed; None if not KV or filtered out.
 
     With `existing`, return None instead of creating it.
     """
-    if not stream.startswith(STREAM):
+    if not stream.startswith(STREAM_PREFIX):
         return None
-    name = stream[len(STREAM) :]
+    name = stream[len(STREAM_PREFIX) :]
     if state.of and not any(o.split("/", 1)[0] == name for o in state.of):
         return None
     if name not in state.buckets:
-        if known:
+        if existing:
             return None
         state.buckets[name] = Bucket(name=name)
     return state.buckets[name]
 
 
-def _wanted(state: State, bucket: Bucket, key: str) -> bool:
+def _is_key_shown(state: State, bucket: Bucket, key: str) -> bool:
     """Return whether a key passes the view's filter of BUCKET or BUCKET/KEY names."""
     return not state.of or any(o in (bucket.name, f"{bucket.name}/{key}") for o in state.of)
 
@@ -96,7 +96,7 @@ def _wanted(state: State, bucket: Bucket, key: str) -> bool:
 def _stream_of(subject: str) -> str:
     """Return the stream name for a `$KV.<bucket>.<key>` subject, else ""; error replies omit it."""
     parts = subject.split(".", 2)
-    return STREAM + parts[1] if len(parts) == 3 and parts[0] == "$KV" else ""
+    return STREAM_PREFIX + parts[1] if len(parts) == 3 and parts[0] == "$KV" else ""
 
 
 def key_of(subject: str) -> str:
@@ -108,17 +108,17 @@ def key_of(subject: str) -> str:
     return parts[2] if len(parts) == 3 and parts[0] == "$KV" else subject
 
 
-def _headers(event: Store) -> dict[str, str]:
+def _lowercase_headers(event: Store) -> dict[str, str]:
     """Return a message's headers as a dict with lowercase names."""
     return {name.lower(): value for name, value in event.headers}
 
 
-def _whole(text: str) -> int:
+def _parse_int(text: str) -> int:
     """Return `text` as a non-negative integer, or -1 if it is not one."""
     return int(text) if text.isdigit() else -1
 
 
-def _store(state: State, bucket: Bucket, event: Store) -> None:
+def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     """Add a stored message to its key as a revision, and mark the revisions it displaces as gone.
 
     A revision that is already known is only completed, and an aggregated event is only counted.
@@ -126,7 +126,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
     if event.duplicate or not event.seq:
         return
     bucket.gone = math.inf
-    headers = _headers(event)
+    headers = _lowercase_headers(event)
     if event.count > 1:
         if event.seq > bucket.singly:
             bucket.counted += event.count - sum(event.seq - event.count < rev for rev in bucket.where)
@@ -137,7 +137,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
     if not event.client:
         bucket.singly = max(bucket.singly, event.seq)
     name = key_of(event.subject)
-    if not _wanted(state, bucket, name):
+    if not _is_key_shown(state, bucket, name):
         bucket.rev = max(bucket.rev, event.seq)
         return
     if event.seq in bucket.where:
@@ -165,7 +165,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
         t=event.t,
         client=event.client,
         ttl=max(0.0, parse_ttl(headers.get("nats-ttl", ""))),
-        expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
+        expected=_parse_int(headers.get("nats-expected-last-subject-sequence", "")),
     )
     if event.seq <= bucket.rush:
         # the stream reader reported it individually after all
@@ -184,33 +184,33 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
     if newest:
         bucket.last, state.last = name, bucket.name
     if op == "marker":  # a marker is also a rollup
-        _cut(key, entry.rev, "expired" if reason == "MaxAge" else "erased", event.t)
+        _remove_before(key, entry.rev, "expired" if reason == "MaxAge" else "erased", event.t)
     elif op == "purge" or headers.get("nats-rollup", "").lower() == "sub":
-        _cut(key, entry.rev, "purged", event.t)
-    _depth(bucket, key, event.t)
+        _remove_before(key, entry.rev, "purged", event.t)
+    _enforce_history(bucket, key, event.t)
     if entry.expected >= 0:
-        _try(bucket, Try(0, name, entry.expected, rev=entry.rev, client=event.client, value=entry.value,
+        _record_attempt(bucket, Try(0, name, entry.expected, rev=entry.rev, client=event.client, value=entry.value,
                          t=event.t))  # fmt: skip
-    if len(bucket.where) > ENTRIES:
-        _forget(bucket)
+    if len(bucket.where) > MAX_ENTRIES:
+        _evict_oldest(bucket)
 
 
-def _lose(entry: Entry, reason: str, t: float) -> None:
+def _mark_gone(entry: Entry, reason: str, t: float) -> None:
     """Mark a revision as removed for `reason` at time `t`, unless it is already marked."""
     # Keep the first reason: the server's later report is about the same removal.
     if entry.kept:
         entry.why, entry.gone = reason, t
 
 
-def _cut(key: Key, rev: int, reason: str, t: float) -> None:
+def _remove_before(key: Key, rev: int, reason: str, t: float) -> None:
     """Mark all revisions of a key before `rev` as removed for `reason` at time `t`."""
     key.earlier = 0
     for entry in key.entries:
         if entry.rev < rev:
-            _lose(entry, reason, t)
+            _mark_gone(entry, reason, t)
 
 
-def _depth(bucket: Bucket, key: Key, t: float) -> None:
+def _enforce_history(bucket: Bucket, key: Key, t: float) -> None:
     """Mark a key's revisions beyond the bucket's history as removed; forget all but a few removed ones."""
     if bucket.history:
         excess = key.kept - bucket.history
@@ -220,22 +220,22 @@ def _depth(bucket: Bucket, key: Key, t: float) -> None:
             if excess - shrunk <= 0:
                 break
             if entry.kept:
-                _lose(entry, "history", t)
+                _mark_gone(entry, "history", t)
                 excess -= 1
     gone = [e for e in key.entries if not e.kept]
-    if len(gone) > GHOSTS:
-        old = {e.rev for e in gone[:-GHOSTS]}
+    if len(gone) > MAX_REMOVED:
+        old = {e.rev for e in gone[:-MAX_REMOVED]}
         key.entries = [e for e in key.entries if e.rev not in old]
         for rev in old:
             del bucket.where[rev]
 
 
-def _forget(bucket: Bucket) -> None:
+def _evict_oldest(bucket: Bucket) -> None:
     """Shrink a bucket's tracked revisions to 90 % of the limit, removed ones first, then the oldest.
 
     Evicted revisions that the bucket still holds are counted in `Key.earlier`.
     """
-    goal = ENTRIES * 9 // 10
+    goal = MAX_ENTRIES * 9 // 10
     entries = {e.rev: e for key in bucket.keys.values() for e in key.entries}
     order = sorted(entries, key=lambda rev: (entries[rev].kept, rev))
     old = set(order[: len(order) - goal])
@@ -249,31 +249,31 @@ def _forget(bucket: Bucket) -> None:
         del bucket.where[rev]
 
 
-def _try(bucket: Bucket, attempt: Try) -> None:
+def _record_attempt(bucket: Bucket, attempt: Try) -> None:
     """Number a conditional or refused write, append it to `bucket.tries` and update the counters."""
     bucket.asked += 1
     bucket.refused += not attempt.ok
     attempt.n = bucket.asked
-    bucket.tries = [*bucket.tries[1 - TRIES :], attempt]
+    bucket.tries = [*bucket.tries[1 - MAX_TRIES :], attempt]
 
 
-def _refuse(state: State, bucket: Bucket, event: Store) -> None:
+def _handle_refusal(state: State, bucket: Bucket, event: Store) -> None:
     """Record a write that the server refused, with the expected and the actual revision."""
     name = key_of(event.subject)
-    if not _wanted(state, bucket, name):
+    if not _is_key_shown(state, bucket, name):
         return
-    headers = _headers(event)
-    if len(bucket.keys) < ENTRIES:
+    headers = _lowercase_headers(event)
+    if len(bucket.keys) < MAX_ENTRIES:
         bucket.keys.setdefault(name, Key(name=name))
     key = bucket.keys.get(name)
     latest = key.entries[-1].rev if key and key.entries else 0
     match = re.search(r"sequence: (\d+)", event.error)
-    _try(
+    _record_attempt(
         bucket,
         Try(
             n=0,
             key=name,
-            expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
+            expected=_parse_int(headers.get("nats-expected-last-subject-sequence", "")),
             actual=int(match.group(1)) if match else latest,
             code=event.code,
             error=sanitize_text(event.error)[:120],
@@ -285,7 +285,7 @@ def _refuse(state: State, bucket: Bucket, event: Store) -> None:
     bucket.last, state.last = name, bucket.name
 
 
-def _drop(bucket: Bucket, event: Drop) -> None:
+def _handle_drop(bucket: Bucket, event: Drop) -> None:
     """Mark the revisions in a Drop event's range as removed, with its reason."""
     last = max(event.last, event.seq)
     span = range(event.seq, last + 1)
@@ -299,14 +299,14 @@ def _drop(bucket: Bucket, event: Drop) -> None:
         touched.add(name)
         for entry in bucket.keys[name].entries:
             if entry.rev == rev:
-                _lose(entry, reason, event.t)
+                _mark_gone(entry, reason, event.t)
     for name in touched:
-        _depth(bucket, bucket.keys[name], event.t)
+        _enforce_history(bucket, bucket.keys[name], event.t)
 
 
-def _stream(state: State, data: dict[str, Any], t: float, place: str) -> None:
+def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: str) -> None:
     """Update a bucket's configuration and counts from its stream's report, or mark it as deleted."""
-    bucket = _bucket(state, str(data.get("name", "")), known=bool(data.get("gone")))
+    bucket = _get_bucket(state, str(data.get("name", "")), existing=bool(data.get("gone")))
     if bucket is None:
         return
     if data.get("gone"):
@@ -333,13 +333,13 @@ def _stream(state: State, data: dict[str, Any], t: float, place: str) -> None:
         for entry in key.entries:
             if entry.rev >= bucket.first:
                 break
-            _lose(entry, "gone", t)
-        _depth(bucket, key, t)
+            _mark_gone(entry, "gone", t)
+        _enforce_history(bucket, key, t)
 
 
-def _consumer(state: State, data: dict[str, Any], t: float) -> None:
+def _apply_consumer_report(state: State, data: dict[str, Any], t: float) -> None:
     """Create or update a bucket's watcher from a consumer report, or mark it as gone."""
-    bucket = _bucket(state, str(data.get("stream", "")), known=True)
+    bucket = _get_bucket(state, str(data.get("stream", "")), existing=True)
     name, config = str(data.get("name", "")), data.get("config") or {}
     if bucket is None:
         return
@@ -350,7 +350,7 @@ def _consumer(state: State, data: dict[str, Any], t: float) -> None:
     inbox = str(config.get("deliver_subject") or "")
     if config.get("sourcing") or config.get("direct") or inbox.startswith("$JS."):
         return  # a mirror's or source's consumer, shown in the mirrors view
-    watcher = _watcher(bucket, name, t)
+    watcher = _ensure_watcher(bucket, name, t)
     watcher.inbox = inbox or watcher.inbox
     # nats-py leaves the consumer of a stopped watcher to the server, which removes it minutes later.
     watcher.gone = math.inf if data.get("push_bound", True) or not inbox else min(watcher.gone, t)
@@ -365,21 +365,21 @@ def _consumer(state: State, data: dict[str, Any], t: float) -> None:
         watcher.done = watcher.rev
 
 
-def _watcher(bucket: Bucket, name: str, t: float) -> Watcher:
+def _ensure_watcher(bucket: Bucket, name: str, t: float) -> Watcher:
     """Return the bucket's watcher for consumer `name`, creating it and evicting an old one if needed."""
     watcher = bucket.watchers.get(name)
     if watcher is None:
         bucket.watched += 1
         watcher = bucket.watchers[name] = Watcher(consumer=name, no=bucket.watched, came=t)
-        if len(bucket.watchers) > WATCHERS:
+        if len(bucket.watchers) > MAX_WATCHERS:
             oldest = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
             del bucket.watchers[oldest.consumer]
     return watcher
 
 
-def _deliver(state: State, bucket: Bucket, event: Deliver) -> None:
+def _handle_delivery(state: State, bucket: Bucket, event: Deliver) -> None:
     """Advance a watcher to the delivered revision, and note when it has all initial values."""
-    watcher = _watcher(bucket, event.consumer, event.t)
+    watcher = _ensure_watcher(bucket, event.consumer, event.t)
     watcher.client = event.client or watcher.client
     watcher.rev = max(watcher.rev, event.seq)
     watcher.told = max(watcher.told + 1, event.cseq)
@@ -387,15 +387,15 @@ def _deliver(state: State, bucket: Bucket, event: Deliver) -> None:
         watcher.done = event.seq
 
 
-def _sub(state: State, event: Sub) -> None:
+def _handle_subscription(state: State, event: Sub) -> None:
     """Track which client owns an inbox and name its watchers; on unsubscribe, mark them as gone."""
     if not event.subject.startswith("_INBOX."):
         return
     if event.state == "closed":
-        _closed(state, event.subject, event.t)
+        _close_inbox(state, event.subject, event.t)
         return
     state.inboxes[event.subject] = event.client
-    if len(state.inboxes) > INBOXES:
+    if len(state.inboxes) > MAX_INBOXES:
         del state.inboxes[next(iter(state.inboxes))]
     for bucket in state.buckets.values():
         for watcher in bucket.watchers.values():
@@ -403,7 +403,7 @@ def _sub(state: State, event: Sub) -> None:
                 watcher.client = event.client
 
 
-def _closed(state: State, inbox: str, t: float) -> None:
+def _close_inbox(state: State, inbox: str, t: float) -> None:
     """Forget an inbox and mark the watchers that deliver to it as gone at time `t`."""
     state.inboxes.pop(inbox, None)
     for bucket in state.buckets.values():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 
 from natslab.drawing.dot import Graph
-from natslab.views.kv.plan import shown
+from natslab.views.kv.plan import split_buckets
 from natslab.views.kv.state import State
 from natslab.views.kv.words import watcher_name
 
@@ -13,7 +13,7 @@ from natslab.views.kv.words import watcher_name
 def dot(state: State) -> str:
     """Return DOT source with the shown buckets, their keys and values, writers and active watchers."""
     graph = Graph("kv")
-    for bucket in shown(state)[0]:
+    for bucket in split_buckets(state)[0]:
         bucket_id = f"bucket/{bucket.name}"
         graph.node(bucket_id, bucket.name, shape="cylinder")
         for key in bucket.keys.values():

@@ -9,7 +9,7 @@ from natslab.drawing.glyphs import pips
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.text import fit, sanitize_text, short_name, shorten, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.kv import signs
 from natslab.views.kv.plan import (
     ANSWER,
@@ -19,21 +19,21 @@ from natslab.views.kv.plan import (
     NAMES,
     SLOT,
     Plan,
-    newest_try,
-    plan_of,
-    shown,
-    watchers,
+    latest_attempt,
+    plan_bucket,
+    split_buckets,
+    visible_watchers,
 )
-from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, age_of
+from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, effective_ttl
 from natslab.views.kv.words import (
-    GONE,
-    behind,
+    REMOVAL_TEXTS,
     describe,
-    initial,
-    kept_of,
-    rules,
-    said,
-    verdict,
+    format_initial,
+    format_kept,
+    format_settings,
+    format_value,
+    format_verdict,
+    is_behind,
     watcher_name,
 )
 
@@ -41,17 +41,17 @@ TITLE = "Key-value"
 SOURCES = "seen in the bucket's stream and its answers"
 TOP = 122.0  # y of the first section
 #: The label under removed revisions, by reason.
-SHORT = {reason: reason for reason in GONE} | {"history": "past history"}
+REASON_LABELS = {reason: reason for reason in REMOVAL_TEXTS} | {"history": "past history"}
 
 
 def draw(state: State) -> Scene:
     """Return the scene: a section per bucket with its keys, values, conditional writes and watchers."""
     sentence, note = describe(state)
-    scene = blank(state, "kv", TITLE, SOURCES, sentence, note)
+    scene = blank_scene(state, "kv", TITLE, SOURCES, sentence, note)
     scene.width = state.width
     if not state.buckets:
         return scene
-    sections, others = shown(state)
+    sections, others = split_buckets(state)
     y = TOP
     for bucket in sections:
         section = _Section(state, bucket, y)
@@ -64,12 +64,12 @@ def draw(state: State) -> Scene:
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
     scene.height = y + 2
-    scene.legend = _legend(state, sections)
-    scene.controls = _controls(state)
+    scene.legend = _build_legend(state, sections)
+    scene.controls = _build_controls(state)
     return scene
 
 
-def _controls(state: State) -> list[Action]:
+def _build_controls(state: State) -> list[Action]:
     """Return buttons to put, delete or purge the last changed key and to watch its bucket."""
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     if bucket.gone < math.inf:
@@ -89,14 +89,14 @@ def _controls(state: State) -> list[Action]:
     return actions
 
 
-def _legend(state: State, sections: list[Bucket]) -> list[Legend]:
+def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
     """Return the legend entries for the drawn buckets, omitting those with a count of 0."""
-    plans = [(plan_of(state, b), b) for b in sections]
+    plans = [(plan_bucket(state, b), b) for b in sections]
     entries = [e for plan, _ in plans for key in plan.keys for e in plan.shown(key)]
-    tries = [t for plan, b in plans for key in plan.keys if (t := newest_try(b, key.name))]
-    watching = sum(len(watchers(state, b)[0]) for b in sections)
+    tries = [t for plan, b in plans for key in plan.keys if (t := latest_attempt(b, key.name))]
+    watching = sum(len(visible_watchers(state, b)[0]) for b in sections)
     kept = [(b, e) for plan, b in plans for key in plan.keys for e in plan.shown(key) if e.kept]
-    expiring = sum(e.op == "put" and age_of(b, e) > 0 for b, e in kept)
+    expiring = sum(e.op == "put" and effective_ttl(b, e) > 0 for b, e in kept)
     ops = [e.op for _, e in kept]
     gone = sum(key.written - key.kept for b in sections for key in b.keys.values())
     legend = [
@@ -119,39 +119,39 @@ class _Section:
     def __init__(self, state: State, bucket: Bucket, top: float) -> None:
         self.state = state
         self.bucket = bucket
-        self.plan: Plan = plan_of(state, bucket)
+        self.plan: Plan = plan_bucket(state, bucket)
         self.top = top
         self.pen = Pen()
         self.flights: list[Flight] = []
-        self.places: dict[str, float] = {}
-        self.bottom = self._everything()
+        self.lane_ys: dict[str, float] = {}
+        self.bottom = self._draw()
 
-    def _everything(self) -> float:
+    def _draw(self) -> float:
         """Draw the bucket's title, key lanes and watchers, and return the y below them."""
-        self.title()
+        self.draw_title()
         y = self.top + FIRST
         if self.plan.keys:
-            self.heads()
+            self.draw_headings()
             for key in self.plan.keys:
-                self.places[key.name] = y
-                y = self.lane(key, y)
+                self.lane_ys[key.name] = y
+                y = self.draw_lane(key, y)
             y += BOARD - LANE + 18
             if self.plan.rest:
-                y = self.rest(y)
+                y = self.draw_hidden_keys(y)
         else:
-            y = self.nothing()
-        visible, hidden = watchers(self.state, self.bucket)
+            y = self.draw_placeholder()
+        visible, hidden = visible_watchers(self.state, self.bucket)
         if visible:
-            y = self.eyes(y + 14, visible, hidden)
+            y = self.draw_watchers(y + 14, visible, hidden)
         return y
 
-    def title(self) -> None:
+    def draw_title(self) -> None:
         """Draw the bucket's name and retention settings, with its key count and revision on the right."""
         bucket = self.bucket
         gone = bucket.gone < math.inf
         pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.told)
         counts = f"{pluralize(keys, 'key')} · revision {format_int(bucket.rev)}"
-        text = f"\u2002{'deleted' if gone else rules(bucket)}"
+        text = f"\u2002{'deleted' if gone else format_settings(bucket)}"
         max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24
         name = fit(bucket.name, max(60, max_width - text_width(text, "t12")), "t14 w6")
         text = shorten(text, max(20, max_width - text_width(name, "t14 w6")), "t12")
@@ -159,13 +159,13 @@ class _Section:
         pen.label("name", NAMES, self.top + 14, runs)
         pen.label("facts", self.plan.at.end, self.top + 14, counts, "t12 ink3 end num")
         full = short_name(bucket.name, 60)
-        title = f"Bucket {full} {rules(bucket) or 'is there'}; its stream is KV_{full}."
+        title = f"Bucket {full} {format_settings(bucket) or 'is there'}; its stream is KV_{full}."
         if gone:
             title = f"{sanitize_text(bucket.name)} is deleted."
         light = [f"stream/KV_{bucket.name}"]
         self.pen.add(pen.group(title, state={"keys": keys, "revision": bucket.rev}, light=light))
 
-    def nothing(self) -> float:
+    def draw_placeholder(self) -> float:
         """Draw a box that explains why the bucket has no key lanes, and return the y below it."""
         bucket, text = self.bucket, "no key yet"
         if bucket.messages:
@@ -177,7 +177,7 @@ class _Section:
         self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, text, "t13 ink3 middle")
         return self.top + 82
 
-    def heads(self) -> None:
+    def draw_headings(self) -> None:
         """Draw the column captions and those revision numbers that fit without overlapping."""
         plan, name, y = self.plan, self.bucket.name, self.top + 42
         heads = [("key", NAMES), ("latest value", plan.latest)]
@@ -199,13 +199,13 @@ class _Section:
         if plan.revs and taken - 60 > self.plan.at.grid + (46 if plan.earlier else 0):
             self.pen.label(f"head/{name}/revision", self.plan.at.grid, y, "revision", "t11 ink3")
 
-    def lane(self, key: Key, y: float) -> float:
+    def draw_lane(self, key: Key, y: float) -> float:
         """Draw one key's lane centred on `y`, and return the centre y of the next lane.
 
         A lane has the key's name, history gauge, revisions, latest value and last conditional write.
         """
-        self.board(key, y)
-        self.head(key, y)
+        self.draw_baseline(key, y)
+        self.draw_key_name(key, y)
         earlier = self.plan.left(key)
         if earlier:
             mark_key = f"earlier/{self.bucket.name}/{key.name}"
@@ -217,16 +217,16 @@ class _Section:
         entries = self.plan.shown(key)
         for i, entry in enumerate(entries):
             end = self.plan.x(entries[i + 1].rev) - SLOT / 2 - 5 if i + 1 < len(entries) else self.plan.end
-            self.entry(key, entry, y, end)
-        self.reasons(key, entries, y)
-        self.latest(key, y)
-        attempt = newest_try(self.bucket, key.name)
+            self.draw_revision(key, entry, y, end)
+        self.draw_reasons(key, entries, y)
+        self.draw_latest(key, y)
+        attempt = latest_attempt(self.bucket, key.name)
         if attempt is not None:
-            self.attempt(key, attempt, y)
+            self.draw_attempt(key, attempt, y)
             y += 0.0 if self.plan.at.answers else ANSWER
         return y + LANE
 
-    def board(self, key: Key, y: float) -> None:
+    def draw_baseline(self, key: Key, y: float) -> None:
         """Draw the line under a key's revisions, dashed up to its last purge."""
         plan, mark_key = self.plan, f"board/{self.bucket.name}/{key.name}"
         cuts = [e.rev for e in plan.shown(key) if e.op == "purge" and e.kept]
@@ -237,11 +237,11 @@ class _Section:
             self.pen.path(f"{mark_key}/cut", d, "edge line", dash="2 4")
         self.pen.path(mark_key, f"M{cut:g} {level:g}H{plan.end:g}", "edge line")
 
-    def head(self, key: Key, y: float) -> None:
+    def draw_key_name(self, key: Key, y: float) -> None:
         """Draw a key's name above a gauge of how much of its history is used."""
         bucket, pen = self.bucket, Pen(f"key/{self.bucket.name}/{key.name}")
         kept, depth = key.kept, bucket.history
-        text = kept_of(bucket, key)
+        text = format_kept(bucket, key)
         full = bool(depth) and kept >= depth
         pen.label("name", NAMES, y - 1.5, key.name, "mono t12 w5", room=self.plan.at.grid - NAMES - 14)
         pen.label("kept", NAMES, y + 14.5, text, f"t11 num {'w6' if full else 'ink3'}")
@@ -252,34 +252,34 @@ class _Section:
         title += f", {pluralize(key.written, 'write')} seen."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
 
-    def title_of(self, key: Key, entry: Entry) -> str:
+    def format_tooltip(self, key: Key, entry: Entry) -> str:
         """Return a revision's tooltip: its value or operation, writer, removal reason and remaining TTL."""
         content = {
-            "put": f"{short_name(said(entry), 60)}",
+            "put": f"{short_name(format_value(entry), 60)}",
             "del": "a delete",
             "purge": "a purge",
             "marker": f"a marker of the server, {entry.value}",
         }[entry.op]
         writer = f", written by {short_name(entry.client)}" if entry.client else ""
-        removal = "" if entry.kept else f"; {GONE[entry.why]}"
-        ttl = age_of(self.bucket, entry)
+        removal = "" if entry.kept else f"; {REMOVAL_TEXTS[entry.why]}"
+        ttl = effective_ttl(self.bucket, entry)
         remaining = f"; {max(0.0, entry.t + ttl - self.state.now):.1f} s left" if ttl and entry.kept else ""
         return f"Revision {entry.rev} of {short_name(key.name, 40)}: {content}{writer}{removal}{remaining}."
 
-    def entry(self, key: Key, entry: Entry, y: float, end: float) -> None:
+    def draw_revision(self, key: Key, entry: Entry, y: float, end: float) -> None:
         """Draw one revision: a box with its value, no further right than `end`, or a symbol for its op."""
         x, left = self.plan.x(entry.rev), -SLOT / 2
         pen = Pen(f"msg/KV_{self.bucket.name}/{entry.rev}")
         ink = "ink2" if entry.kept else "ink3"
         if entry.op == "put":
             style = "mono t11" if entry.size else "t11 ink3"
-            text = sanitize_text(said(entry))
+            text = sanitize_text(format_value(entry))
             max_width = min(end - (x + left), 150.0)
             width = min(max(SLOT, text_width(text, style) + 13), max(SLOT, max_width))
             shape = "stored edge base-ground" if entry.kept else "ghost"
             pen.rect("box", left, left, width, SLOT, shape, 5, width=1.75 if entry.kept else 1)
             # the fill level shows the remaining TTL
-            if entry.kept and (ttl := age_of(self.bucket, entry)):
+            if entry.kept and (ttl := effective_ttl(self.bucket, entry)):
                 height = (SLOT - 4) * min(1.0, max(0.0, (entry.t + ttl - self.state.now) / ttl))
                 pen.rect("level", left + 2, SLOT / 2 - 2 - height, width - 4, height, "fill odd", 3)
             style_ = f"{style} middle" if entry.kept else f"{style} ink3 middle"
@@ -289,13 +289,13 @@ class _Section:
         else:
             pen.circle("ring", 0, 0, 10, f"edge {ink} base-ground", 1.5, dash="3 3")
             if entry.op == "del":
-                pen.add(signs.cross(f"{pen.key}/cross", 0, 0, 3.6, f"edge {ink}"))
+                pen.add(signs.draw_cross(f"{pen.key}/cross", 0, 0, 3.6, f"edge {ink}"))
             else:
-                pen.add(signs.hourglass(f"{pen.key}/glass", 0, 0, f"edge {ink}"))
-        details = {"revision": entry.rev, "op": entry.op, "kept": entry.kept, "value": said(entry)}
-        self.pen.add(pen.group(self.title_of(key, entry), x=x, y=y, state=details))
+                pen.add(signs.draw_hourglass(f"{pen.key}/glass", 0, 0, f"edge {ink}"))
+        details = {"revision": entry.rev, "op": entry.op, "kept": entry.kept, "value": format_value(entry)}
+        self.pen.add(pen.group(self.format_tooltip(key, entry), x=x, y=y, state=details))
 
-    def reasons(self, key: Key, entries: list[Entry], y: float) -> None:
+    def draw_reasons(self, key: Key, entries: list[Entry], y: float) -> None:
         """Draw the removal reason under each run of revisions that share one, where it fits."""
         used = 0.0
         runs: list[list[Entry]] = []
@@ -305,13 +305,13 @@ class _Section:
             elif entry.why:
                 runs.append([entry])
         for run in runs:
-            x0, text = max(self.plan.x(run[0].rev) - SLOT / 2, used), SHORT[run[0].why]
+            x0, text = max(self.plan.x(run[0].rev) - SLOT / 2, used), REASON_LABELS[run[0].why]
             if x0 < self.plan.x(run[-1].rev) + SLOT and x0 + text_width(text, "t11") <= self.plan.end:
                 mark_key = f"why/{self.bucket.name}/{key.name}/{run[0].rev}"
                 self.pen.label(mark_key, x0, y + BOARD + 12, text, "t11 ink3")
                 used = x0 + text_width(text, "t11") + 8
 
-    def latest(self, key: Key, y: float) -> None:
+    def draw_latest(self, key: Key, y: float) -> None:
         """Draw a key's current value with its revision and remaining TTL, or why it has no value."""
         plan, mark_key = self.plan, f"latest/{self.bucket.name}/{key.name}"
         entry = key.latest
@@ -322,15 +322,15 @@ class _Section:
                 {"del": "deleted", "purge": "purged", "marker": "expired"}.get(entry.op) if entry else None
             )
             gone = next((e for e in reversed(key.entries) if not e.kept), None)
-            reason = reason or (SHORT[gone.why] if gone else "never written")
+            reason = reason or (REASON_LABELS[gone.why] if gone else "never written")
             self.pen.label(f"{mark_key}/why", x, y + 16, reason, "t11 ink3")
             return
         assert entry is not None
         style = "mono t14 w6" if entry.size else "t13 ink3"
-        text = fit(said(entry), self.plan.at.latest, style)
-        self.pen.label(mark_key, x, y + 1, text, style, title=self.title_of(key, entry))
+        text = fit(format_value(entry), self.plan.at.latest, style)
+        self.pen.label(mark_key, x, y + 1, text, style, title=self.format_tooltip(key, entry))
         runs = [(fit(f"revision {format_int(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
-        ttl = age_of(self.bucket, entry)
+        ttl = effective_ttl(self.bucket, entry)
         if ttl:
             remaining = max(0.0, entry.t + ttl - self.state.now)
             glass = x + text_width(runs[0][0], "t11") + 11
@@ -338,7 +338,7 @@ class _Section:
                 glass + 10 + text_width(format_elapsed(remaining, hours=True), "t11 w6")
                 <= x + self.plan.at.latest + 6
             ):
-                self.pen.add(signs.hourglass(f"{mark_key}/glass", glass, y + 12.5))
+                self.pen.add(signs.draw_hourglass(f"{mark_key}/glass", glass, y + 12.5))
                 self.pen.label(
                     f"{mark_key}/left",
                     glass + 9,
@@ -348,14 +348,14 @@ class _Section:
                 )
         self.pen.label(f"{mark_key}/rev", x, y + 16.5, runs)
 
-    def attempt(self, key: Key, attempt: Try, y: float) -> None:
+    def draw_attempt(self, key: Key, attempt: Try, y: float) -> None:
         """Draw a conditional write: the server's verdict, and an arrow from the expected revision."""
         plan, mark_key = self.plan, f"try/{self.bucket.name}/{key.name}"
         below = not plan.at.answers
         x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
-        sign = signs.accepted if attempt.ok else signs.refused
+        sign = signs.draw_accepted if attempt.ok else signs.draw_refused
         head = "accepted" if attempt.ok else "refused"
-        text = verdict(attempt).split(": ", 1)[-1]
+        text = format_verdict(attempt).split(": ", 1)[-1]
         if attempt.code and attempt.code != 10071:
             text = f"error {attempt.code}"
         writer = f" by {short_name(attempt.client)}" if attempt.client else ""
@@ -365,7 +365,7 @@ class _Section:
         pen.add(*sign(mark_key, x + 8, line - 1))
         pen.label("head", x + 24, line - (-3 if below else 1), head, "t13 w6")
         pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", room=max_width)
-        title = f"A write of {short_name(key.name, 40)}{writer} was {verdict(attempt)}."
+        title = f"A write of {short_name(key.name, 40)}{writer} was {format_verdict(attempt)}."
         self.pen.add(pen.group(title, state={"expected": attempt.expected, "ok": attempt.ok}))
         target = attempt.rev or attempt.actual
         if attempt.expected < 0 or (target and target not in plan.revs):
@@ -378,13 +378,13 @@ class _Section:
             self.pen.circle(f"{mark_key}/none", start, foot, 3, "edge ink3", 1.25)
         if end - start < 4:
             return
-        d = signs.arch(start, foot - 3 * (not attempt.expected), end, foot, peak)
+        d = signs.arch_path(start, foot - 3 * (not attempt.expected), end, foot, peak)
         classes = "edge done way" if attempt.ok else "edge dead way"
         self.pen.path(f"{mark_key}/arrow", d, classes, 1.75, arrow=attempt.ok)
         if not attempt.ok:
             self.pen.rect(f"{mark_key}/stop", end - 4.5, foot - 8, 9, 9, "dead fill", 2)
 
-    def rest(self, y: float) -> float:
+    def draw_hidden_keys(self, y: float) -> float:
         """Draw the count of keys without a lane and a bar strip of their writes; return the y below it."""
         rest, pen = self.plan.rest, Pen(f"more/{self.bucket.name}")
         text = f"{format_int(len(rest))} more keys"
@@ -403,7 +403,7 @@ class _Section:
         self.pen.add(pen.group(title, state={"keys": len(rest)}))
         return y + 24
 
-    def eyes(self, y: float, visible: list[Watcher], hidden: list[Watcher]) -> float:
+    def draw_watchers(self, y: float, visible: list[Watcher], hidden: list[Watcher]) -> float:
         """Draw a row for each `visible` watcher and a count of the `hidden` ones; return the y below."""
         bucket = self.bucket
         self.pen.path(f"watch/{bucket.name}/line", f"M{NAMES:g} {y:g}H{self.plan.at.end:g}", "edge hair")
@@ -412,7 +412,7 @@ class _Section:
         self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t11 ink3")
         y += 40
         for watcher in visible:
-            self.eye(watcher, y)
+            self.draw_watcher(watcher, y)
             y += 34
         if hidden:
             text = f"and {len(hidden)} more watchers"
@@ -420,7 +420,7 @@ class _Section:
             y += 22
         return y - 10
 
-    def eye(self, watcher: Watcher, y: float) -> None:
+    def draw_watcher(self, watcher: Watcher, y: float) -> None:
         """Draw a watcher's row: its name, an eye at its last revision, and its initial-values status."""
         plan, bucket = self.plan, self.bucket
         pen, gone = Pen(f"watch/{bucket.name}/{watcher.consumer}"), watcher.gone < math.inf
@@ -438,30 +438,30 @@ class _Section:
         if watcher.done > 0 and watcher.done in plan.revs and watcher.done < watcher.rev:
             done_x = plan.x(watcher.done)
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
-            pen.add(signs.tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
-        pen.add(*signs.eye(pen.key, x, y, not gone))
+            pen.add(signs.draw_tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
+        pen.add(*signs.draw_eye(pen.key, x, y, not gone))
         rev = format_int(watcher.rev) if watcher.rev else "nothing yet"
-        rev += ", behind" if behind(bucket, watcher) and watcher.rev and not gone else ""
+        rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
-        text = "gone" if gone else initial(watcher)
+        text = "gone" if gone else format_initial(watcher)
         pen.label("words", text_x, y + 4.5, text, "t12 ink2", room=self.plan.at.end - text_x)
-        late = ", behind" if behind(bucket, watcher) and not gone else ""
+        late = ", behind" if is_behind(bucket, watcher) and not gone else ""
         scope = short_name(watcher.pattern, 60) or "all keys"
         title = f"{name} watches {scope}: last told revision {watcher.rev}{late}; {text}."
         self.pen.add(pen.group(title, state={"revision": watcher.rev, "done": watcher.done >= 0}))
         if not gone:
-            self.told(watcher, x, y)
+            self.add_delivery_flight(watcher, x, y)
 
-    def told(self, watcher: Watcher, x: float, y: float) -> None:
+    def add_delivery_flight(self, watcher: Watcher, x: float, y: float) -> None:
         """Append a flight from the newest revision down to the watcher, if it was just delivered."""
         key = self.bucket.keys.get(self.bucket.last)
         entry = key.entries[-1] if key and key.entries else None
-        if entry is None or key is None or watcher.rev != entry.rev or key.name not in self.places:
+        if entry is None or key is None or watcher.rev != entry.rev or key.name not in self.lane_ys:
             return
         if not entry.t >= self.state.now - RECENTLY or entry.rev not in self.plan.revs:
             return
-        start = self.places[key.name] + SLOT / 2
+        start = self.lane_ys[key.name] + SLOT / 2
         name = watcher_name(watcher)
         key_, d = (
             f"told/{self.bucket.name}/{entry.rev}@{watcher.consumer}",

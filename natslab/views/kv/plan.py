@@ -14,8 +14,8 @@ from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher
 
 NAMES = 24.0  # x of the key names
 LANE, FIRST, BOARD = 58.0, 74.0, 19.0  # lane pitch; title to first lane; lane centre to its baseline
-LANES, BUCKETS, EYES = 10, 3, 5  # drawn individually
-PITCH, WIDE, MOST = 27.0, 44.0, 96.0  # column pitch: minimum, maximum, maximum for a long value
+MAX_LANES, MAX_BUCKETS, MAX_WATCHER_ROWS = 10, 3, 5  # drawn individually
+PITCH, MAX_PITCH, VALUE_PITCH = 27.0, 44.0, 96.0  # column pitch: minimum, maximum, maximum for a long value
 SLOT = 22.0
 EARLIER = 58.0  # width of the count of revisions left of the first column
 ANSWER = 32.0  # height of the verdict line below a lane, in narrow pictures
@@ -31,7 +31,7 @@ class Places(NamedTuple):
     end: float
 
 
-WHOLE, SLIM = Places(166.0, 128.0, 166.0, 876.0), Places(130.0, 84.0, 0.0, NARROW - 24.0)
+FULL, SLIM = Places(166.0, 128.0, 166.0, 876.0), Places(130.0, 84.0, 0.0, NARROW - 24.0)
 
 
 class Plan(msgspec.Struct):
@@ -62,12 +62,12 @@ class Plan(msgspec.Struct):
         return key.kept - sum(e.kept for e in self.shown(key))
 
 
-def lanes(state: State, bucket: Bucket) -> tuple[list[Key], list[Key]]:
+def choose_lanes(state: State, bucket: Bucket) -> tuple[list[Key], list[Key]]:
     """Return the keys that get a lane and those that do not, each sorted by name.
 
     If there are too many, the most written keys and the last changed one get the lanes.
     """
-    limit = LANES if len(state.buckets) < 2 else max(3, LANES // len(state.buckets))
+    limit = MAX_LANES if len(state.buckets) < 2 else max(3, MAX_LANES // len(state.buckets))
     keys = sorted(bucket.keys.values(), key=lambda k: k.name)
     if len(keys) <= limit:
         return keys, []
@@ -78,7 +78,7 @@ def lanes(state: State, bucket: Bucket) -> tuple[list[Key], list[Key]]:
     return [k for k in keys if k.name in names], [k for k in keys if k.name not in names]
 
 
-def newest_try(bucket: Bucket, name: str) -> Try | None:
+def latest_attempt(bucket: Bucket, name: str) -> Try | None:
     """Return a key's last conditional or refused write; None if none, or accepted and since overwritten."""
     attempt = next((t for t in reversed(bucket.tries) if t.key == name), None)
     key = bucket.keys.get(name)
@@ -87,11 +87,11 @@ def newest_try(bucket: Bucket, name: str) -> Try | None:
     return attempt if attempt.rev == key.entries[-1].rev else None
 
 
-def plan_of(state: State, bucket: Bucket) -> Plan:
+def plan_bucket(state: State, bucket: Bucket) -> Plan:
     """Return a bucket's layout, with columns for as many of the newest revisions as fit."""
-    keys, rest = lanes(state, bucket)
-    dims = WHOLE if state.width == WIDTH else SLIM
-    has_verdicts = dims.answers > 0 and any(newest_try(bucket, k.name) for k in keys)
+    keys, rest = choose_lanes(state, bucket)
+    dims = FULL if state.width == WIDTH else SLIM
+    has_verdicts = dims.answers > 0 and any(latest_attempt(bucket, k.name) for k in keys)
     answers = dims.end - dims.answers if has_verdicts else 0.0
     latest = (answers or dims.end + 14) - dims.latest - 14
     end = latest - 20
@@ -107,31 +107,33 @@ def plan_of(state: State, bucket: Bucket) -> Plan:
         entry = lane[rev][1]
         constrained = not after or lane[after][0] == lane[rev][0]
         wants.append(
-            max(PITCH, min(MOST, value_room(entry) + 5)) if constrained and entry.op == "put" else PITCH
+            max(PITCH, min(VALUE_PITCH, value_width(entry) + 5))
+            if constrained and entry.op == "put"
+            else PITCH
         )
-    widths, gap = columns(wants, end - x0, (0.0, WIDE - PITCH))
+    widths, gap = columns(wants, end - x0, (0.0, MAX_PITCH - PITCH))
     lefts = [x0]
     for width in widths:
         lefts.append(round(lefts[-1] + width + gap, 2))
     return Plan(dims, keys, rest, revs, earlier, x0, lefts, end, latest, answers)
 
 
-def value_room(entry: Entry) -> float:
+def value_width(entry: Entry) -> float:
     """Return the preferred width in pixels of the box for a revision's value."""
     return max(SLOT, text_width(entry.value, "mono t11") + 13) if entry.value else 46.0
 
 
-def watchers(state: State, bucket: Bucket) -> tuple[list[Watcher], list[Watcher]]:
+def visible_watchers(state: State, bucket: Bucket) -> tuple[list[Watcher], list[Watcher]]:
     """Return a bucket's active or just stopped watchers, split into (drawn, only counted)."""
     current = [w for w in bucket.watchers.values() if w.gone == math.inf or state.now - w.gone < RECENT]
-    return current[:EYES], current[EYES:]
+    return current[:MAX_WATCHER_ROWS], current[MAX_WATCHER_ROWS:]
 
 
-def shown(state: State) -> tuple[list[Bucket], list[Bucket]]:
+def split_buckets(state: State) -> tuple[list[Bucket], list[Bucket]]:
     """Return the buckets that get a full section and those listed only by name."""
     names = sorted(state.buckets, key=lambda n: (state.buckets[n].gone < math.inf, n))
-    if len(names) > BUCKETS and state.last in names:
+    if len(names) > MAX_BUCKETS and state.last in names:
         names.remove(state.last)
         names = [state.last, *names]
-        names = sorted(names[:BUCKETS]) + sorted(names[BUCKETS:])
-    return [state.buckets[n] for n in names[:BUCKETS]], [state.buckets[n] for n in names[BUCKETS:]]
+        names = sorted(names[:MAX_BUCKETS]) + sorted(names[MAX_BUCKETS:])
+    return [state.buckets[n] for n in names[:MAX_BUCKETS]], [state.buckets[n] for n in names[MAX_BUCKETS:]]

@@ -9,8 +9,8 @@ import msgspec
 from natslab.views._contract import ViewState
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
-ENTRIES, TRIES, WATCHERS, INBOXES, GHOSTS = 3_000, 100, 100, 300, 6
-STREAM = "KV_"  # prefix of a bucket's stream name
+MAX_ENTRIES, MAX_TRIES, MAX_WATCHERS, MAX_INBOXES, MAX_REMOVED = 3_000, 100, 100, 300, 6
+STREAM_PREFIX = "KV_"  # prefix of a bucket's stream name
 
 
 class Entry(msgspec.Struct, array_like=True):
@@ -139,7 +139,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def age_of(bucket: Bucket, entry: Entry) -> float:
+def effective_ttl(bucket: Bucket, entry: Entry) -> float:
     """Return a revision's lifetime in seconds, from its own TTL and the bucket's; 0 means unlimited.
 
     The server raises a message TTL that is shorter than the bucket's marker TTL (measured with 2.15.1).

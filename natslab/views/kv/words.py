@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
-from natslab.views._contract import Table, silent, unheard
-from natslab.views.kv.plan import newest_try, plan_of, shown, watchers
-from natslab.views.kv.state import STREAM, Bucket, Entry, Key, State, Try, Watcher
+from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views.kv.plan import latest_attempt, plan_bucket, split_buckets, visible_watchers
+from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher
 
 OPS = {"put": "put", "del": "delete", "purge": "purge", "marker": "marker"}
-GONE = {
+REMOVAL_TEXTS = {
     "history": "left the history",
     "purged": "purged",
     "expired": "expired",
@@ -22,7 +22,7 @@ GONE = {
 }
 
 
-def span(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Return a configured duration as text, e.g. "1.5 s", "5 min" or "2 h"."""
     for size, unit in ((86_400.0, "d"), (3_600.0, "h"), (60.0, "min")):
         if seconds >= 2 * size or (seconds >= size and seconds % size == 0):
@@ -30,7 +30,7 @@ def span(seconds: float) -> str:
     return f"{seconds:g} s"
 
 
-def rules(bucket: Bucket) -> str:
+def format_settings(bucket: Bucket) -> str:
     """Return a bucket's mirror, history, TTL and marker settings as one line; "" if none is known."""
     parts = []
     if bucket.mirror:
@@ -38,18 +38,18 @@ def rules(bucket: Bucket) -> str:
     if bucket.history:
         parts.append(f"keeps {bucket.history} of each key")
     if bucket.ttl:
-        parts.append(f"for {span(bucket.ttl)}")
+        parts.append(f"for {format_duration(bucket.ttl)}")
     if bucket.marker:
-        parts.append(f"markers stay {span(bucket.marker)}")
+        parts.append(f"markers stay {format_duration(bucket.marker)}")
     return " · ".join(parts)
 
 
-def kept_of(bucket: Bucket, key: Key) -> str:
+def format_kept(bucket: Bucket, key: Key) -> str:
     """Return how many revisions of a key are retained: "3 of 5", or "3" if the history is unknown."""
     return f"{key.kept} of {bucket.history}" if bucket.history else format_int(key.kept)
 
 
-def verdict(attempt: Try) -> str:
+def format_verdict(attempt: Try) -> str:
     """Return the outcome of a write attempt, e.g. "refused: expected 4, is 7"."""
     if attempt.ok:
         if attempt.expected:
@@ -65,49 +65,49 @@ def verdict(attempt: Try) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return a headline about the last change to a key, and a note with hints and the watchers."""
     if not state.buckets:
-        if unheard(state):
-            return unheard(state), "Buckets appear here when one is up."
+        if describe_outage(state):
+            return describe_outage(state), "Buckets appear here when one is up."
         if state.of:
             name = state.of[0].split("/", 1)[0]
-            return f"There is no bucket {short_name(name, 30)} yet.", _make(name)
-        return "There is no key-value bucket yet.", _make("CFG")
+            return f"There is no bucket {short_name(name, 30)} yet.", _create_hint(name)
+        return "There is no key-value bucket yet.", _create_hint("CFG")
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     note = join_note(_notes(state, bucket))
-    return _sentence(bucket), note
+    return _headline(bucket), note
 
 
-def _make(name: str) -> str:
+def _create_hint(name: str) -> str:
     """Return a hint with the command that creates bucket `name`, or CFG if it is not an identifier."""
     return f"Make one: %js kv add {name if name.isidentifier() else 'CFG'}"
 
 
-def _sentence(bucket: Bucket) -> str:
+def _headline(bucket: Bucket) -> str:
     """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
         keys = pluralize(max(len(bucket.keys), bucket.told), "key")
         return f"{name} is deleted, and its {keys} with it." if bucket.keys else f"{name} is deleted."
     key = bucket.keys.get(bucket.last)
-    attempt = newest_try(bucket, bucket.last)
-    if attempt is not None and not attempt.ok and _newer(attempt, key):
-        return _refusal(bucket, attempt)
+    attempt = latest_attempt(bucket, bucket.last)
+    if attempt is not None and not attempt.ok and _is_latest(attempt, key):
+        return _describe_refusal(bucket, attempt)
     if key is None or not key.entries:
         if bucket.messages:
             return f"{name} has {pluralize(bucket.told, 'key')}, written before this lab looked."
         return f"{name} is a new bucket: it has no key yet."
     entry = key.entries[-1]
-    key_name, kept = short_name(key.name), kept_of(bucket, key)
+    key_name, kept = short_name(key.name), format_kept(bucket, key)
     suffix = "" if bucket.history == 1 else f": {kept} revisions kept" if bucket.history else ""
     if entry.why == "expired":
-        return _expired(bucket, entry, key_name)
+        return _describe_expiry(bucket, entry, key_name)
     if entry.why:
-        return f"Key {key_name} is gone: revision {entry.rev} was {GONE[entry.why]}."
+        return f"Key {key_name} is gone: revision {entry.rev} was {REMOVAL_TEXTS[entry.why]}."
     if entry.op == "put":
         if entry.expected > 0:
             detail = f"its writer had seen revision {entry.expected}, and nothing came between."
             return first_short(f"Key {key_name} is at revision {entry.rev}: {detail}",
                           f"Key {key_name} is at revision {entry.rev}{suffix}.")  # fmt: skip
-        value = short_name(said(entry), 24) if len(said(entry)) <= 24 else ""
+        value = short_name(format_value(entry), 24) if len(format_value(entry)) <= 24 else ""
         status = (
             f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
         )
@@ -123,11 +123,11 @@ def _sentence(bucket: Bucket) -> str:
     return f"Key {key_name} expired: the server wrote revision {entry.rev} to say so."
 
 
-def _expired(bucket: Bucket, entry: Entry, key_name: str) -> str:
+def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
     """Return the headline for a key whose newest revision (a value, delete, purge or marker) expired."""
     name = short_name(bucket.name)
     if entry.op == "marker":
-        stayed = f"; its marker, revision {entry.rev}, stayed {span(entry.ttl or bucket.marker)} and went too"
+        stayed = f"; its marker, revision {entry.rev}, stayed {format_duration(entry.ttl or bucket.marker)} and went too"
         return first_short(f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
                       f"Key {key_name} expired, and so did its marker.")  # fmt: skip
     if entry.op in ("del", "purge"):
@@ -138,12 +138,12 @@ def _expired(bucket: Bucket, entry: Entry, key_name: str) -> str:
     return f"Key {key_name} expired, and nothing tells its watchers: {name} has no markers."
 
 
-def _newer(attempt: Try, key: Key | None) -> bool:
+def _is_latest(attempt: Try, key: Key | None) -> bool:
     """Return whether no revision of the key was stored after the write attempt."""
     return key is None or not key.entries or attempt.t >= key.entries[-1].t
 
 
-def _refusal(bucket: Bucket, attempt: Try) -> str:
+def _describe_refusal(bucket: Bucket, attempt: Try) -> str:
     """Return the headline for a refused write: a wrong revision, an existing key or another error."""
     key_name = short_name(attempt.key)
     if attempt.code != 10071:
@@ -157,7 +157,7 @@ def _refusal(bucket: Bucket, attempt: Try) -> str:
 
 def _notes(state: State, bucket: Bucket) -> Iterator[str]:
     """Yield the sentences for the note about a bucket, most important first; the first may be ""."""
-    yield silent(state, [bucket.place], [STREAM + bucket.name])
+    yield describe_staleness(state, [bucket.place], [STREAM_PREFIX + bucket.name])
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
         if bucket.watchers:
@@ -167,13 +167,13 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
         yield f"Write one: %js kv put {bucket.name if bucket.name.isidentifier() else 'CFG'} color blue"
         return
     key = bucket.keys.get(bucket.last)
-    attempt = newest_try(bucket, bucket.last)
+    attempt = latest_attempt(bucket, bucket.last)
     if (
         attempt is not None
         and not attempt.ok
         and attempt.code == 10071
         and attempt.expected > 0
-        and _newer(attempt, key)
+        and _is_latest(attempt, key)
     ):
         yield "Somebody wrote in between. Read again, then write again."
     elif key is not None and key.entries and not key.entries[-1].why:
@@ -187,22 +187,22 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
             yield "Only the mark that it is purged is left."
     if bucket.counted:
         yield f"{pluralize(bucket.counted, 'revision')} came in a rush and were only counted."
-    active, hidden = watchers(state, bucket)
+    active, hidden = visible_watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:
-        yield f"{watcher_name(active[0])} watches{_far(bucket, active[0])}."
+        yield f"{watcher_name(active[0])} watches{_progress_clause(bucket, active[0])}."
     elif active:
-        lagging = [w for w in active if behind(bucket, w)]
+        lagging = [w for w in active if is_behind(bucket, w)]
         status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all have seen the newest"
         yield f"{pluralize(len(active), 'watcher')}: {status}."
 
 
-def behind(bucket: Bucket, watcher: Watcher) -> bool:
+def is_behind(bucket: Bucket, watcher: Watcher) -> bool:
     """Return whether an unfiltered watcher has not yet received the bucket's newest revision."""
     return not watcher.pattern and watcher.rev < bucket.rev
 
 
-def _far(bucket: Bucket, watcher: Watcher) -> str:
+def _progress_clause(bucket: Bucket, watcher: Watcher) -> str:
     """Return a sentence ending about the last revision that a watcher received, or that it got none."""
     if not watcher.rev:
         return " and was told nothing yet"
@@ -214,19 +214,19 @@ def watcher_name(watcher: Watcher) -> str:
     return short_name(watcher.client or watcher.consumer)
 
 
-def initial(watcher: Watcher) -> str:
+def format_initial(watcher: Watcher) -> str:
     """Return a short text saying whether a watcher has received all initial values."""
     if watcher.done < 0:
         return "initial values under way"
     return f"initial values done at {watcher.done}" if watcher.done else "no initial values to tell"
 
 
-def fate(entry: Entry) -> str:
+def format_retention(entry: Entry) -> str:
     """Return "kept" for a retained revision, otherwise the reason why it was removed."""
-    return "kept" if entry.kept else GONE[entry.why]
+    return "kept" if entry.kept else REMOVAL_TEXTS[entry.why]
 
 
-def said(entry: Entry) -> str:
+def format_value(entry: Entry) -> str:
     """Return a revision's display value: its text or "(empty)", a marker's reason, else ""."""
     if entry.op == "put":
         return entry.value or "(empty)"
@@ -241,14 +241,14 @@ def table(state: State) -> Table:
         result.rows.append([sanitize_text(c) for c in cells])
         result.keys.append(key)
 
-    sections, others = shown(state)
+    sections, others = split_buckets(state)
     for bucket in sections:
-        status = "deleted" if bucket.gone < math.inf else rules(bucket)
+        status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
         counts = [pluralize(max(len(bucket.keys), bucket.told), "key")]
         active = [w for w in bucket.watchers.values() if w.gone == math.inf]
         if active:
             counts.append(pluralize(len(active), "watcher"))
-        lagging = sum(behind(bucket, w) for w in active)
+        lagging = sum(is_behind(bucket, w) for w in active)
         if lagging:
             counts.append(f"{lagging} behind")
         if bucket.counted:
@@ -262,9 +262,9 @@ def table(state: State) -> Table:
             status,
             "",
         )
-        plan = plan_of(state, bucket)
+        plan = plan_bucket(state, bucket)
         for key in plan.keys:
-            kept = f"{kept_of(bucket, key)} kept"
+            kept = f"{format_kept(bucket, key)} kept"
             value = key.value if key.value is not None else "no value"
             add_row(f"key/{bucket.name}/{key.name}", key.name, "", "", value, kept, "")
             earlier = plan.left(key)
@@ -279,29 +279,35 @@ def table(state: State) -> Table:
                     "",
                 )
             for entry in plan.shown(key):
-                cells = (format_int(entry.rev), OPS[entry.op], said(entry), fate(entry), entry.client)
+                cells = (
+                    format_int(entry.rev),
+                    OPS[entry.op],
+                    format_value(entry),
+                    format_retention(entry),
+                    entry.client,
+                )
                 add_row(f"msg/KV_{bucket.name}/{entry.rev}", key.name, *cells)
-            attempt = newest_try(bucket, key.name)
+            attempt = latest_attempt(bucket, key.name)
             if attempt is not None:
                 op = "create" if attempt.expected == 0 else "update" if attempt.expected > 0 else "put"
-                cells = ("", op, attempt.value, verdict(attempt), attempt.client)
+                cells = ("", op, attempt.value, format_verdict(attempt), attempt.client)
                 add_row(f"try/{bucket.name}/{key.name}", key.name, *cells)
         if plan.rest:
             rest_text = f"{format_int(len(plan.rest))} more keys"
             kept = f"{format_int(sum(k.kept for k in plan.rest))} kept"
             add_row(f"more/{bucket.name}", rest_text, "", "", "", kept, "")
-        visible, hidden = watchers(state, bucket)
+        visible, hidden = visible_watchers(state, bucket)
         for watcher in visible:
             role = "watcher" if watcher.gone == math.inf else "watcher, gone"
             add_row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", format_int(watcher.rev),
-                role, "", initial(watcher), watcher_name(watcher))  # fmt: skip
+                role, "", format_initial(watcher), watcher_name(watcher))  # fmt: skip
         if hidden:
             count = sum(w.gone == math.inf for w in (*visible, *hidden))
             add_row(
                 f"watchers/{bucket.name}", f"{len(hidden)} more", "", "watchers", "", f"{count} there", ""
             )
     for bucket in others:
-        status = "deleted" if bucket.gone < math.inf else rules(bucket)
+        status = "deleted" if bucket.gone < math.inf else format_settings(bucket)
         keys = pluralize(max(len(bucket.keys), bucket.told), "key")
         add_row(f"bucket/{bucket.name}", bucket.name, format_int(bucket.rev), "bucket", keys, status, "")
     return result

@@ -10,7 +10,7 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
 from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.latency import words
 from natslab.views.latency.state import State
 
@@ -34,7 +34,7 @@ class _Axis(NamedTuple):
 
 def draw(state: State) -> Scene:
     """Return the scene: a row per run with its throughput bar and, if it was timed, its histogram."""
-    scene = blank(state, "latency", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "latency", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     if not state.runs:
         return scene
@@ -54,12 +54,12 @@ def draw(state: State) -> Scene:
         pen.path("rule", f"M24 0.5H{right}", "edge hair")
         label = fit(" ".join(run.words), right - 160, "t12 mono")
         pen.label("of", 24, 21, [(f"{number}  ", "t13 w6"), (label, "t12 mono")])
-        pen.label("rate", right, 21, words.rate(run), "t13 w6 num end")
+        pen.label("rate", right, 21, words.format_rate(run), "t13 w6 num end")
         pen.rect("track", left, 32, right - left, 10, "fill panel2", 2)
         if run.rate:
             pen.rect("bar", left, 32, max(2, (right - left) * run.rate / fastest), 10, "fill ink3", 2)
         if run.percentiles:
-            _distribution(pen, run, axis)
+            _draw_histogram(pen, run, axis)
             pen.label("loop", right, BASE, run.loop, "t11 ink2 end")
         scene.marks.append(pen.group(f"Run {number}: {pluralize(run.count, 'message')}.", y=top))
         top += 102 if run.percentiles else 56
@@ -73,7 +73,7 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _distribution(pen: Pen, run: Benchmark, axis: _Axis) -> None:
+def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     """Draw a run's latency histogram with its p50 and p99 markers and its percentile labels."""
     grid = "".join(f"M{axis.x(power):.1f} {BASE - BARS}V{BASE}" for power in axis.powers)
     pen.path("grid", f"{grid}M24 {BASE}H{axis.right}", "edge hair")

@@ -8,7 +8,7 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.measurements import Benchmark
 from natslab.views._contract import ViewState, fold_common
 
-SHOWN = 8
+MAX_RUNS = 8
 
 
 class State(ViewState, kw_only=True):
@@ -38,5 +38,5 @@ def fold(state: State, event: Event) -> None:
     names = {str(state.total), *(word for word in " ".join(run.words).split() if not word.isdigit())}
     if not state.of or names & set(state.of):
         state.runs[state.total] = run
-        if len(state.runs) > SHOWN:
+        if len(state.runs) > MAX_RUNS:
             del state.runs[min(state.runs)]

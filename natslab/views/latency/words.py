@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, format_wait
 from natslab.tape.measurements import Benchmark
-from natslab.views._contract import Table, unheard
+from natslab.views._contract import Table, describe_outage
 from natslab.views.latency.state import State
 
 PERCENTILES = ("p50", "p90", "p99", "max")
 
 
-def rate(run: Benchmark) -> str:
+def format_rate(run: Benchmark) -> str:
     """Return a run's messages per second to three significant digits (two below 10); "-" if it is 0."""
     rounded = float(f"{run.rate:.3g}")
     return format_int(round(rounded)) if rounded >= 10 else f"{rounded:.2g}" if rounded else "-"
@@ -23,7 +23,7 @@ def describe(state: State) -> tuple[str, str]:
         return "No run has that number or word.", "All of them: %natslab view latency"
     if not runs:
         hint = "" if state.foreign else "Measure something: %nats bench js pub sync foo --create"
-        return unheard(state) or "No benchmark has run.", hint
+        return describe_outage(state) or "No benchmark has run.", hint
     tails = sorted((run.percentiles["p99"], number) for number, run in runs.items() if run.percentiles)
     note = "Another machine, or another moment, gives other numbers."
     if any(runs[number].loop == "closed loop" for _, number in tails):
@@ -38,7 +38,10 @@ def describe(state: State) -> tuple[str, str]:
     number = max(runs, key=lambda number: runs[number].rate)
     if not runs[number].rate:
         return "Too few messages to tell how fast they were.", "Give more --msgs."
-    return f"Run {number} did{' the most:' * (len(runs) > 1)} {rate(runs[number])} messages a second.", note
+    return (
+        f"Run {number} did{' the most:' * (len(runs) > 1)} {format_rate(runs[number])} messages a second.",
+        note,
+    )
 
 
 def table(state: State) -> Table:
@@ -48,7 +51,7 @@ def table(state: State) -> Table:
             str(number),
             " ".join(run.words),
             format_int(run.count),
-            rate(run),
+            format_rate(run),
             *(format_wait(run.percentiles[name]) if run.percentiles else "-" for name in PERCENTILES),
             run.loop if run.percentiles else "-",
         ]

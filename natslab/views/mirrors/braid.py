@@ -10,22 +10,22 @@ from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.mirrors.plan import GAP, NAMES, SLOT, Places, fits, slot_for
+from natslab.views.mirrors.plan import GAP, NAMES, SLOT, Places, max_slots, width_for_numbers
 from natslab.views.mirrors.state import Link, Stream
 
-STRAND = 34.0  # px between the rows of two sources
+ROW_PITCH = 34.0  # px between the rows of two sources
 
 
-def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], float]:
+def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], float]:
     """Return the marks of a multi-source stream's braid from `top` down, and the y below them.
 
     Columns are the stream's sequence numbers and rows its sources; a line joins the messages in order.
     """
     links = [li for li in stream.links if not li.mirror and li.cut == math.inf]
     arrivals = sorted((copy_seq, seq, i) for i, li in enumerate(links) for seq, copy_seq in li.pairs)
-    slot_width = slot_for([n for copy_seq, seq, _ in arrivals for n in (copy_seq, seq)])
+    slot_width = width_for_numbers([n for copy_seq, seq, _ in arrivals for n in (copy_seq, seq)])
     pitch = slot_width + GAP
-    arrivals = arrivals[-fits(places, slot_width) :]
+    arrivals = arrivals[-max_slots(places, slot_width) :]
     title = f"{short_name(stream.name, 40)}\u2002"
     text = f"{pluralize(len(links), 'source')} in one stream: its own numbers above, theirs in the slots"
     text = fit(text, places.end - NAMES - text_width(title, "t14 w6"), "t12")
@@ -33,7 +33,7 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
     pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 12:g}H{places.end:g}", "edge hair")
     pen.label(f"braid/{stream.name}", NAMES, top + 14, [(title, "t14 w6"), (text, "t12 ink3")])
     first = top + 68
-    ys = [first + i * STRAND for i in range(len(links))]
+    ys = [first + i * ROW_PITCH for i in range(len(links))]
     taken = math.inf
     for col in reversed(range(len(arrivals))):
         number, x = format_int(arrivals[col][0]), places.grid + col * pitch + slot_width / 2
@@ -45,16 +45,16 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
         points = [
             (places.grid + i * pitch + slot_width / 2, ys[row]) for i, (_, _, row) in enumerate(arrivals)
         ]
-        pen.path(f"braid/{stream.name}/thread", _thread(points), "edge line way", 1.5)
+        pen.path(f"braid/{stream.name}/thread", _thread_path(points), "edge line way", 1.5)
     for col, (copy_seq, seq, row) in enumerate(arrivals):
-        pen.add(_slot(stream, links[row], copy_seq, seq, places.grid + col * pitch, ys[row], slot_width))
+        pen.add(_draw_slot(stream, links[row], copy_seq, seq, places.grid + col * pitch, ys[row], slot_width))
     for link, y in zip(links, ys, strict=True):
-        pen.add(_strand(stream, link, places, y))
+        pen.add(_draw_source_label(stream, link, places, y))
     if not arrivals:
         text = f"{pluralize(stream.messages, 'message')}, told only in sum" if stream.messages else "empty"
         pen.label(f"braid/{stream.name}/none", places.grid, first + 4, text, "t12 ink3")
     bottom = ys[-1] + 26
-    rest = beside(stream)
+    rest = format_unsourced(stream)
     if rest:
         max_width = places.end - places.grid
         pen.label(f"braid/{stream.name}/rest", places.grid, bottom + 6, rest, "t12 ink3", room=max_width)
@@ -62,7 +62,7 @@ def braid_of(stream: Stream, places: Places, top: float) -> tuple[list[Mark], fl
     return pen.marks, bottom
 
 
-def beside(stream: Stream) -> str:
+def format_unsourced(stream: Stream) -> str:
     """Return text that counts a stream's directly published and untracked messages; "" if none."""
     parts = []
     if stream.own:
@@ -72,7 +72,7 @@ def beside(stream: Stream) -> str:
     return ", ".join(parts)
 
 
-def _thread(points: list[Point]) -> str:
+def _thread_path(points: list[Point]) -> str:
     """Return an SVG path through `points` in order, curving where the row changes."""
     d = f"M{points[0][0]:g} {points[0][1]:g}"
     for (x0, y0), (x1, y1) in pairwise(points):
@@ -81,7 +81,9 @@ def _thread(points: list[Point]) -> str:
     return d
 
 
-def _slot(stream: Stream, link: Link, copy_seq: int, seq: int, x: float, y: float, slot_width: float) -> Mark:
+def _draw_slot(
+    stream: Stream, link: Link, copy_seq: int, seq: int, x: float, y: float, slot_width: float
+) -> Mark:
     """Return the box for one sourced message, labelled with its sequence `seq` in the origin."""
     pen, present = Pen(f"braid/{stream.name}/msg/{copy_seq}"), stream.has(copy_seq)
     shape, width = ("stored edge base-ground", 1.75) if present else ("ghost base-ground", 1.0)
@@ -96,7 +98,7 @@ def _slot(stream: Stream, link: Link, copy_seq: int, seq: int, x: float, y: floa
     )
 
 
-def _strand(stream: Stream, link: Link, places: Places, y: float) -> Mark:
+def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> Mark:
     """Return the label of a source's row: the origin's name and how many messages came from it."""
     pen = Pen(f"braid/{stream.name}/{link.index}")
     pen.label("name", NAMES, y + 4, link.origin, "t13", room=places.grid - NAMES - 20)

@@ -12,18 +12,18 @@ from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.mirrors.state import (
-    BOUNCES,
-    MISSING,
-    RECENT,
-    STREAMS,
-    WIRES,
+    MAX_BOUNCES,
+    MAX_MISSING,
+    MAX_RECENT,
+    MAX_STREAMS,
+    MAX_WIRES,
     Bounce,
     Link,
     State,
     Stream,
     Wire,
     behind,
-    domain_in,
+    parse_domain,
 )
 
 _DIGITS = string.digits + string.ascii_uppercase + string.ascii_lowercase
@@ -34,38 +34,38 @@ def fold(state: State, event: Event) -> None:
     fold_common(state, event)
     if isinstance(event, Store):
         if event.code:
-            _refused(state, event)
+            _handle_refusal(state, event)
         elif event.seq and not event.duplicate:
-            _store(state, event)
+            _handle_store(state, event)
     elif isinstance(event, Drop):
         if event.stream in state.streams and event.seq:
-            _drop(state.streams[event.stream], event)
+            _handle_drop(state.streams[event.stream], event)
     elif isinstance(event, Snap) and event.what == "stream":
-        _snap(state, event.data, event.t, event.place)
+        _apply_stream_report(state, event.data, event.t, event.place)
     elif isinstance(event, Server):
         state.domains[event.name] = event.domain or state.domains.get(event.name, "")
     elif isinstance(event, events.Link):
-        _wire(state, event)
+        _handle_wire(state, event)
 
 
-def _wire(state: State, event: events.Link) -> None:
+def _handle_wire(state: State, event: events.Link) -> None:
     """Add, update or remove a link between two servers in `state.wires`."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
-    elif key in state.wires or len(state.wires) < WIRES:
+    elif key in state.wires or len(state.wires) < MAX_WIRES:
         state.wires[key] = Wire(a=event.a, b=event.b, type=event.type, state=event.state)
 
 
-def _stream(state: State, name: str) -> Stream | None:
+def _ensure_stream(state: State, name: str) -> Stream | None:
     """Return the stream called `name`, creating it if needed; None if the stream limit is reached."""
     stream = state.streams.get(name)
-    if stream is None and len(state.streams) < STREAMS:
+    if stream is None and len(state.streams) < MAX_STREAMS:
         stream = state.streams[name] = Stream(name=name)
     return stream
 
 
-def _refused(state: State, event: Store) -> None:
+def _handle_refusal(state: State, event: Store) -> None:
     """Record a refused publish in `state.bounces` if it was meant for a mirror or sourcing stream."""
     target = next((v for k, v in event.headers if k.lower() == "nats-expected-stream"), event.stream)
     stream = state.streams.get(target)
@@ -80,12 +80,12 @@ def _refused(state: State, event: Store) -> None:
         subject=sanitize_text(event.subject)[:80],
         t=event.t,
     )
-    state.bounces = [*state.bounces[1 - BOUNCES :], bounce]
+    state.bounces = [*state.bounces[1 - MAX_BOUNCES :], bounce]
 
 
-def _store(state: State, event: Store) -> None:
+def _handle_store(state: State, event: Store) -> None:
     """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher."""
-    stream = _stream(state, event.stream)
+    stream = _ensure_stream(state, event.stream)
     if stream is None:
         return
     if event.seq > stream.last:
@@ -98,13 +98,13 @@ def _store(state: State, event: Store) -> None:
         stream.singly = max(stream.singly, event.seq)
     if event.subject and event.count == 1:
         stream.recent[event.seq] = event.subject
-        if len(stream.recent) > RECENT:
+        if len(stream.recent) > MAX_RECENT:
             del stream.recent[min(stream.recent)]
     header = next((v for k, v in event.headers if k.lower() == "nats-stream-source"), "")
     if header and not stream.known:
-        stream.early = [*stream.early[1 - RECENT :], (header, event.seq, event.t)]
+        stream.early = [*stream.early[1 - MAX_RECENT :], (header, event.seq, event.t)]
     elif header:
-        _carried(stream, header, event.seq, event.t)
+        _record_sourced(stream, header, event.seq, event.t)
     elif stream.mirror:
         stream.links[0].moved = max(stream.links[0].moved, event.t)
     elif not event.client and event.count > 1:
@@ -113,7 +113,7 @@ def _store(state: State, event: Store) -> None:
         stream.own += 1
 
 
-def _carried(stream: Stream, header: str, copy_seq: int, t: float) -> None:
+def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> None:
     """Record on the matching link that the stream's message `copy_seq` came from one of its sources.
 
     `header` is the Nats-Stream-Source value: `NAME SEQ FILTER DESTINATION SUBJECT ...`.
@@ -124,21 +124,21 @@ def _carried(stream: Stream, header: str, copy_seq: int, t: float) -> None:
     (name, _, suffix), seq = parts[0].partition(":"), int(parts[1])
     links = [li for li in stream.links if li.origin.partition("@")[0] == name]
     if len({li.external for li in links}) > 1:
-        links = [li for li in links if (_mark(li.external) if li.external else "") == suffix] or links
+        links = [li for li in links if (_prefix_hash(li.external) if li.external else "") == suffix] or links
     if len(links) > 1 and len(parts) > 2:
         links = [li for li in links if parts[2] in (li.filter, *(a for a, _ in li.transforms))] or links
     if not links:
         return
     link = links[0]
-    if any(b == copy_seq for _, b in link.pairs[-RECENT:]):
+    if any(b == copy_seq for _, b in link.pairs[-MAX_RECENT:]):
         return
-    link.pairs = [*link.pairs[1 - RECENT :], (seq, copy_seq)]
+    link.pairs = [*link.pairs[1 - MAX_RECENT :], (seq, copy_seq)]
     link.reached = max(link.reached, seq)
     link.carried += 1
     link.moved = max(link.moved, t)
 
 
-def _mark(external: str) -> str:
+def _prefix_hash(external: str) -> str:
     """Return the 8-character hash that the server appends to a source's name for an external API prefix.
 
     The scheme was determined by measurement.
@@ -146,20 +146,20 @@ def _mark(external: str) -> str:
     return "".join(_DIGITS[byte % len(_DIGITS)] for byte in hashlib.sha256(external.encode()).digest()[:8])
 
 
-def _drop(stream: Stream, event: Drop) -> None:
+def _handle_drop(stream: Stream, event: Drop) -> None:
     """Record a Drop event's sequences and reason in `stream.missing`, unless the range is too large."""
     last = max(event.last, event.seq)
-    if last - event.seq < MISSING:
+    if last - event.seq < MAX_MISSING:
         for seq in range(event.seq, last + 1):
             stream.missing[seq] = event.why or "gone"
-    while len(stream.missing) > MISSING:
+    while len(stream.missing) > MAX_MISSING:
         del stream.missing[next(iter(stream.missing))]
 
 
-def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
+def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: str) -> None:
     """Update a stream and its links from its report, handling deletion and re-creation."""
     name = str(data.get("name", ""))
-    stream = _stream(state, name)
+    stream = _ensure_stream(state, name)
     if stream is None:
         return
     if data.get("gone"):
@@ -174,7 +174,7 @@ def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
                 copy.links[0].skips = copy.last
     if "@" in name:
         for link in (li for s in state.streams.values() for li in s.links if li.external):
-            link.origin = _called(state, link.origin, link.external)
+            link.origin = _origin_name(state, link.origin, link.external)
     config, stats = data.get("config") or {}, data.get("state") or {}
     old_last = stream.last
     stream.known, stream.place = True, place
@@ -185,9 +185,9 @@ def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
         stream.messages += newer  # stored after the server made its report
     else:
         stream.last -= newer
-    _links(state, stream, config, data, t)
+    _update_links(state, stream, config, data, t)
     for header, copy_seq, stored_at in stream.early:
-        _carried(stream, header, copy_seq, stored_at)
+        _record_sourced(stream, header, copy_seq, stored_at)
     stream.early = []
     if stream.mirror and stream.last > old_last:
         stream.links[0].moved = t
@@ -197,7 +197,9 @@ def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
                 link.peak = max(link.peak, behind(state, link))
 
 
-def _links(state: State, stream: Stream, config: dict[str, Any], data: dict[str, Any], t: float) -> None:
+def _update_links(
+    state: State, stream: Stream, config: dict[str, Any], data: dict[str, Any], t: float
+) -> None:
     """Rebuild `stream.links` from its config and reports; links no longer configured are marked as cut."""
     mirror = config.get("mirror")
     configured = [(mirror, True)] if mirror else [(s, False) for s in config.get("sources") or []]
@@ -207,22 +209,22 @@ def _links(state: State, stream: Stream, config: dict[str, Any], data: dict[str,
         external = str((source.get("external") or {}).get("api", ""))
         fresh = Link(
             copy=stream.name,
-            origin=_called(state, str(source.get("name", "")), external),
+            origin=_origin_name(state, str(source.get("name", "")), external),
             mirror=is_mirror,
             index=index,
             filter=str(source.get("filter_subject") or ""),
-            transforms=_transforms(source),
+            transforms=_parse_transforms(source),
             late=bool(source.get("opt_start_seq") or source.get("opt_start_time")),
             external=external,
         )
-        link = next((li for li in stream.links if _same(li, fresh) and li.cut == math.inf), fresh)
+        link = next((li for li in stream.links if _same_link(li, fresh) and li.cut == math.inf), fresh)
         link.index = index
         for report in reports:
-            if _same(_like(state, fresh, report), fresh):
-                _report(link, report, t)
+            if _same_link(_link_from_report(state, fresh, report), fresh):
+                _apply_link_report(link, report, t)
                 break
         links.append(link)
-        _stream(state, link.origin)
+        _ensure_stream(state, link.origin)
     for link in stream.links:
         if link not in links:
             link.cut = min(link.cut, t)
@@ -231,31 +233,31 @@ def _links(state: State, stream: Stream, config: dict[str, Any], data: dict[str,
     stream.links = links[: max(len(configured) + 3, 1)]
 
 
-def _transforms(source: dict[str, Any]) -> list[tuple[str, str]]:
+def _parse_transforms(source: dict[str, Any]) -> list[tuple[str, str]]:
     """Return the subject transforms of a mirror or source as (source, destination) pairs."""
     return [(str(t.get("src", "")), str(t.get("dest", ""))) for t in source.get("subject_transforms") or []]
 
 
-def _called(state: State, name: str, external: str) -> str:
+def _origin_name(state: State, name: str, external: str) -> str:
     """Return an origin's key in `state.streams`: NAME@DOMAIN if that exists, otherwise `name`."""
-    qualified = f"{name}@{domain_in(external)}"
+    qualified = f"{name}@{parse_domain(external)}"
     return qualified if qualified in state.streams else name
 
 
-def _like(state: State, link: Link, report: dict[str, Any]) -> Link:
+def _link_from_report(state: State, link: Link, report: dict[str, Any]) -> Link:
     """Return a new Link with the identity in a mirror or source report, for comparison with `link`."""
     external = str((report.get("external") or {}).get("api", ""))
     return Link(
         copy=link.copy,
-        origin=_called(state, str(report.get("name", "")), external),
+        origin=_origin_name(state, str(report.get("name", "")), external),
         mirror=link.mirror,
         filter=str(report.get("filter_subject") or ""),
-        transforms=_transforms(report),
+        transforms=_parse_transforms(report),
         external=external,
     )
 
 
-def _same(a: Link, b: Link) -> bool:
+def _same_link(a: Link, b: Link) -> bool:
     """Return whether two links have the same origin, kind, filter, transforms and API prefix."""
     return _identity(a) == _identity(b)
 
@@ -265,7 +267,7 @@ def _identity(link: Link) -> tuple[object, ...]:
     return link.origin, link.mirror, link.filter, link.transforms, link.external
 
 
-def _report(link: Link, report: dict[str, Any], t: float) -> None:
+def _apply_link_report(link: Link, report: dict[str, Any], t: float) -> None:
     """Set a link's lag, error and report time from the server's report."""
     link.lag = int(report.get("lag") or 0)
     link.error = sanitize_text(str((report.get("error") or {}).get("description", "")))[:120]

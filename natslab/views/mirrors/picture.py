@@ -11,53 +11,63 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
 from natslab.drawing.shapes import points_path, translate_path
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
-from natslab.views._contract import blank
-from natslab.views.mirrors.braid import braid_of
+from natslab.views._contract import blank_scene
+from natslab.views.mirrors.braid import draw_braid
 from natslab.views.mirrors.plan import (
     NAMES,
     ROW,
     SLOT,
     Block,
-    blocks,
-    braids,
-    places,
+    build_blocks,
+    column_positions,
+    multi_source_streams,
     stream_of,
 )
-from natslab.views.mirrors.state import Link, State, Stream, behind, links_of, loops, reached, spared, trouble
+from natslab.views.mirrors.state import (
+    Link,
+    State,
+    Stream,
+    behind,
+    find_loops,
+    iter_links,
+    link_problem,
+    reached,
+    spared,
+)
 from natslab.views.mirrors.words import (
     block_title,
-    claim,
-    cut_off,
+    cut_off_reason,
     describe,
-    kind,
-    pipe,
-    span,
-    standing,
-    totals,
+    format_filters,
+    format_kind,
+    format_range,
+    format_stale_lag,
+    format_status,
+    format_totals,
 )
 
 TITLE_OF_VIEW = "Mirrors and sources"
 SOURCES = "seen in the server's report of each stream"
 TOP = 158.0  # centre y of the first origin's row
-WORTH = 100  # a peak lag of at least this is still mentioned after catching up
+NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catching up
 #: The label for each reason why a message was removed from its stream.
-WHY = {"": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
+REASON_LABELS = {"": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
        "max_msgs_per_subject": "made room", "rollup": "rolled up"}  # fmt: skip
 
 
 def draw(state: State) -> Scene:
     """Return the scene: each origin and its copies on one sequence scale, where a gap shows the lag."""
     sentence, note = describe(state)
-    scene = blank(state, "mirrors", TITLE_OF_VIEW, SOURCES, sentence, note)
-    scene.width, dims = state.width, places(state)
-    shown, hidden = blocks(state)
+    scene = blank_scene(state, "mirrors", TITLE_OF_VIEW, SOURCES, sentence, note)
+    scene.width, dims = state.width, column_positions(state)
+    shown, hidden = build_blocks(state)
     if not shown:
         return scene
-    max_width = dims.end - dims.grid - text_width(totals(state), "t11") - 12
+    max_width = dims.end - dims.grid - text_width(format_totals(state), "t11") - 12
     pen = Pen()
     pen.label("head/stream", NAMES, 128, "stream", "t11 ink3")
-    pen.label("head/scale", dims.grid, 128, _scale(shown, max_width), "t11 ink3")
-    pen.label("total/", dims.end, 128, totals(state), "t11 ink3 end")
+    pen.label("head/scale", dims.grid, 128, _scale_caption(shown, max_width), "t11 ink3")
+    pen.label("total/", dims.end, 128, format_totals(state), "t11 ink3 end")
     y = TOP
     for block in shown:
         if block is not shown[0]:
@@ -67,20 +77,20 @@ def draw(state: State) -> Scene:
         pen.add(*part.pen.marks)
         scene.flights += part.flights
         y = part.bottom + 34
-    for stream in braids(state):
-        marks, y = braid_of(stream, dims, y + 2)
+    for stream in multi_source_streams(state):
+        marks, y = draw_braid(stream, dims, y + 2)
         pen.add(*marks)
         y += 34
     if hidden:
         pen.label("more/", NAMES, y - 12, f"and {len(hidden)} more origins", "t12 ink3")
         y += 20
     scene.marks, scene.height = pen.marks, y - 16
-    scene.legend = _legend(scene.marks)
-    scene.controls = _controls(state)
+    scene.legend = _build_legend(scene.marks)
+    scene.controls = _build_controls(state)
     return scene
 
 
-def _scale(shown: list[Block], max_width: float) -> str:
+def _scale_caption(shown: list[Block], max_width: float) -> str:
     """Return the longest caption explaining the rows' sequence numbers that fits; "" if none does."""
     captions = ["sequence numbers of the origin, for all its copies", "sequences of the origin", "sequences"]
     if any(block.slots and any(a != b for li in block.links for a, b in li.pairs) for block in shown):
@@ -89,9 +99,9 @@ def _scale(shown: list[Block], max_width: float) -> str:
     return next((caption for caption in captions if text_width(caption, "t11") <= max_width), "")
 
 
-def _controls(state: State) -> list[Action]:
+def _build_controls(state: State) -> list[Action]:
     """Return buttons to publish to, delete from and purge the first local origin; [] if none exists."""
-    link = next((li for li in links_of(state) if li.cut == math.inf and not li.external), None)
+    link = next((li for li in iter_links(state) if li.cut == math.inf and not li.external), None)
     origin = stream_of(state, link.origin) if link else None
     if origin is None or not origin.known:
         return []
@@ -107,7 +117,7 @@ def _controls(state: State) -> list[Action]:
     return actions
 
 
-def _legend(marks: list[Mark]) -> list[Legend]:
+def _build_legend(marks: list[Mark]) -> list[Legend]:
     """Return legend entries for the kinds of marks present, without counts: long streams are bars."""
     present = {str(m.state["what"]) for m in walk(marks) if m.state.get("what")}
     entries = {
@@ -129,14 +139,14 @@ class _Block:
     def __init__(self, state: State, block: Block, top: float) -> None:
         self.state = state
         self.block = block
-        self.at = block.at
+        self.dims = block.at
         self.top = top
         self.origin: Stream = stream_of(state, block.origin)
         self.pen = Pen()
         self.flights: list[Flight] = []
-        self.bottom = self._everything()
+        self.bottom = self._draw()
 
-    def _everything(self) -> float:
+    def _draw(self) -> float:
         """Draw the pipes, the origin's row and each copy's row, and return the y below them."""
         pipes: list[Mark] = []
         y = self.top
@@ -144,44 +154,49 @@ class _Block:
         for link in self.block.links:
             y += ROW
             rows.append((link, y))
-            pipes.append(self.way(link, y))
+            pipes.append(self.pipe_mark(link, y))
         self.pen.add(*pipes[::-1])
-        self.head()
+        self.draw_origin()
         for link, row_y in rows:
-            self.copy(link, row_y)
+            self.draw_copy(link, row_y)
         if self.block.rest:
             y += 40
             text = f"and {len(self.block.rest)} more copies of {short_name(self.block.origin, 40)}"
             self.pen.label(f"more/{self.block.origin}", NAMES, y, text, "t12 ink3")
         return y + 26
 
-    def points(self, y: float) -> list[tuple[float, float]]:
+    def pipe_points(self, y: float) -> list[tuple[float, float]]:
         """Return the corner points of the pipe from the origin down to the copy's row at `y`."""
-        return [(self.at.trunk, self.top), (self.at.trunk, y), (self.at.grid - 13, y)]
+        return [(self.dims.trunk, self.top), (self.dims.trunk, y), (self.dims.grid - 13, y)]
 
-    def way(self, link: Link, y: float) -> Path:
+    def pipe_mark(self, link: Link, y: float) -> Path:
         """Return the pipe to a copy: thick while messages flow, dashed if it is broken or removed."""
         classes, width, dash = "edge ink3", 1.5, ""
         if link.cut < math.inf:
             classes, width, dash = "edge line", 1.5, "2 4"
-        elif trouble(self.state, link):
+        elif link_problem(self.state, link):
             classes, width, dash = "edge dead", 2.0, "4 3"
         elif link.moved >= self.state.now - RECENTLY:
             classes, width = "edge flight", 3.0
         title = f"{short_name(link.copy, 40)} reads {short_name(link.origin, 40)}"
-        title += f": {pipe(link)}." if pipe(link) else "."
-        d = points_path(self.points(y), 10)
+        title += f": {format_filters(link)}." if format_filters(link) else "."
+        d = points_path(self.pipe_points(y), 10)
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
 
-    def head(self) -> None:
+    def draw_origin(self) -> None:
         """Draw the origin's row: its name, message count, and its messages as slots or as a bar."""
-        dims, origin, y, key = self.at, self.origin, self.top, f"origin/{self.block.origin}"
+        dims, origin, y, key = self.dims, self.origin, self.top, f"origin/{self.block.origin}"
         exists = origin.known or bool(origin.last)
         pen, ink = Pen(key), "t14 w6" if exists and origin.gone == math.inf else "t14 ink3"
         pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, "t14 w6"), ink)
-        pen.label("what", NAMES, y + 14, self.what(), "mono t11 ink2" if origin.subjects else "t11 ink3")
+        pen.label(
+            "what", NAMES, y + 14, self.format_subtitle(), "mono t11 ink2" if origin.subjects else "t11 ink3"
+        )
         pen.add(port(f"{key}/port", dims.trunk, y, exists))
-        title, details = f"{block_title(self.block)} It holds {span(origin)}.", {"messages": origin.messages}
+        title, details = (
+            f"{block_title(self.block)} It holds {format_range(origin)}.",
+            {"messages": origin.messages},
+        )
         light = [f"stream/{origin.name}"]
         self.pen.add(pen.group(title, state={**details, "last": origin.last}, light=light))
         if not exists:
@@ -194,7 +209,7 @@ class _Block:
             f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", room=dims.end - dims.side
         )
         if not self.block.slots:
-            self.bar(key, origin, y, origin.first, origin.last)
+            self.draw_bar(key, origin, y, origin.first, origin.last)
             return
         gone: list[tuple[float, str]] = []
         for seq in range(self.block.low, origin.last + 1):
@@ -203,12 +218,12 @@ class _Block:
                 subject = origin.recent.get(seq, "")
                 suffix = f", {short_name(subject, 60)}" if subject else ""
                 title = f"Message {seq} of {short_name(origin.name, 40)}{suffix}."
-                self.slot(mark_key, x, y, str(seq), "here", title)
+                self.draw_slot(mark_key, x, y, str(seq), "here", title)
             else:
                 reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, "")
-                gone.append((x, WHY.get(reason, reason)))
+                gone.append((x, REASON_LABELS.get(reason, reason)))
                 title = f"Message {seq} is not in {short_name(origin.name, 40)} any more: {gone[-1][1]}."
-                self.slot(mark_key, x, y, str(seq), "gone", title)
+                self.draw_slot(mark_key, x, y, str(seq), "gone", title)
         used, previous, end = 0.0, "", 0.0
         for x, reason in gone:
             # Label only the first of consecutive messages with the same reason.
@@ -217,14 +232,16 @@ class _Block:
                 used = x + text_width(reason, "t11") + 8
             previous, end = reason, x + 1.5 * (self.block.x(2) - self.block.x(1))
 
-    def what(self) -> str:
+    def format_subtitle(self) -> str:
         """Return the origin's subjects, or else "itself a mirror", "itself a copy" or ""."""
         origin = self.origin
         if origin.subjects:
-            return fit(", ".join(origin.subjects), self.at.name, "mono t11")
+            return fit(", ".join(origin.subjects), self.dims.name, "mono t11")
         return "itself a mirror" if origin.mirror else "itself a copy" if origin.links else ""
 
-    def slot(self, key: str, x: float, y: float, text: str, status: str, title: str, light: str = "") -> None:
+    def draw_slot(
+        self, key: str, x: float, y: float, text: str, status: str, title: str, light: str = ""
+    ) -> None:
         """Draw one message's box; `status` is here, spared (removed upstream), gone or lag (uncopied)."""
         classes, width, style = "stored edge base-ground", 1.75, "t11 num middle"
         if status == "spared":
@@ -239,7 +256,7 @@ class _Block:
         lights = [light] if light else []
         self.pen.add(pen.group(title, x=x, y=y - SLOT / 2, state={"what": status}, light=lights))
 
-    def bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
+    def draw_bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
         """Draw the sequences `first` to `last` as a labelled bar with gaps for removed messages."""
         block = self.block
         x0, x1 = block.x(first), block.x(last + 1)
@@ -248,11 +265,9 @@ class _Block:
             self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "ghost", 3)
             return
         if not stream.messages or last < first:
-            self.pen.label(f"{key}/empty", self.at.grid, y + 4.5, "empty", "t12 ink3")
+            self.pen.label(f"{key}/empty", self.dims.grid, y + 4.5, "empty", "t12 ink3")
             return
-        title = (
-            f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, {span(stream)}."
-        )
+        title = f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, {format_range(stream)}."
         details = {"first": first, "last": last}
         self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
         holes = ""
@@ -266,48 +281,55 @@ class _Block:
         if x1 - x0 > text_width(low + high, "t11") + 20:
             self.pen.label(f"{key}/first", x0, y + 23, low, "t11 ink3 num")
 
-    def copy(self, link: Link, y: float) -> None:
+    def draw_copy(self, link: Link, y: float) -> None:
         """Draw a copy's row: its name, filter, status and messages; add a flight if it just copied one."""
-        dims, state, copy = self.at, self.state, stream_of(self.state, link.copy)
+        dims, state, copy = self.dims, self.state, stream_of(self.state, link.copy)
         key = f"link/{link.origin}>{link.name}"
         cut = link.cut < math.inf
         lag, kept = behind(state, link), spared(state, link)
-        text = standing(state, link)
+        text = format_status(state, link)
         pen = Pen(key)
         pen.label("name", NAMES, y - 1, link.copy, "t14 w6", room=dims.name)
-        pen.label("kind", NAMES, y + 14, kind(link, copy), "t11 ink3", room=dims.name)
+        pen.label("kind", NAMES, y + 14, format_kind(link, copy), "t11 ink3", room=dims.name)
         pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
-        ink = "t13 w6 num" if lag or trouble(state, link) else "t13 ink2"
+        ink = "t13 w6 num" if lag or link_problem(state, link) else "t13 ink2"
         pen.label("standing", dims.side, y + 1, fit(text, dims.end - dims.side, "t13 w6"), ink)
-        if pipe(link):
-            pen.label("pipe", dims.grid, y - 19, pipe(link), "mono t11 ink2", room=dims.side - dims.grid - 30)
-        pen.add(*self.aside(key, link, y, kept))
-        title = f"{short_name(link.copy, 40)}, {kind(link, copy)} of {short_name(link.origin, 40)}: {text}."
-        if cut_off(state, link):
-            title = f"{title[:-1]}: {cut_off(state, link)}."
+        if format_filters(link):
+            pen.label(
+                "pipe",
+                dims.grid,
+                y - 19,
+                format_filters(link),
+                "mono t11 ink2",
+                room=dims.side - dims.grid - 30,
+            )
+        pen.add(*self.status_notes(key, link, y, kept))
+        title = f"{short_name(link.copy, 40)}, {format_kind(link, copy)} of {short_name(link.origin, 40)}: {text}."
+        if cut_off_reason(state, link):
+            title = f"{title[:-1]}: {cut_off_reason(state, link)}."
         details = {"behind": lag, "reached": reached(state, link), "kept": kept}
         self.pen.add(pen.group(title, state=details))
-        if trouble(state, link):
+        if link_problem(state, link):
             d = translate_path("M-4 -4L4 4M-4 4L4 -4", dims.trunk + 13, y)
             self.pen.path(f"{key}/cross", d, "edge dead round", 2.5)
         if not copy.messages and not lag:
             self.pen.label(f"{key}/empty", dims.grid, y + 4.5, "nothing yet", "t12 ink3")
         elif self.block.slots:
-            self.slots(link, copy, y)
+            self.draw_copy_slots(link, copy, y)
         else:
-            self.lengths(key, link, copy, y, lag)
-        self.fly(link, y)
+            self.draw_copy_bar(key, link, copy, y, lag)
+        self.add_flight(link, y)
 
-    def aside(self, key: str, link: Link, y: float, kept: int) -> list[Mark]:
+    def status_notes(self, key: str, link: Link, y: float, kept: int) -> list[Mark]:
         """Return the marks under a copy's status: a remark (lag, loop or `kept`) and a refused write."""
-        dims, text = self.at, ""
-        if claim(self.state, link):
-            text = claim(self.state, link)
-        elif (link.copy, link.origin) in loops(self.state):
+        dims, text = self.dims, ""
+        if format_stale_lag(self.state, link):
+            text = format_stale_lag(self.state, link)
+        elif (link.copy, link.origin) in find_loops(self.state):
             text = "a loop: both ways"
         elif kept:
             text = f"{format_int(kept)} gone upstream"
-        elif link.peak >= WORTH and link.cut == math.inf:
+        elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
             text = f"was up to {format_int(link.peak)} behind"
         pen = Pen(key)
         if text:
@@ -324,7 +346,7 @@ class _Block:
             pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", room=dims.end - dims.side - 16)
         return pen.marks
 
-    def slots(self, link: Link, copy: Stream, y: float) -> None:
+    def draw_copy_slots(self, link: Link, copy: Stream, y: float) -> None:
         """Draw a copy's messages as boxes, each under the origin's message that it was copied from."""
         origin, block = self.origin, self.block
         end = reached(self.state, link)
@@ -348,27 +370,29 @@ class _Block:
                 number = f", there number {copy_seq}" if copy_seq != seq else ""
                 title = f"Message {seq} of {short_name(link.origin, 40)} is in {name}{number}"
                 ending = "; it is gone upstream." if gone else "."
-                self.slot(mark_key, x, y, str(copy_seq), "spared" if gone else "here", title + ending, light)
+                self.draw_slot(
+                    mark_key, x, y, str(copy_seq), "spared" if gone else "here", title + ending, light
+                )
             elif copy_seq and copy_seq <= copy.last:
-                self.slot(
+                self.draw_slot(
                     mark_key, x, y, str(copy_seq), "gone", f"Message {seq} is not in {name} any more.", light
                 )
             elif not link.takes(origin.recent.get(seq, "")) and seq in origin.recent:
-                self.dot(mark_key, x, y, f"Message {seq} is not for {name}.", light)
+                self.draw_filtered(mark_key, x, y, f"Message {seq} is not for {name}.", light)
             elif origin.has(seq) and seq > end and link.cut == math.inf:
-                self.slot(mark_key, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
+                self.draw_slot(mark_key, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
 
-    def dot(self, key: str, x: float, y: float, title: str, light: str) -> None:
+    def draw_filtered(self, key: str, x: float, y: float, title: str, light: str) -> None:
         """Draw a dot for a message that the copy's filter excludes."""
         x, details = x + self.block.slot / 2, {"what": "filtered"}
         self.pen.circle(key, x, y, 2.5, "fill line", title=title, state=details, light=[light])
 
-    def lengths(self, key: str, link: Link, copy: Stream, y: float, lag: int) -> None:
+    def draw_copy_bar(self, key: str, link: Link, copy: Stream, y: float, lag: int) -> None:
         """Draw a copy's messages as a bar, followed by a labelled gap for its `lag` missing messages."""
-        dims, block, origin, end = self.at, self.block, self.origin, reached(self.state, link)
+        dims, block, origin, end = self.dims, self.block, self.origin, reached(self.state, link)
         if link.mirror:
             last = min(copy.last, block.high)
-            self.bar(key, copy, y, copy.first, last)
+            self.draw_bar(key, copy, y, copy.first, last)
             upstream = min(origin.first if origin.messages else last + 1, last + 1)
             if copy.messages and link.cut == math.inf and upstream > copy.first:
                 title = f"{short_name(link.copy, 40)} keeps what is gone upstream, before {upstream}."
@@ -396,7 +420,7 @@ class _Block:
             if x1 - x0 > text_width(text, "t11 w6") + 12:
                 self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, text, "t11 w6 num middle")
 
-    def fly(self, link: Link, y: float) -> None:
+    def add_flight(self, link: Link, y: float) -> None:
         """Append a flight along the pipe to a copy if it received a message recently."""
         if link.moved < self.state.now - RECENTLY or link.cut < math.inf:
             return
@@ -404,8 +428,8 @@ class _Block:
             Flight(
                 key=f"fly/{link.origin}>{link.name}/{reached(self.state, link)}",
                 r=5,
-                d=points_path(self.points(y), 10),
-                x=self.at.grid - 13,
+                d=points_path(self.pipe_points(y), 10),
+                x=self.dims.grid - 13,
                 y=y,
                 t0=link.moved,
                 t1=link.moved,

@@ -9,12 +9,12 @@ import msgspec
 
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.views.mirrors.state import Link, State, Stream, links_of, reached, urgency
+from natslab.views.mirrors.state import Link, State, Stream, iter_links, reached, urgency_key
 
 NAMES = 24.0  # x of the stream names
 SLOT, GAP = 22.0, 4.25
 TITLE, ROW = 30.0, 66.0  # block top to the origin's centre; row pitch
-BLOCKS, COPIES = 5, 5  # drawn individually
+MAX_BLOCKS, MAX_COPIES = 5, 5  # drawn individually
 
 
 class Places(NamedTuple):
@@ -39,7 +39,7 @@ class Places(NamedTuple):
 WIDE, SLIM = Places(152.0, 188.0, 716.0, 876.0), Places(110.0, 140.0, 346.0, NARROW - 24.0)
 
 
-def places(state: State) -> Places:
+def column_positions(state: State) -> Places:
     """Return the column positions for the picture's width, wide or narrow."""
     return WIDE if state.width == WIDTH else SLIM
 
@@ -68,21 +68,21 @@ def stream_of(state: State, name: str) -> Stream:
     return state.streams.get(name) or Stream(name=name)
 
 
-def blocks(state: State) -> tuple[list[Block], list[Block]]:
+def build_blocks(state: State) -> tuple[list[Block], list[Block]]:
     """Return the origins' blocks as (drawn, only counted); the most urgent ones are drawn.
 
     Both lists are ordered by depth in the chain of copies, then by name.
     """
     groups: dict[str, list[Link]] = {}
-    for link in links_of(state):
+    for link in iter_links(state):
         groups.setdefault(link.origin, []).append(link)
-    order = sorted(groups, key=lambda o: (_depth(state, o), o))
-    worst = sorted(order, key=lambda o: min(urgency(state, li) for li in groups[o]))[:BLOCKS]
-    by_origin = {name: _block(state, name, groups[name]) for name in order}
+    order = sorted(groups, key=lambda o: (_chain_depth(state, o), o))
+    worst = sorted(order, key=lambda o: min(urgency_key(state, li) for li in groups[o]))[:MAX_BLOCKS]
+    by_origin = {name: _build_block(state, name, groups[name]) for name in order}
     return [by_origin[o] for o in order if o in worst], [by_origin[o] for o in order if o not in worst]
 
 
-def _depth(state: State, name: str) -> int:
+def _chain_depth(state: State, name: str) -> int:
     """Return how many streams lie upstream of `name` along its first active links, stopping at a loop."""
     seen, current, depth = {name}, name, 0
     while True:
@@ -93,12 +93,12 @@ def _depth(state: State, name: str) -> int:
         seen.add(current)
 
 
-def _block(state: State, name: str, links: list[Link]) -> Block:
+def _build_block(state: State, name: str, links: list[Link]) -> Block:
     """Return the block of origin `name`: the copies to draw, the sequence range, and slots or bars."""
     origin = stream_of(state, name)
     # Copies with problems come first, so that they are never hidden.
-    worst = sorted(links, key=lambda li: (urgency(state, li), li.copy, li.index))
-    chosen = {(li.copy, li.index) for li in worst[:COPIES]}
+    worst = sorted(links, key=lambda li: (urgency_key(state, li), li.copy, li.index))
+    chosen = {(li.copy, li.index) for li in worst[:MAX_COPIES]}
     shown = sorted((li for li in links if (li.copy, li.index) in chosen), key=lambda li: (li.copy, li.index))
     rest = [li for li in links if (li.copy, li.index) not in chosen]
     firsts = [origin.first] if origin.last else []
@@ -113,26 +113,26 @@ def _block(state: State, name: str, links: list[Link]) -> Block:
         lasts.append(min(reached(state, link), max(lasts)) if link.cut < math.inf else reached(state, link))
     low, high = max(1, min(firsts or [1])), max([*lasts, 1])
     copy_seqs = [b for li in shown for _, b in li.pairs]
-    slot = slot_for([high, *copy_seqs])
-    dims = places(state)
-    return Block(dims, name, shown, rest, low, high, high - low + 1 <= fits(dims, slot), slot)
+    slot = width_for_numbers([high, *copy_seqs])
+    dims = column_positions(state)
+    return Block(dims, name, shown, rest, low, high, high - low + 1 <= max_slots(dims, slot), slot)
 
 
-def slot_for(numbers: list[int]) -> float:
+def width_for_numbers(numbers: list[int]) -> float:
     """Return the slot width in pixels that fits the largest of these sequence numbers."""
     return max(SLOT, round(text_width(str(max(numbers, default=0)), "t11") + 7, 2))
 
 
-def fits(dims: Places, slot: float) -> int:
+def max_slots(dims: Places, slot: float) -> int:
     """Return how many slots of width `slot` fit on the sequence scale."""
     return int(dims.room / (slot + GAP))
 
 
-def braids(state: State) -> list[Stream]:
+def multi_source_streams(state: State) -> list[Stream]:
     """Return the first few shown streams that have more than one active source, sorted by name."""
-    copies = {li.copy for li in links_of(state)}
+    copies = {li.copy for li in iter_links(state)}
     return [
         s
         for name, s in sorted(state.streams.items())
         if name in copies and sum(not li.mirror and li.cut == math.inf for li in s.links) > 1
-    ][:BLOCKS]
+    ][:MAX_BLOCKS]

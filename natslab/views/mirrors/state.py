@@ -11,7 +11,7 @@ from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
 
 # Limits on how many of each are tracked individually; the counters are unbounded.
-STREAMS, MISSING, RECENT, BOUNCES, WIRES = 300, 500, 64, 20, 400
+MAX_STREAMS, MAX_MISSING, MAX_RECENT, MAX_BOUNCES, MAX_WIRES = 300, 500, 64, 20, 400
 
 
 class Link(msgspec.Struct, omit_defaults=True):
@@ -117,7 +117,7 @@ class State(ViewState, kw_only=True):
     @property
     def links(self) -> list[Link]:
         """All mirror and source links that pass the filter, including removed ones."""
-        return list(links_of(self))
+        return list(iter_links(self))
 
     def behind(self, link: Link) -> int:
         """Return how many of the origin's messages the link's copy currently lacks."""
@@ -129,7 +129,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def links_of(state: State) -> Iterator[Link]:
+def iter_links(state: State) -> Iterator[Link]:
     """Yield every mirror or source link that passes the view's filter, including removed ones."""
     for stream in state.streams.values():
         for link in stream.links:
@@ -137,7 +137,7 @@ def links_of(state: State) -> Iterator[Link]:
                 yield link
 
 
-def domain_in(external: str) -> str:
+def parse_domain(external: str) -> str:
     """Return the domain of an API prefix `$JS.<domain>.API`; "" for any other prefix."""
     parts = external.split(".")
     return parts[1] if len(parts) == 3 and (parts[0], parts[2]) == ("$JS", "API") else ""
@@ -150,13 +150,13 @@ def origin_of(state: State, link: Link) -> Stream | None:
     """
     if not link.external:
         return state.streams.get(link.origin)
-    domain, origin = domain_in(link.external), state.streams.get(link.origin)
+    domain, origin = parse_domain(link.external), state.streams.get(link.origin)
     if not domain or origin is None:
         return None
     return origin if state.domains.get(origin.place, "") == domain else None
 
 
-def counted(state: State, link: Link) -> bool:
+def can_compute_lag(state: State, link: Link) -> bool:
     """Return whether `behind` can derive the lag from both streams' contents instead of the report."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if link.cut < math.inf or origin is None or copy is None or not origin.known or link.patterns:
@@ -174,7 +174,7 @@ def behind(state: State, link: Link) -> int:
     """
     if link.cut < math.inf:
         return 0
-    if not counted(state, link):
+    if not can_compute_lag(state, link):
         return link.lag
     origin, copy = state.streams[link.origin], state.streams[link.copy]
     copied = copy.last if link.mirror else link.reached
@@ -185,7 +185,7 @@ def behind(state: State, link: Link) -> int:
     return missing if link.mirror else max(link.lag, missing)
 
 
-def parted(state: State, link: Link) -> str:
+def unreachable_reason(state: State, link: Link) -> str:
     """Return which stopped server or blocked link separates the copy from its origin; "" if none does."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if link.cut < math.inf or origin is None or copy is None or not origin.place or not copy.place:
@@ -195,7 +195,7 @@ def parted(state: State, link: Link) -> str:
     for server in (origin.place, copy.place):
         if (status := state.servers.get(server, "up")) in ("down", "frozen"):
             return f"{server} is {status}"
-    reachable, ends = _near(state, copy.place), {origin.place, copy.place}
+    reachable, ends = _reachable_from(state, copy.place), {origin.place, copy.place}
     blocked = [w for w in state.wires.values() if w.blocked]
     direct = [w for w in blocked if {w.a, w.b} == ends]
     # Routes do not relay, so a blocked direct route cannot be bypassed.
@@ -210,7 +210,7 @@ def parted(state: State, link: Link) -> str:
     return f"the wire between {blocked[0].a} and {blocked[0].b} is {fault}"
 
 
-def _near(state: State, server: str) -> set[str]:
+def _reachable_from(state: State, server: str) -> set[str]:
     """Return the servers reachable from `server` over unblocked links, including itself."""
     seen, todo = {server}, [server]
     while todo:
@@ -231,7 +231,7 @@ def reached(state: State, link: Link) -> int:
         return copy.last
     if origin is None:
         return link.reached
-    if parted(state, link) and not counted(state, link):
+    if unreachable_reason(state, link) and not can_compute_lag(state, link):
         only_input = copy is not None and not copy.own and sum(li.cut == math.inf for li in copy.links) == 1
         return max(link.reached, min(origin.last, copy.last) if only_input and copy is not None else 0)
     return max(link.reached, origin.last - behind(state, link))
@@ -248,10 +248,10 @@ def spared(state: State, link: Link) -> int:
     return sum(not origin.has(a) and copy.has(b) for a, b in link.pairs)
 
 
-def loops(state: State) -> set[tuple[str, str]]:
+def find_loops(state: State) -> set[tuple[str, str]]:
     """Return the (copy, origin) pairs of the active links that are part of a cycle."""
     reads: dict[str, set[str]] = {}
-    for link in links_of(state):
+    for link in iter_links(state):
         if link.cut == math.inf:
             reads.setdefault(link.copy, set()).add(link.origin)
 
@@ -270,28 +270,28 @@ def loops(state: State) -> set[tuple[str, str]]:
     return {(copy, origin) for copy, origins in reads.items() for origin in origins if reaches(origin, copy)}
 
 
-def ahead(state: State, link: Link) -> bool:
+def is_ahead(state: State, link: Link) -> bool:
     """Return whether a mirror skips new messages because its recreated origin is below its sequence."""
     origin = origin_of(state, link)
     return origin is not None and origin.known and origin.last < link.skips
 
 
-def trouble(state: State, link: Link) -> str:
+def link_problem(state: State, link: Link) -> str:
     """Return why a link cannot copy (origin deleted, server error, unreachable, ...); "" if it can."""
     if link.cut < math.inf:
         return ""
     origin = state.streams.get(link.origin) or Stream(name=link.origin)
     if origin.gone < math.inf:
         return "it was deleted"
-    if ahead(state, link):
+    if is_ahead(state, link):
         return "it was recreated"
     if link.error:
         return link.error
     if not origin.known and not link.external and link.told and state.now - link.told > 1:
         return "it is not there"
-    return parted(state, link)
+    return unreachable_reason(state, link)
 
 
-def urgency(state: State, link: Link) -> tuple[bool, int, int]:
+def urgency_key(state: State, link: Link) -> tuple[bool, int, int]:
     """Return a sort key that puts links with problems first, then by lag, then by spared messages."""
-    return not trouble(state, link), -behind(state, link), -spared(state, link)
+    return not link_problem(state, link), -behind(state, link), -spared(state, link)

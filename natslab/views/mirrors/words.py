@@ -7,38 +7,38 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
-from natslab.views._contract import Table, silent, unheard
-from natslab.views.mirrors.braid import beside
-from natslab.views.mirrors.plan import Block, blocks, braids, stream_of
+from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views.mirrors.braid import format_unsourced
+from natslab.views.mirrors.plan import Block, build_blocks, multi_source_streams, stream_of
 from natslab.views.mirrors.state import (
     Link,
     State,
     Stream,
-    ahead,
     behind,
-    counted,
-    links_of,
-    loops,
-    parted,
+    can_compute_lag,
+    find_loops,
+    is_ahead,
+    iter_links,
+    link_problem,
     reached,
     spared,
-    trouble,
+    unreachable_reason,
 )
 
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline about the worst problem or lag, or else what is copied, and a note."""
-    links = list(links_of(state))
+    links = list(iter_links(state))
     if not links:
-        return _nothing(state)
+        return _describe_empty(state)
     note = join_note(_notes(state, links))
-    return _sentence(state, links), note
+    return _headline(state, links), note
 
 
-def _nothing(state: State) -> tuple[str, str]:
+def _describe_empty(state: State) -> tuple[str, str]:
     """Return the headline and a hint for when no mirror or source is shown."""
-    if unheard(state):
-        return unheard(state), "Mirrors and sources appear here when one is up."
+    if describe_outage(state):
+        return describe_outage(state), "Mirrors and sources appear here when one is up."
     if state.of:
         return f"Nothing copies or is copied by {short_name(state.of[0], 30)}.", ""
     names = [s.name for s in state.streams.values() if s.known]
@@ -51,38 +51,38 @@ def _nothing(state: State) -> tuple[str, str]:
     return "No stream copies another one.", f"Make a copy: %js stream add COPY --mirror {origin}"
 
 
-def _name(stream: str) -> str:
+def _short(stream: str) -> str:
     """Return a stream name shortened to 24 characters for use in a sentence."""
     return short_name(stream, 24)
 
 
-def _sentence(state: State, links: list[Link]) -> str:
+def _headline(state: State, links: list[Link]) -> str:
     """Return the headline for the most urgent link: a problem, lag, spared messages, or all caught up."""
     active = [li for li in links if li.cut == math.inf]
-    broken = [li for li in active if trouble(state, li)]
+    broken = [li for li in active if link_problem(state, li)]
     if broken:
-        link = min(broken, key=lambda li: (bool(cut_off(state, li)), -behind(state, li)))
+        link = min(broken, key=lambda li: (bool(cut_off_reason(state, li)), -behind(state, li)))
         suffix = f" {pluralize(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
-        start = f"{_name(link.copy)} cannot copy {_name(link.origin)}"
-        if cut_off(state, link):
-            start = _part(state, link)
-        return first_short(f"{start}: {trouble(state, link)}.{suffix}", f"{start}.{suffix}")
+        start = f"{_short(link.copy)} cannot copy {_short(link.origin)}"
+        if cut_off_reason(state, link):
+            start = _describe_cut_off(state, link)
+        return first_short(f"{start}: {link_problem(state, link)}.{suffix}", f"{start}.{suffix}")
     lagging = sorted((li for li in active if behind(state, li)), key=lambda li: -behind(state, li))
     if lagging:
         link, count = lagging[0], pluralize(behind(state, lagging[0]), "message")
         suffix = f"; {len(lagging)} copies are behind" if len(lagging) > 1 else ""
-        return f"{_name(link.copy)} is {count} behind {_name(link.origin)}{suffix}."
+        return f"{_short(link.copy)} is {count} behind {_short(link.origin)}{suffix}."
     kept = sorted((li for li in active if spared(state, li)), key=lambda li: -spared(state, li))
     if kept:
         link = kept[0]
         count = pluralize(spared(state, link), "message")
-        return f"{_name(link.copy)} still has {count} that {_name(link.origin)} has no more."
+        return f"{_short(link.copy)} still has {count} that {_short(link.origin)} has no more."
     cut = [li for li in links if li.cut < math.inf]
     if cut and not active:
         link = max(cut, key=lambda li: li.cut)
-        return f"{_name(link.copy)} is a stream of its own: it no longer copies {_name(link.origin)}."
+        return f"{_short(link.copy)} is a stream of its own: it no longer copies {_short(link.origin)}."
     if len(active) == 1:
-        return f"{_calm(state, active[0])}."
+        return f"{_describe_caught_up(state, active[0])}."
     mirrors = sum(li.mirror for li in active)
     parts = [pluralize(mirrors, "mirror")] if mirrors else []
     if len(active) > mirrors:
@@ -90,46 +90,46 @@ def _sentence(state: State, links: list[Link]) -> str:
     return f"{join_names(parts).capitalize()}: every copy is caught up."
 
 
-def cut_off(state: State, link: Link) -> str:
+def cut_off_reason(state: State, link: Link) -> str:
     """Return why the origin is unreachable, if that is the link's only problem; otherwise ""."""
-    reason = parted(state, link)
-    return reason if reason and trouble(state, link) == reason else ""
+    reason = unreachable_reason(state, link)
+    return reason if reason and link_problem(state, link) == reason else ""
 
 
-def _part(state: State, link: Link) -> str:
+def _describe_cut_off(state: State, link: Link) -> str:
     """Return a clause saying how many of the origin's messages a cut-off copy has."""
-    copy, origin = _name(link.copy), _name(link.origin)
+    copy, origin = _short(link.copy), _short(link.origin)
     total = stream_of(state, link.origin).messages
     lag = min(behind(state, link), total)
-    if not counted(state, link):
+    if not can_compute_lag(state, link):
         return f"{copy} gets nothing of {origin} now"
     if not lag:
         return f"{copy} has all of {origin} and gets nothing now"
     return f"{copy} has {format_int(total - lag)} of the {pluralize(total, 'message')} of {origin}"
 
 
-def _calm(state: State, link: Link) -> str:
+def _describe_caught_up(state: State, link: Link) -> str:
     """Return a clause saying that a link's copy is caught up, with its message count."""
     copy = stream_of(state, link.copy)
     count = pluralize(copy.messages, "message")
     if link.mirror:
-        return f"{_name(link.copy)} mirrors {_name(link.origin)} and is caught up: {count}"
-    return f"{_name(link.copy)} takes from {_name(link.origin)} and is caught up: {count}"
+        return f"{_short(link.copy)} mirrors {_short(link.origin)} and is caught up: {count}"
+    return f"{_short(link.copy)} takes from {_short(link.origin)} and is caught up: {count}"
 
 
 def _notes(state: State, links: list[Link]) -> Iterator[str]:
     """Yield the sentences for the note about these links, most important first; the first may be ""."""
     active = [li for li in links if li.cut == math.inf]
     names = [name for li in active for name in (li.copy, li.origin)]
-    yield silent(state, [stream_of(state, name).place for name in names], names)
-    stale = [li for li in active if cut_off(state, li) and behind(state, li) > li.lag]
+    yield describe_staleness(state, [stream_of(state, name).place for name in names], names)
+    stale = [li for li in active if cut_off_reason(state, li) and behind(state, li) > li.lag]
     if stale:
-        place, origin = stream_of(state, stale[0].copy).place, _name(stale[0].origin)
+        place, origin = stream_of(state, stale[0].copy).place, _short(stale[0].origin)
         yield f"{place} still reports lag {format_int(stale[0].lag)}: it cannot know what came into {origin}."
-    if skipping := next((li for li in active if ahead(state, li)), None):
-        yield f"{_name(skipping.copy)} skips the new messages up to sequence {format_int(skipping.skips)}."
-    elif any(trouble(state, li) for li in active):
-        unreachable = any(cut_off(state, li) for li in active)
+    if skipping := next((li for li in active if is_ahead(state, li)), None):
+        yield f"{_short(skipping.copy)} skips the new messages up to sequence {format_int(skipping.skips)}."
+    elif any(link_problem(state, li) for li in active):
+        unreachable = any(cut_off_reason(state, li) for li in active)
         yield (
             "It goes on by itself when it can."
             if unreachable
@@ -138,8 +138,8 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     bounce = state.bounces[-1] if state.bounces else None
     if bounce is not None and stream_of(state, bounce.stream).mirror:
         client = short_name(bounce.client) or "A client"
-        yield f"{client} tried to write into {_name(bounce.stream)}: refused, {bounce.code}."
-    if loops(state):
+        yield f"{client} tried to write into {_short(bounce.stream)}: refused, {bounce.code}."
+    if find_loops(state):
         yield "Streams copy each other: only their filters keep messages from going round."
     kept = [li for li in active if spared(state, li)]
     if kept and {reason for li in kept for reason in stream_of(state, li.origin).missing.values()} == {
@@ -153,7 +153,7 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
         yield "A copy is made after the publisher has its answer: there is always some lag."
     cut = [li for li in links if li.cut < math.inf]
     if cut and cut[-1].mirror and active:
-        yield f"{_name(cut[-1].copy)} was promoted: it takes writes of its own."
+        yield f"{_short(cut[-1].copy)} was promoted: it takes writes of its own."
     has_mirror, has_source = any(li.mirror for li in active), any(not li.mirror for li in active)
     if has_mirror and has_source:
         yield "A mirror keeps sequence numbers, a source gives its own."
@@ -163,7 +163,7 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
         yield "A sourced message gets a number of its own and says where it came from."
 
 
-def kind(link: Link, stream: Stream) -> str:
+def format_kind(link: Link, stream: Stream) -> str:
     """Return a link's kind: "mirror", "source", "source 2 of 3", "was a mirror" or "was a source"."""
     if link.cut < math.inf:
         return "was a mirror" if link.mirror else "was a source"
@@ -173,7 +173,7 @@ def kind(link: Link, stream: Stream) -> str:
     return f"source {link.index + 1} of {sources}" if sources > 1 else "source"
 
 
-def pipe(link: Link) -> str:
+def format_filters(link: Link) -> str:
     """Return a link's filter, subject transforms and external API prefix as text; "" if it has none."""
     parts = []
     if link.filter and not link.transforms:
@@ -184,28 +184,28 @@ def pipe(link: Link) -> str:
     return ", ".join(parts)
 
 
-def standing(state: State, link: Link) -> str:
+def format_status(state: State, link: Link) -> str:
     """Return a link's short status, e.g. "caught up", "12 behind", "cut off" or its problem."""
     if link.cut < math.inf:
         return "copies no more"
-    problem, lag = trouble(state, link), behind(state, link)
+    problem, lag = link_problem(state, link), behind(state, link)
     if problem == "it was recreated":
         return f"skips 1–{format_int(link.skips)}"
-    if cut_off(state, link):
+    if cut_off_reason(state, link):
         return f"{format_int(lag)} behind, cut off" if lag else "cut off"
     if problem:
         return f"its origin{problem[2:]}" if problem in ("it was deleted", "it is not there") else problem
     return f"{format_int(lag)} behind" if lag else "caught up"
 
 
-def claim(state: State, link: Link) -> str:
+def format_stale_lag(state: State, link: Link) -> str:
     """Return "<server> says lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
-    if not cut_off(state, link) or behind(state, link) <= link.lag:
+    if not cut_off_reason(state, link) or behind(state, link) <= link.lag:
         return ""
     return f"{sanitize_text(stream_of(state, link.copy).place)} says lag {format_int(link.lag)}"
 
 
-def span(stream: Stream) -> str:
+def format_range(stream: Stream) -> str:
     """Return a stream's sequence range, e.g. "3 to 9", or "empty"."""
     return f"{format_int(stream.first)} to {format_int(stream.last)}" if stream.messages else "empty"
 
@@ -218,7 +218,7 @@ def table(state: State) -> Table:
         result.rows.append([sanitize_text(c) for c in cells])
         result.keys.append(key)
 
-    shown, hidden = blocks(state)
+    shown, hidden = build_blocks(state)
     for block in shown:
         origin = stream_of(state, block.origin)
         status = "" if origin.known else "deleted" if origin.gone < math.inf else "not there"
@@ -227,19 +227,19 @@ def table(state: State) -> Table:
             block.origin,
             "",
             "stream",
-            span(origin),
+            format_range(origin),
             format_int(origin.messages),
             status,
         )
         for link in block.links:
             copy = stream_of(state, link.copy)
-            add_row(f"link/{link.origin}>{link.name}", link.copy, link.origin, kind(link, copy), span(copy),
-                format_int(copy.messages), "; ".join(_facts(state, link)))  # fmt: skip
+            add_row(f"link/{link.origin}>{link.name}", link.copy, link.origin, format_kind(link, copy), format_range(copy),
+                format_int(copy.messages), "; ".join(_link_notes(state, link)))  # fmt: skip
         if block.rest:
             lagging = sum(behind(state, li) > 0 for li in block.rest)
             add_row(f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
                 f"{lagging} behind")  # fmt: skip
-    for stream in braids(state):
+    for stream in multi_source_streams(state):
         for link in stream.links:
             if not link.mirror and link.cut == math.inf:
                 carried = format_int(link.carried) if link.carried else ""
@@ -252,26 +252,26 @@ def table(state: State) -> Table:
                     carried,
                     "",
                 )
-        if beside(stream):
-            add_row(f"braid/{stream.name}/rest", stream.name, "", "beside", "", "", beside(stream))
+        if format_unsourced(stream):
+            add_row(f"braid/{stream.name}/rest", stream.name, "", "beside", "", "", format_unsourced(stream))
     if hidden:
         add_row("more/", f"{len(hidden)} more", "", "origins", "", "", "")
     if shown:
-        add_row("total/", "", "", "all", "", "", totals(state))
+        add_row("total/", "", "", "all", "", "", format_totals(state))
     return result
 
 
-def _facts(state: State, link: Link) -> Iterator[str]:
+def _link_notes(state: State, link: Link) -> Iterator[str]:
     """Yield the parts of a link's "state" cell: status, cause, filters, progress, refused write, loop."""
-    yield standing(state, link)
-    if cut_off(state, link):
-        yield cut_off(state, link)
+    yield format_status(state, link)
+    if cut_off_reason(state, link):
+        yield cut_off_reason(state, link)
         total = stream_of(state, link.origin).messages
         yield f"{format_int(total - min(behind(state, link), total))} of {format_int(total)}"
-    if claim(state, link):
-        yield claim(state, link)
-    if pipe(link):
-        yield pipe(link)
+    if format_stale_lag(state, link):
+        yield format_stale_lag(state, link)
+    if format_filters(link):
+        yield format_filters(link)
     if spared(state, link):
         yield f"{format_int(spared(state, link))} gone upstream"
     if reached(state, link) and not link.mirror:
@@ -279,16 +279,16 @@ def _facts(state: State, link: Link) -> Iterator[str]:
     bounce = next((b for b in reversed(state.bounces) if b.stream == link.copy), None)
     if bounce is not None:
         yield f"write of {bounce.client or 'a client'} refused, {bounce.code}"
-    if (link.copy, link.origin) in loops(state):
+    if (link.copy, link.origin) in find_loops(state):
         yield "a loop"
 
 
-def totals(state: State) -> str:
+def format_totals(state: State) -> str:
     """Return the counts of active mirrors and sources, and of those that lag or have problems."""
-    links = [li for li in links_of(state) if li.cut == math.inf]
+    links = [li for li in iter_links(state) if li.cut == math.inf]
     mirrors = sum(li.mirror for li in links)
     lagging = sum(behind(state, li) > 0 for li in links)
-    broken = sum(bool(trouble(state, li)) for li in links)
+    broken = sum(bool(link_problem(state, li)) for li in links)
     counts = ((mirrors, "mirror"), (len(links) - mirrors, "source"))
     parts = [pluralize(n, noun) for n, noun in counts if n] or ["nothing is copied now"]
     if lagging:

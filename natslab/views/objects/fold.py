@@ -12,7 +12,7 @@ from natslab.tape.event import Drop, Event, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.objects.state import Bucket, Chunk, Meta, State, Upload
 
-KNOWN, OBJECTS = 10_000, 1_000  # tracked individually per store
+MAX_MESSAGES, MAX_OBJECTS = 10_000, 1_000  # tracked individually per store
 
 _Count = Annotated[int, msgspec.Meta(ge=0, le=1 << 62)]
 
@@ -48,19 +48,19 @@ def fold(state: State, event: Event) -> None:
             event.seq
             and event.count == 1
             and not event.duplicate
-            and (bucket := _bucket(state, event.stream))
+            and (bucket := _ensure_bucket(state, event.stream))
         ):
             state.last = bucket.name
-            _stored(bucket, event)
+            _handle_store(bucket, event)
     elif isinstance(event, Drop):
-        if event.seq and (bucket := _bucket(state, event.stream)):
+        if event.seq and (bucket := _ensure_bucket(state, event.stream)):
             seqs = [s for s in bucket.stored if event.seq <= s <= event.last] if event.last else [event.seq]
-            _dropped(bucket, seqs, event.why or "removed")
+            _handle_drop(bucket, seqs, event.why or "removed")
     elif isinstance(event, Snap) and event.what == "stream":
-        _reported(state, event)
+        _apply_stream_report(state, event)
 
 
-def _bucket(state: State, stream: str) -> Bucket | None:
+def _ensure_bucket(state: State, stream: str) -> Bucket | None:
     """Return the bucket stored in `stream`, creating it if needed; None if not OBJ_* or filtered out."""
     name = stream.removeprefix("OBJ_")
     if name == stream or (state.of and name not in state.of and stream not in state.of):
@@ -68,9 +68,9 @@ def _bucket(state: State, stream: str) -> Bucket | None:
     return state.buckets.setdefault(name, Bucket(name))
 
 
-def _reported(state: State, event: Snap) -> None:
+def _apply_stream_report(state: State, event: Snap) -> None:
     """Update a bucket's counts and limits from its stream's report, or remove it if it was deleted."""
-    bucket = _bucket(state, event.data["name"])
+    bucket = _ensure_bucket(state, event.data["name"])
     if bucket is None:
         return
     if event.data.get("gone"):
@@ -82,24 +82,24 @@ def _reported(state: State, event: Snap) -> None:
     bucket.place = event.place
 
 
-def _stored(bucket: Bucket, event: Store) -> None:
+def _handle_store(bucket: Bucket, event: Store) -> None:
     """Record a stored chunk or meta record in its bucket.
 
     A message may be reported twice, by its publisher and from the stream's file; it is recorded once.
     """
     match event.subject.split(".", 3):
-        case ["$O", _, "C", nuid] if len(bucket.stored) < KNOWN:
+        case ["$O", _, "C", nuid] if len(bucket.stored) < MAX_MESSAGES:
             chunks = bucket.uploads.setdefault(nuid, Upload()).chunks
             if event.seq not in chunks:
                 chunks[event.seq], bucket.stored[event.seq] = Chunk(event.seq, event.size), nuid
         case ["$O", _, "M", name]:
             with contextlib.suppress(ValueError):
                 name = base64.urlsafe_b64decode(name + "==").decode()
-            if name in bucket.objects or len(bucket.objects) < OBJECTS:
-                _described(bucket, name, _meta(event))
+            if name in bucket.objects or len(bucket.objects) < MAX_OBJECTS:
+                _set_meta(bucket, name, _parse_meta(event))
 
 
-def _meta(event: Store) -> Meta:
+def _parse_meta(event: Store) -> Meta:
     """Return the meta record in a message; if its payload is truncated, only the complete fields.
 
     An unreadable record gives a Meta with only its sequence number.
@@ -119,7 +119,7 @@ def _meta(event: Store) -> Meta:
     return Meta(event.seq)
 
 
-def _described(bucket: Bucket, name: str, meta: Meta) -> None:
+def _set_meta(bucket: Bucket, name: str, meta: Meta) -> None:
     """Make `meta` the record of object `name` unless it is outdated, remembering the version it replaces."""
     old = bucket.objects.get(name)
     if old and (old.seq > meta.seq or (old.seq == meta.seq and meta.chunks is None)):
@@ -131,10 +131,10 @@ def _described(bucket: Bucket, name: str, meta: Meta) -> None:
         older, old.before = old.before, None
         if not meta.deleted and not old.deleted:
             meta.before = older if old.seq == meta.seq or old.nuid == meta.nuid else old
-        _forget(bucket, {old.nuid, (older or old).nuid})
+        _prune_uploads(bucket, {old.nuid, (older or old).nuid})
 
 
-def _dropped(bucket: Bucket, seqs: list[int], reason: str) -> None:
+def _handle_drop(bucket: Bucket, seqs: list[int], reason: str) -> None:
     """Mark the chunks in `seqs` as gone for `reason`, and remove objects whose meta record is in `seqs`."""
     nuids = set()
     for seq in seqs:
@@ -145,10 +145,10 @@ def _dropped(bucket: Bucket, seqs: list[int], reason: str) -> None:
         elif owner in bucket.objects and bucket.objects[owner].seq == seq:
             meta = bucket.objects.pop(owner)
             nuids |= {meta.nuid, (meta.before or meta).nuid}
-    _forget(bucket, nuids)
+    _prune_uploads(bucket, nuids)
 
 
-def _forget(bucket: Bucket, nuids: set[str]) -> None:
+def _prune_uploads(bucket: Bucket, nuids: set[str]) -> None:
     """Delete those of the uploads `nuids` that have no stored chunk and that no object refers to."""
     for nuid in nuids & bucket.uploads.keys():
         upload = bucket.uploads[nuid]

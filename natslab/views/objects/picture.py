@@ -10,20 +10,26 @@ from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.text import fit, short_name
-from natslab.views._contract import blank
-from natslab.views._rows import GONE, KEPT, LEFT, SLOT, caption, slot
+from natslab.views._contract import blank_scene
+from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
 from natslab.views.objects.state import Chunk, Row, Section, State
-from natslab.views.objects.words import contents, describe, usage, verdict, weight
+from natslab.views.objects.words import (
+    describe,
+    format_contents,
+    format_detail,
+    format_row_size,
+    format_usage,
+)
 
 TITLE = "Objects"
 SOURCES = "seen in the store's stream"
-SLOTS, STEP = 10, 35  # chunks drawn individually, and their pitch
-CELLS = 35  # cells in a bar; with more chunks than this, equal neighbours are merged
+MAX_SLOTS, STEP = 10, 35  # chunks drawn individually, and their pitch
+MAX_CELLS = 35  # cells in a bar; with more chunks than this, equal neighbours are merged
 CHUNKS, META, VERDICT = 210, 376, 680  # x of each column; META is relative to the chunks
 MISSING, ORPHAN, UNSEEN = "dead edge base-ground dash", "retry edge base-ground", "ink3 edge none dots"
-WORDS = {KEPT: "chunk", GONE: "gone", MISSING: "missing", ORPHAN: "orphaned", UNSEEN: "not seen"}
-BARS = {KEPT: "stored edge base-panel2", MISSING: "dead fill"}
-SIGNS = {
+LEGEND_LABELS = {KEPT: "chunk", GONE: "gone", MISSING: "missing", ORPHAN: "orphaned", UNSEEN: "not seen"}
+BAR_STYLES = {KEPT: "stored edge base-panel2", MISSING: "dead fill"}
+STATUS_ICONS = {
     "whole": ("tick", "done fill"),
     "damaged": ("cross", "dead fill"),
     "orphaned": ("triangle", "retry fill"),
@@ -32,16 +38,16 @@ SIGNS = {
 
 def draw(state: State) -> Scene:
     """Return the scene: a section per object store, with rows for its objects and orphaned chunks."""
-    scene = blank(state, "objects", TITLE, SOURCES, *describe(state))
+    scene = blank_scene(state, "objects", TITLE, SOURCES, *describe(state))
     scene.width, y = state.width, 122
     counts: Counter[str] = Counter()
     for section in sorted(state.sections(), key=lambda s: (not s.shown, s.bucket.name)):
-        scene.marks.append(_head(section, state.width, y))
+        scene.marks.append(_draw_heading(section, state.width, y))
         y += 60 if section.shown else 32
         for row in section.shown:
-            scene.marks.append(_row(section.bucket.name, row, state.width, y))
+            scene.marks.append(_draw_row(section.bucket.name, row, state.width, y))
             y += 50 if state.width == WIDTH else 86
-            for frame, count in _runs(row):
+            for frame, count in _style_runs(row):
                 counts[frame] += count
         if section.shown and (omitted := len(section.rows) - len(section.shown)):
             text = f"and {pluralize(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
@@ -51,17 +57,17 @@ def draw(state: State) -> Scene:
         y += 14
     scene.height = max(scene.height, y)
     scene.legend = [
-        Legend(frame, "square", word, counts[frame]) for frame, word in WORDS.items() if counts[frame]
+        Legend(frame, "square", word, counts[frame]) for frame, word in LEGEND_LABELS.items() if counts[frame]
     ]
     return scene
 
 
-def _head(section: Section, width: int, y: float) -> Group:
+def _draw_heading(section: Section, width: int, y: float) -> Group:
     """Return a store's heading: name, contents, a usage gauge if it has a limit, and column captions."""
     bucket, right = section.bucket, width - LEFT
     pen = Pen(f"store/{bucket.name}")
-    caption(pen, "name", LEFT, 16, (bucket.name, contents(section)), right - 230, "t14 w6")
-    pen.label("bytes", right, 13, usage(section), "t12 ink2 num end")
+    draw_caption(pen, "name", LEFT, 16, (bucket.name, format_contents(section)), right - 230, "t14 w6")
+    pen.label("bytes", right, 13, format_usage(section), "t12 ink2 num end")
     if bucket.max_bytes:
         length = WIDTH - LEFT - VERDICT
         used = length * min(1, bucket.bytes / bucket.max_bytes)
@@ -74,11 +80,13 @@ def _head(section: Section, width: int, y: float) -> Group:
     if section.shown:
         x = CHUNKS if width == WIDTH else LEFT
         pen.label("chunks", x, 52, "chunks, by their number in the stream", "t11 ink3")
-        pen.label("meta", x + META + SLOT / 2, 52, "meta record", "t11 ink3 middle")
-    return pen.group(f"{short_name(bucket.name, 60)}: {contents(section)}, {usage(section)}.", y=y)
+        pen.label("meta", x + META + SLOT_WIDTH / 2, 52, "meta record", "t11 ink3 middle")
+    return pen.group(
+        f"{short_name(bucket.name, 60)}: {format_contents(section)}, {format_usage(section)}.", y=y
+    )
 
 
-def _row(store: str, row: Row, width: int, top: float) -> Group:
+def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
     """Return one row's mark: name, chunks, meta record and status, with a purge action for orphans."""
     pen = Pen(row.key)
     x, y, status_x = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
@@ -87,8 +95,8 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
     name = "the version before" if row.status == "replaced" else row.name if row.meta else "no object"
     style = "t13 ink3" if past or not row.meta else "t13 mono w6"
     style += " strike" if row.status == "deleted" else ""
-    caption(pen, "name", LEFT, 25, (fit(name, 174, style, 8), weight(row)), 176, style)
-    end = _chunks(pen, row, x, y)
+    draw_caption(pen, "name", LEFT, 25, (fit(name, 174, style, 8), format_row_size(row)), 176, style)
+    end = _draw_chunks(pen, row, x, y)
     if row.meta:
         if end > x and row.status != "deleted":
             pen.path(
@@ -97,7 +105,7 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
                 "edge line dash" if past else "edge ink3",
                 arrow=not past,
             )
-        slot(
+        draw_slot(
             pen,
             "meta",
             x + META,
@@ -107,32 +115,42 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
         )
     else:
         pen.label(
-            "none", x + META + SLOT / 2, y + 4, "none" if row.status == "orphaned" else "?", "t12 ink3 middle"
+            "none",
+            x + META + SLOT_WIDTH / 2,
+            y + 4,
+            "none" if row.status == "orphaned" else "?",
+            "t12 ink3 middle",
         )
-    if row.status in SIGNS:
-        glyph, classes = SIGNS[row.status]
+    if row.status in STATUS_ICONS:
+        glyph, classes = STATUS_ICONS[row.status]
         pen.add(*legend_glyph(glyph, f"{row.key}/sign", status_x + 6, 18, classes))
-    caption(
-        pen, "verdict", status_x + 20, 25, (row.status, verdict(row)), 192, "t13 ink2" if past else "t13 w6"
+    draw_caption(
+        pen,
+        "verdict",
+        status_x + 20,
+        25,
+        (row.status, format_detail(row)),
+        192,
+        "t13 ink2" if past else "t13 w6",
     )
     actions = []
     if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would purge other objects' chunks
         flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
         actions.append(Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge the orphans"))
-    title = f"{short_name(name, 80)}: {row.status}, {verdict(row)}."
+    title = f"{short_name(name, 80)}: {row.status}, {format_detail(row)}."
     return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
 
 
-def _frame(row: Row, chunk: Chunk) -> str:
+def _chunk_style(row: Row, chunk: Chunk) -> str:
     """Return the style of a chunk's box: KEPT, ORPHAN, GONE, or MISSING if its object is damaged."""
     if chunk.gone:
         return MISSING if row.status == "damaged" else GONE
     return ORPHAN if row.status == "orphaned" else KEPT
 
 
-def _runs(row: Row) -> list[tuple[str, int]]:
+def _style_runs(row: Row) -> list[tuple[str, int]]:
     """Return a row's chunks as (style, count) runs, ending with those known only from the meta record."""
-    runs = [(frame, len(list(same))) for frame, same in groupby(_frame(row, c) for c in row.chunks)]
+    runs = [(frame, len(list(same))) for frame, same in groupby(_chunk_style(row, c) for c in row.chunks)]
     expected = (row.meta.chunks or 0) if row.meta else 0
     if expected > len(row.chunks):
         frame = (
@@ -142,31 +160,37 @@ def _runs(row: Row) -> list[tuple[str, int]]:
     return runs
 
 
-def _chunks(pen: Pen, row: Row, x: float, y: float) -> float:
+def _draw_chunks(pen: Pen, row: Row, x: float, y: float) -> float:
     """Draw a row's chunks as boxes filled by size, or as a bar if there are many; return their right x."""
-    runs = _runs(row)
+    runs = _style_runs(row)
     total = sum(count for _, count in runs)
-    if total <= SLOTS:
+    if total <= MAX_SLOTS:
         largest = max([1, *(chunk.size for chunk in row.chunks)])
         for i, chunk in enumerate(row.chunks):
             level = 0 if chunk.gone else chunk.size / largest
-            slot(pen, f"chunk/{i}", x + i * STEP, y, chunk.seq, _frame(row, chunk), level)
+            draw_slot(pen, f"chunk/{i}", x + i * STEP, y, chunk.seq, _chunk_style(row, chunk), level)
         for i in range(len(row.chunks), total):
-            slot(pen, f"chunk/{i}", x + i * STEP, y, 0, runs[-1][0])
+            draw_slot(pen, f"chunk/{i}", x + i * STEP, y, 0, runs[-1][0])
         return x + total * STEP
-    cells, done = [""] * min(total, CELLS), 0
+    cells, done = [""] * min(total, MAX_CELLS), 0
     for frame, count in runs:
         for i in range(done * len(cells) // total, (done + count - 1) * len(cells) // total + 1):
             if cells[i] != MISSING:  # even one missing chunk among thousands must be visible
                 cells[i] = frame
         done += count
-    step = SLOTS * STEP / len(cells)
-    for (frame, _), same in groupby(range(len(cells)), lambda i: (cells[i], total <= CELLS and i)):
+    step = MAX_SLOTS * STEP / len(cells)
+    for (frame, _), same in groupby(range(len(cells)), lambda i: (cells[i], total <= MAX_CELLS and i)):
         i, *rest = same
         pen.rect(
-            f"bar/{i}", x + i * step, y - 14, (1 + len(rest)) * step - 3, 17, BARS.get(frame, frame), 2.5
+            f"bar/{i}",
+            x + i * step,
+            y - 14,
+            (1 + len(rest)) * step - 3,
+            17,
+            BAR_STYLES.get(frame, frame),
+            2.5,
         )
     if len(row.chunks) == total:
         pen.label("first", x, y + 17, str(row.chunks[0].seq), "t11 ink3 num")
-        pen.label("last", x + SLOTS * STEP - 3, y + 17, str(row.chunks[-1].seq), "t11 ink3 num end")
-    return x + SLOTS * STEP
+        pen.label("last", x + MAX_SLOTS * STEP - 3, y + 17, str(row.chunks[-1].seq), "t11 ink3 num end")
+    return x + MAX_SLOTS * STEP

@@ -9,7 +9,7 @@ import msgspec
 from natslab._util.text import natural_key
 from natslab.views._contract import ViewState
 
-ROWS, BUCKETS = 10, 3  # rows per bucket, and buckets that show rows
+MAX_ROWS, MAX_BUCKETS = 10, 3  # rows per bucket, and buckets that show rows
 
 Status: TypeAlias = Literal["whole", "damaged", "orphaned", "replaced", "deleted", "link", "not known"]
 
@@ -84,20 +84,20 @@ class Bucket(msgspec.Struct):
         rows = []
         for name in sorted(self.objects, key=natural_key):
             meta = self.objects[name]
-            row = self._row(f"object/{self.name}/{meta.seq}", name, meta.nuid, meta)
-            rows.append(_judged(row, meta, unseen, reported=meta.seq <= self.last))
+            row = self._build_row(f"object/{self.name}/{meta.seq}", name, meta.nuid, meta)
+            rows.append(_with_status(row, meta, unseen, reported=meta.seq <= self.last))
             if old := meta.before:
-                row = self._row(f"object/{self.name}/{old.seq}", name, old.nuid, old)
+                row = self._build_row(f"object/{self.name}/{old.seq}", name, old.nuid, old)
                 if not row.kept:
                     rows.append(row._replace(status="replaced"))
         for nuid, upload in self.uploads.items():
             if nuid not in taken:
-                row = self._row(f"chunks/{self.name}/{nuid}", upload.name, nuid, None)
+                row = self._build_row(f"chunks/{self.name}/{nuid}", upload.name, nuid, None)
                 if row.kept:
                     rows.append(row if uncertain else row._replace(status="orphaned"))
         return rows
 
-    def _row(self, key: str, name: str, nuid: str, meta: Meta | None) -> Row:
+    def _build_row(self, key: str, name: str, nuid: str, meta: Meta | None) -> Row:
         """Return a Row for the chunks of upload `nuid`, with the status still "not known"."""
         chunks = [chunk for _, chunk in sorted(self.uploads.get(nuid, Upload()).chunks.items())]
         if meta and meta.deleted:
@@ -106,7 +106,7 @@ class Bucket(msgspec.Struct):
         return Row(key, name, "not known", nuid, meta, chunks, len(sizes), sum(sizes), 0)
 
 
-def _judged(row: Row, meta: Meta, unseen: int, *, reported: bool) -> Row:
+def _with_status(row: Row, meta: Meta, unseen: int, *, reported: bool) -> Row:
     """Return `row` with its status (deleted, link, damaged, whole) set, or unchanged if undecidable.
 
     A chunk is missing if it was seen to be removed, or if the server's message count rules it out.
@@ -129,7 +129,7 @@ class Section(NamedTuple):
     shown: list[Row]
 
 
-def urgency(row: Row) -> tuple[bool, bool, int]:
+def urgency_key(row: Row) -> tuple[bool, bool, int]:
     """Return a sort key that puts damaged rows first, then orphaned ones, then the newest."""
     return row.status != "damaged", row.status != "orphaned", -(row.meta or row.chunks[-1]).seq
 
@@ -144,11 +144,11 @@ class State(ViewState, kw_only=True):
         """Return a Section per bucket, problems first, then the last written; only a few show rows."""
         ranked = [(bucket, bucket.rows()) for _, bucket in sorted(self.buckets.items())]
         ranked.sort(
-            key=lambda f: (min([(True, True), *(urgency(r)[:2] for r in f[1])]), f[0].name != self.last)
+            key=lambda f: (min([(True, True), *(urgency_key(r)[:2] for r in f[1])]), f[0].name != self.last)
         )
         sections = []
         for i, (bucket, rows) in enumerate(ranked):
-            chosen = {row.key for row in sorted(rows, key=urgency)[: ROWS if i < BUCKETS else 0]}
+            chosen = {row.key for row in sorted(rows, key=urgency_key)[: MAX_ROWS if i < MAX_BUCKETS else 0]}
             sections.append(Section(bucket, rows, [row for row in rows if row.key in chosen]))
         return sections
 

@@ -11,32 +11,32 @@ from natslab.drawing.scene import STATES
 from natslab.drawing.text import fit, text_width
 from natslab.tape.overview import Bar, Evidence
 
-_LOOKS = {state: f"fill {state}" for state in STATES} | {
+_STYLES = {state: f"fill {state}" for state in STATES} | {
     "stored": "edge ink3 base-panel2",
     "used": "fill ink",
     "free": "fill line",
     "missing": "edge ink3 none dash",
 }
-_LEAST, _GAP = 3, 2  # px: minimum width of a nonzero bar segment, and the gap between two
+_MIN_WIDTH, _GAP = 3, 2  # px: minimum width of a nonzero bar segment, and the gap between two
 
 
-def draw(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
+def draw_evidence(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
     """Draw a finding's key figure and its chart into a box 68 px high with its top left at (x, y)."""
     figure = fit(evidence.figure, width * 0.7, "t12 w6")
     caption = fit(f" {evidence.words}", width - text_width(figure, "t12 w6"), "t12")
     pen.label("figure", x, y + 12, [(figure, "t12 w6"), (caption, "t12 ink2")])
     if evidence.bars:
-        _bars(pen, evidence.bars[:2], x, y + 22, width)
+        _draw_bars(pen, evidence.bars[:2], x, y + 22, width)
     elif evidence.span:
-        _moments(pen, evidence, x, y + 32, width)
+        _draw_timeline(pen, evidence, x, y + 32, width)
     elif evidence.names:
-        _names(pen, evidence.names, x, y + 35, width)
+        _draw_name_diff(pen, evidence.names, x, y + 35, width)
     if evidence.more:
         offset = 66 if len(evidence.bars) > 1 else 56
         pen.label("more", x + width, y + offset, evidence.more, "t12 ink2 end", room=width)
 
 
-def _bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
+def _draw_bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
     """Draw labelled stacked bars on a shared scale, one below the other from (x, y)."""
     indent = min(96, max(text_width(bar.label, "t11") + 8 if bar.label else 0 for bar in bars))
     largest = max(sum(amount for amount, _ in bar.parts) for bar in bars) or 1
@@ -45,22 +45,22 @@ def _bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
         if bar.label:
             pen.label(f"bar{i}", x, top + 9.5, bar.label, "t11 ink2", room=indent - 6)
         parts = [(amount, kind) for amount, kind in bar.parts if amount > 0]
-        available = width - indent + _GAP - len(parts) * (_LEAST + _GAP)
+        available = width - indent + _GAP - len(parts) * (_MIN_WIDTH + _GAP)
         for amount, kind in parts:
-            part_width = _LEAST + available * amount / largest
+            part_width = _MIN_WIDTH + available * amount / largest
             pen.rect(
                 f"bar{i}/{kind}",
                 left,
                 top,
                 part_width,
                 14 if len(bars) == 1 else 11,
-                _LOOKS.get(kind, "fill ink3"),
+                _STYLES.get(kind, "fill ink3"),
                 2,
             )
             left += part_width + _GAP
 
 
-def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
+def _draw_timeline(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
     """Draw the evidence's events on a time axis that ends now: crosses, or ticks if there are many."""
     pen.path("axis", f"M{x:g} {y:g}H{x + width:g}", "edge line")
     places = {round((width - 12) * (1 - min(1, max(0, ago) / evidence.span)) / 3) for ago in evidence.moments}
@@ -73,7 +73,7 @@ def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> 
     pen.label("to", x + width, y + 24, "now", "t11 ink3 end")
 
 
-def _names(pen: Pen, names: list[str], x: float, y: float, width: float) -> None:
+def _draw_name_diff(pen: Pen, names: list[str], x: float, y: float, width: float) -> None:
     """Draw the published and the awaited name on two lines, underlining the characters that differ."""
     shortened = [fit(name, width - 84, "t12 mono w6") for name in names[:2]]
     for i, (caption, name) in enumerate(zip(("published", "awaited"), shortened, strict=False)):

@@ -10,9 +10,9 @@ from natslab.drawing.scene import WIDTH, Action, Group, Scene
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import Run, fit, runs_width, sanitize_text, text_width, wrap_runs
 from natslab.tape.overview import Finding, Overview
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.overview import evidence, servers
-from natslab.views.overview.state import ROWS, State
+from natslab.views.overview.state import MAX_ROWS, State
 from natslab.views.overview.words import describe
 
 TITLE = "Overview"
@@ -21,31 +21,31 @@ SOURCES = "seen in the servers' reports"
 
 def draw(state: State) -> Scene:
     """Return the scene: the server map, the top findings, the totals and the coverage cards."""
-    scene = blank(state, "overview", TITLE, SOURCES, *describe(state))
+    scene = blank_scene(state, "overview", TITLE, SOURCES, *describe(state))
     scene.width = state.width
     if (overview := state.overview) is None:
         return scene
-    shown, rest = state.findings[:ROWS], state.findings[ROWS:]
+    shown, rest = state.findings[:MAX_ROWS], state.findings[MAX_ROWS:]
     numbers = {f.server: n for n, f in reversed(list(enumerate(shown, 1))) if f.level == "trouble"}
-    y = servers.draw(scene, overview.servers, numbers, 112) + 12
+    y = servers.draw_map(scene, overview.servers, numbers, 112) + 12
     for n, finding in enumerate(shown, 1):
-        y = _finding(scene, n, finding, y)
+        y = _draw_finding(scene, n, finding, y)
     if rest:
         text = f"and {format_int(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
         scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", max_width=scene.width - 80))
         y += 30
     if overview.counts:
-        y = _rest(scene, overview, y)
-    scene.height = _cards(scene, overview, y) + 8
+        y = _draw_totals(scene, overview, y)
+    scene.height = _draw_cards(scene, overview, y) + 8
     return scene
 
 
-def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
+def _draw_finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
     """Add finding number `n` to `scene` with its evidence and command button; return the y below it."""
     wide, right = scene.width == WIDTH, scene.width - 24
     max_width = 488 if wide else right - 56
     pen = Pen(f"finding/{n}")
-    servers.number(pen, n, 34, top + 20, 10, strong=finding.level == "trouble")
+    servers.draw_badge(pen, n, 34, top + 20, 10, strong=finding.level == "trouble")
     name = fit(finding.name, max_width * 0.6, "t14 w6")
     kind = fit(finding.kind, max_width - text_width(name, "t14 w6") - 12, "t12")
     pen.label("name", 56, top + 25, [(name, "t14 w6"), (f"\u2002{kind}", "t12 ink3")])
@@ -58,12 +58,12 @@ def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
     ):
         y += 17
         pen.label(f"advice{i}", 56, y, runs)
-    chip = _chip(n, finding.line, y + 9, max_width)
+    chip = _command_button(n, finding.line, y + 9, max_width)
     y += 44
     if wide:
-        evidence.draw(pen, finding.evidence, 560, top + 10, right - 560)
+        evidence.draw_evidence(pen, finding.evidence, 560, top + 10, right - 560)
     else:
-        evidence.draw(pen, finding.evidence, 56, y, max_width)
+        evidence.draw_evidence(pen, finding.evidence, 56, y, max_width)
         y += 76
     pen.path("rule", f"M56 {y:g}H{right}", "edge hair")
     title = sanitize_text(f"{finding.name}, {finding.kind}. {finding.sentence} {finding.evidence.text()}.")
@@ -72,7 +72,7 @@ def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
     return y
 
 
-def _chip(n: int, line: str, y: float, max_width: float) -> Group:
+def _command_button(n: int, line: str, y: float, max_width: float) -> Group:
     """Return a button for the command `line` that investigates finding `n`.
 
     Its key includes the command's checksum, so that a click cannot run another that has replaced it.
@@ -90,7 +90,7 @@ def _chip(n: int, line: str, y: float, max_width: float) -> Group:
     return pen.group(f"Look closer: {sanitize_text(line)}", classes="button mono", actions=[action])
 
 
-def _rest(scene: Scene, overview: Overview, top: float) -> float:
+def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
     """Add the counts of servers, streams and so on that were examined to `scene`; return the y below."""
     pen, y = Pen("rest"), top + 32
     if overview.complete:
@@ -115,7 +115,7 @@ def _rest(scene: Scene, overview: Overview, top: float) -> float:
     return y + 20
 
 
-def _cards(scene: Scene, overview: Overview, top: float) -> float:
+def _draw_cards(scene: Scene, overview: Overview, top: float) -> float:
     """Add cards on what was checked, what the logins see and what polling costs; return the y below."""
     seen: list[list[Run]] = [
         [(fit(account, 120, "t12 w6"), "t12 w6"), (f" {access}", "t12 ink2")]
@@ -139,10 +139,10 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
         for title, texts in lists.items()
         if texts
     }
-    return _card_row(scene, "card", cards, _card_row(scene, "checks", checks, top))
+    return _draw_card_row(scene, "card", cards, _draw_card_row(scene, "checks", checks, top))
 
 
-def _card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float) -> float:
+def _draw_card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float) -> float:
     """Add `cards` to `scene`, side by side if two fit, otherwise stacked; return the y below them."""
     beside = scene.width == WIDTH and len(cards) == 2
     width = 420 if beside else scene.width - 48

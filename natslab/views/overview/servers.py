@@ -11,31 +11,31 @@ from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.overview import Node
 
-MOST = 15  # servers that are drawn
-_WIDE, _HIGH = 134, 56  # per server
+MAX_SERVERS = 15  # servers that are drawn
+_CELL_WIDTH, _CELL_HEIGHT = 134, 56  # per server
 
 
-def number(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool = True) -> None:
+def draw_badge(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool = True) -> None:
     """Draw finding number `n` in a disc of radius `r` at (x, y), filled if `strong`."""
     pen.circle("disc", x, y, r, "fill ink" if strong else "edge ink3 base-ground")
     pen.label("number", x, y + 4, str(n), f"t11 w6 middle {'ground' if strong else 'ink2'}")
 
 
-def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -> float:
+def draw_map(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -> float:
     """Add the clusters to `scene`, left to right with wrapping, and return the y below them.
 
     `numbers` maps a server to its first finding. If there are too many servers, those with problems are kept.
     """
-    drawn = {n.name for n in sorted(nodes, key=lambda n: (n.up, n.name not in numbers))[:MOST]}
-    per_row = int((scene.width - 48 - 16) // _WIDE)
+    drawn = {n.name for n in sorted(nodes, key=lambda n: (n.up, n.name not in numbers))[:MAX_SERVERS]}
+    per_row = int((scene.width - 48 - 16) // _CELL_WIDTH)
     x, bottom = 24.0, top
     for i, (cluster, group) in enumerate(
         itertools.groupby((n for n in nodes if n.name in drawn), lambda n: n.cluster)
     ):
         members = list(group)
-        width = 16 + _WIDE * min(per_row, len(members))
+        width = 16 + _CELL_WIDTH * min(per_row, len(members))
         head = 26 if any(node.cluster for node in nodes) else 8
-        height = head + 6 + _HIGH * -(-len(members) // per_row)
+        height = head + 6 + _CELL_HEIGHT * -(-len(members) // per_row)
         if x + width > scene.width - 24:
             x, top = 24.0, bottom + 10
         pen = Pen(f"cluster/{i}")
@@ -43,18 +43,20 @@ def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -
         pen.label("name", x + 14, top + 20, cluster, "t12 w6", room=width - 28)
         scene.marks += pen.marks
         for j, node in enumerate(members):
-            pos = x + 34 + _WIDE * (j % per_row), top + head + 28 + _HIGH * (j // per_row)
-            scene.marks.append(_server(node, numbers.get(node.name, 0), *pos))
+            pos = x + 34 + _CELL_WIDTH * (j % per_row), top + head + 28 + _CELL_HEIGHT * (j // per_row)
+            scene.marks.append(_draw_server(node, numbers.get(node.name, 0), *pos))
         x, bottom = x + width + 12, max(bottom, top + height)
-    if len(nodes) > MOST:
+    if len(nodes) > MAX_SERVERS:
         pen = Pen("servers")
-        pen.label("more", 24, bottom + 18, f"and {pluralize(len(nodes) - MOST, 'more server')}", "t12 ink2")
+        pen.label(
+            "more", 24, bottom + 18, f"and {pluralize(len(nodes) - MAX_SERVERS, 'more server')}", "t12 ink2"
+        )
         scene.marks += pen.marks
         bottom += 24
     return bottom
 
 
-def _server(node: Node, finding: int, x: float, y: float) -> Mark:
+def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
     """Return a server's mark with its client and leader counts, and a badge unless `finding` is 0."""
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
@@ -73,7 +75,7 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
     for i, run in enumerate(runs):
         pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
     if finding:
-        number(pen, finding, x + 14, y - 16, 8.5)
+        draw_badge(pen, finding, x + 14, y - 16, 8.5)
     status = f"has {lines[0]} and leads {pluralize(node.leads, 'stream')}" if node.up else "does not answer"
     return pen.group(
         f"Server {sanitize_text(node.name)} {status}.", state={"version": sanitize_text(node.version)}

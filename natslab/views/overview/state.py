@@ -8,8 +8,8 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
 
-ROWS = 5  # findings that are drawn
-LISTED = 200  # findings in the table
+MAX_ROWS = 5  # findings that are drawn
+MAX_LISTED = 200  # findings in the table
 
 
 class State(ViewState, kw_only=True):

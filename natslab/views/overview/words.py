@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import spell_number
 from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.overview import Finding, Overview
-from natslab.views._contract import Table, unheard
-from natslab.views.overview.state import LISTED, ROWS, State
+from natslab.views._contract import Table, describe_outage
+from natslab.views.overview.state import MAX_LISTED, MAX_ROWS, State
 
 COLUMNS = ["Name", "What", "Finding", "Look closer"]
 
@@ -39,11 +39,11 @@ def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline for the newest report, and a note if the findings are filtered."""
     if state.overview is None or not state.overview.servers:
-        return unheard(state) or "There is no verdict: no server has reported.", ""
+        return describe_outage(state) or "There is no verdict: no server has reported.", ""
     return headline(state.overview), "Only the findings that you asked for are shown." if state.of else ""
 
 
-def row(finding: Finding) -> list[str]:
+def finding_cells(finding: Finding) -> list[str]:
     """Return a finding's table cells in the order of COLUMNS, sanitised for display."""
     sentence = f"Note: {finding.sentence}" if finding.level == "note" else finding.sentence
     return [sanitize_text(text) for text in (finding.name, finding.kind, sentence, finding.line)]
@@ -51,6 +51,6 @@ def row(finding: Finding) -> list[str]:
 
 def table(state: State) -> Table:
     """Return a table with a row per finding, most urgent first."""
-    findings = state.findings[:LISTED]
-    keys = [f"finding/{i + 1}" if i < ROWS else "more" for i in range(len(findings))]
-    return Table(COLUMNS, [row(finding) for finding in findings], keys)
+    findings = state.findings[:MAX_LISTED]
+    keys = [f"finding/{i + 1}" if i < MAX_ROWS else "more" for i in range(len(findings))]
+    return Table(COLUMNS, [finding_cells(finding) for finding in findings], keys)

@@ -12,14 +12,14 @@ from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import cross, points_path, translate_path
 from natslab.drawing.text import Run, fit, sanitize_text, text_width, wrap_runs
 from natslab.tape.permissions import INBOX, Violation
-from natslab.views._contract import blank
-from natslab.views.permissions.state import Cell, State, cells, focus, users
-from natslab.views.permissions.words import OUTCOMES, TRY, describe, headline, reasons
+from natslab.views._contract import blank_scene
+from natslab.views.permissions.state import Cell, State, build_cells, find_focus, shown_users
+from natslab.views.permissions.words import OUTCOMES, TRY_COMMAND, describe, describe_cell, explain_cell
 
 TITLE = "Permissions"
 SOURCES = "tried with real connections"
 
-ROW, HEAD, APART = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
+ROW, HEAD, CELL_OFFSET = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
 _PURPOSES = {INBOX: "answers", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
 
 Places = dict[str, tuple[float, float]]
@@ -27,22 +27,22 @@ Places = dict[str, tuple[float, float]]
 
 def draw(state: State) -> Scene:
     """Return the scene: the permission matrix, wrapped into blocks of users, and an explanatory card."""
-    shown = cells(state)
-    scene = blank(
+    shown = build_cells(state)
+    scene = blank_scene(
         state, "permissions", TITLE, SOURCES if shown else "told by the lab's clients", *describe(state)
     )
     scene.width = state.width
-    cell, violation = focus(state, shown)
-    pen, y, names = Pen(), 120.0, users(state)
+    cell, violation = find_focus(state, shown)
+    pen, y, names = Pen(), 120.0, shown_users(state)
     places: Places = {}
     per_block = 6 if state.width == WIDTH else 3
     for first in range(0, len(names), per_block):
-        places |= _block(pen, state, shown, names[first : first + per_block], y, cell)
+        places |= _draw_block(pen, state, shown, names[first : first + per_block], y, cell)
         y += HEAD + ROW * len(state.matrix.subjects) + 14
     if cell is not None and violation is not None:
-        _request(pen, shown, places, cell, violation)
+        _draw_request_link(pen, shown, places, cell, violation)
     for c in shown:
-        _cell(pen, c, *places[c.key], ring=c == cell and state.selection != c.key)
+        _draw_cell(pen, c, *places[c.key], ring=c == cell and state.selection != c.key)
     tip = places[cell.key][0] if cell is not None and len(names) <= per_block else 0
     if violation is not None:
         rows = [
@@ -51,13 +51,15 @@ def draw(state: State) -> Scene:
             ("smallest change", violation.change),
             ("not", violation.avoid),
         ]
-        y = _card(pen, state, sanitize_text(violation.headline), rows, y + 8, tip)
+        y = _draw_card(pen, state, sanitize_text(violation.headline), rows, y + 8, tip)
     elif cell is not None:
-        y = _card(pen, state, headline(cell), reasons(state, cell), y + 8, tip)
+        y = _draw_card(pen, state, describe_cell(cell), explain_cell(state, cell), y + 8, tip)
     scene.height = y + 10
-    scene.marks, scene.legend = pen.marks, _legend(shown)
+    scene.marks, scene.legend = pen.marks, _build_legend(shown)
     scene.controls = [
-        Action(command(TRY, flags="--again"), "Try all again") if shown else Action(TRY, "Try all")
+        Action(command(TRY_COMMAND, flags="--again"), "Try all again")
+        if shown
+        else Action(TRY_COMMAND, "Try all")
     ]
     newest = {v.user: v for v in state.violations}  # the command fixes a user's newest violation
     if violation is not None and violation.line and violation == newest[violation.user]:
@@ -65,7 +67,7 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _block(
+def _draw_block(
     pen: Pen, state: State, shown: list[Cell], names: list[str], top: float, lit: Cell | None
 ) -> Places:
     """Draw the headings and subject rows for the users `names`; return their cells' positions by key.
@@ -75,16 +77,16 @@ def _block(
     right, subjects, wide = state.width - 24, state.matrix.subjects, state.width == WIDTH
     pitch = 109 if wide else 84
     longest = max(text_width(sanitize_text(subject), "t12 mono") for subject in subjects)
-    left = min(max(222, longest + 100), right - pitch * min(len(users(state)), 6 if wide else 3))
+    left = min(max(222, longest + 100), right - pitch * min(len(shown_users(state)), 6 if wide else 3))
     middles = {user: left + pitch * (i + 0.5) for i, user in enumerate(names)}
-    suffix = "" if names[0] == users(state)[0] else f"@{names[0]}"
+    suffix = "" if names[0] == shown_users(state)[0] else f"@{names[0]}"
     for user, x in middles.items():
         if lit is not None and lit.user == user:
             pen.rect("lit", x - pitch / 2 + 4, top, pitch - 8, HEAD + ROW * len(subjects), "fill panel", 8)
         head = Pen(f"user/{user}")
         head.label("name", x, top + 24, user, "t13 w6 middle", room=pitch - 10)
-        head.label("pub", x - APART, top + 45, "pub", "t11 ink3 middle")
-        head.label("sub", x + APART, top + 45, "sub", "t11 ink3 middle")
+        head.label("pub", x - CELL_OFFSET, top + 45, "pub", "t11 ink3 middle")
+        head.label("sub", x + CELL_OFFSET, top + 45, "sub", "t11 ink3 middle")
         pen.add(head.group(sanitize_text(f"The user {user}.")))
     pen.label(f"subjects{suffix}", 24, top + 24, "subject", "t11 ink3")
     pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
@@ -99,7 +101,7 @@ def _block(
         pen.add(row.group(sanitize_text(f"The subject {subject}.")))
     return {
         cell.key: (
-            middles[cell.user] + (-APART if cell.operation == "publish" else APART),
+            middles[cell.user] + (-CELL_OFFSET if cell.operation == "publish" else CELL_OFFSET),
             rows[cell.subject],
         )
         for cell in shown
@@ -107,16 +109,18 @@ def _block(
     }
 
 
-def _request(pen: Pen, shown: list[Cell], places: Places, inbox: Cell, violation: Violation) -> None:
+def _draw_request_link(
+    pen: Pen, shown: list[Cell], places: Places, inbox: Cell, violation: Violation
+) -> None:
     """Draw a line from a request's allowed publish cell to the user's refused inbox subscription cell."""
     for cell in shown:
         if cell[:4] == (inbox.user, "publish", violation.request, "allowed"):
             (x0, y0), (x1, y1) = places[cell.key], places[inbox.key]
-            points = [(x0 + 9, y0), (x0 + APART, y0), (x0 + APART, y1), (x1 - 12, y1)]
+            points = [(x0 + 9, y0), (x0 + CELL_OFFSET, y0), (x0 + CELL_OFFSET, y1), (x1 - 12, y1)]
             pen.path("request", points_path(points, 7), "edge ink way", 2)
 
 
-def _cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
+def _draw_cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
     """Draw the icon of a cell's outcome at (x, y), ringed if `ring` is set or it is newly allowed."""
     sign = Pen(cell.key)
     if ring or cell.opened:
@@ -134,17 +138,21 @@ def _cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
     else:
         sign.circle("area", 0, 0, 8, "fill ground", opacity=0.01)  # a cross alone is hard to hit
         sign.path("cross", cross(0, 0, 3), "edge dead round", 1.75)
-    pen.add(sign.group(f"{headline(cell)}.", x=x, y=y, classes="card", state={"outcome": cell.outcome}))
+    pen.add(sign.group(f"{describe_cell(cell)}.", x=x, y=y, classes="card", state={"outcome": cell.outcome}))
 
 
-def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: float, tip: float) -> float:
+def _draw_card(
+    pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: float, tip: float
+) -> float:
     """Draw a card of (label, text) rows that points at x = `tip` (0: nowhere); return the y below it."""
     text, y = Pen("card"), 52
     text.label("head", 42, 27, head, "t14 w6", room=state.width - 84)
     for name, value in rows:
         if value:
             text.label(name, 42, y, name, "t12 ink3")
-            for i, line in enumerate(wrap_runs(_runs(name, sanitize_text(value)), state.width - 196, 4)):
+            for i, line in enumerate(
+                wrap_runs(_style_runs(name, sanitize_text(value)), state.width - 196, 4)
+            ):
                 text.label(f"{name}/{i}", 156, y, line)
                 y += 18
             y += 5
@@ -157,7 +165,7 @@ def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: f
     return top + y
 
 
-def _runs(row: str, text: str) -> list[Run]:
+def _style_runs(row: str, text: str) -> list[Run]:
     """Return the text of the card row labelled `row` as runs, with quoted subjects in monospace."""
     if row == "the server":
         return [(text, "t12 mono")]
@@ -165,7 +173,7 @@ def _runs(row: str, text: str) -> list[Run]:
     return [(part, quoted if part[0] == '"' else "t12") for part in re.split(r'("[^"]*")', text) if part]
 
 
-def _legend(shown: list[Cell]) -> list[Legend]:
+def _build_legend(shown: list[Cell]) -> list[Legend]:
     """Return legend entries that count the cells per outcome and the newly allowed ones, if nonzero."""
     counts = Counter(cell.outcome for cell in shown)
     entries = [

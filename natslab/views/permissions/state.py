@@ -11,7 +11,7 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.permissions import OPERATIONS, Matrix, Operation, Right, Violation
 from natslab.views._contract import ViewState, fold_common
 
-KEPT = 50  # violations
+MAX_VIOLATIONS = 50  # violations
 
 
 class State(ViewState, kw_only=True):
@@ -68,20 +68,20 @@ def fold(state: State, event: Event) -> None:
         new = msgspec.convert(event.data, Violation)
         if not state.of or new.user in state.of:
             others = [v for v in state.violations if (v.user, v.right) != (new.user, new.right)]
-            state.violations = [*others[-KEPT:], new]
+            state.violations = [*others[-MAX_VIOLATIONS:], new]
 
 
-def users(state: State) -> list[str]:
+def shown_users(state: State) -> list[str]:
     """Return the tested users that pass the view's filter."""
     return [user for user in state.matrix.users if not state.of or user in state.of]
 
 
-def cells(state: State) -> list[Cell]:
+def build_cells(state: State) -> list[Cell]:
     """Return the matrix's cells, ordered by subject, user and operation; [] before the first test."""
     needed = {(v.user, v.right.operation, v.right.entry): v for v in state.violations}
     result = []
     for subject in state.matrix.subjects:
-        for user in users(state):
+        for user in shown_users(state):
             current = state.matrix.outcomes[user][subject]
             previous = state.before.outcomes.get(user, {}).get(subject, current)
             for operation, outcome, was in zip(OPERATIONS, current, previous, strict=True):
@@ -93,7 +93,7 @@ def cells(state: State) -> list[Cell]:
     return result
 
 
-def focus(state: State, candidates: list[Cell]) -> tuple[Cell | None, Violation | None]:
+def find_focus(state: State, candidates: list[Cell]) -> tuple[Cell | None, Violation | None]:
     """Return the (cell, violation) for the card: the selected cell, or else the newest violation.
 
     Either is None if it does not exist.

@@ -6,8 +6,8 @@ from natslab._util.subjects import overlaps
 from natslab._util.text import join_names
 from natslab.drawing.text import first_fitting, join_note, sanitize_text, short_name
 from natslab.tape.permissions import INBOX, Right
-from natslab.views._contract import Table, unheard
-from natslab.views.permissions.state import Cell, State, cells, focus, users
+from natslab.views._contract import Table, describe_outage
+from natslab.views.permissions.state import Cell, State, build_cells, find_focus, shown_users
 
 OUTCOMES = {
     "allowed": "allowed",
@@ -15,7 +15,7 @@ OUTCOMES = {
     "refused": "refused",
     "needed": "refused, but needed",
 }
-TRY = "natslab permissions try"
+TRY_COMMAND = "natslab permissions try"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -23,12 +23,12 @@ def describe(state: State) -> tuple[str, str]:
 
     If none is lacking, the note warns about users who can read all inboxes.
     """
-    shown = cells(state)
-    violation = focus(state, shown)[1] or next(reversed(state.violations), None)
-    tried = "Every right was really tried." if shown else f"%{TRY} tries each user on each subject."
+    shown = build_cells(state)
+    violation = find_focus(state, shown)[1] or next(reversed(state.violations), None)
+    tried = "Every right was really tried." if shown else f"%{TRY_COMMAND} tries each user on each subject."
     if violation is None:
         if not shown:
-            return unheard(state) or "No permissions were tried yet.", tried
+            return describe_outage(state) or "No permissions were tried yet.", tried
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
         risk = [f"{join_names(readers)} can read all answers that come to {INBOX}."] if readers else []
@@ -45,7 +45,7 @@ def describe(state: State) -> tuple[str, str]:
     return sentence, join_note([tried, effect] if shown else [tried])
 
 
-def headline(cell: Cell) -> str:
+def describe_cell(cell: Cell) -> str:
     """Return a cell's outcome as a sentence without a full stop: "<user> may [not] <operation> ..."."""
     may = "may" if cell.outcome in ("allowed", "answer") else "may not"
     return sanitize_text(
@@ -53,7 +53,7 @@ def headline(cell: Cell) -> str:
     )
 
 
-def reasons(state: State, cell: Cell) -> list[tuple[str, str]]:
+def explain_cell(state: State, cell: Cell) -> list[tuple[str, str]]:
     """Return the card's (label, text) rows for a cell without a violation: the rule, a fix or a caveat."""
     permissions, operation = state.matrix.users[cell.user], cell.operation
     rules = permissions.rules(operation)
@@ -73,8 +73,8 @@ def reasons(state: State, cell: Cell) -> list[tuple[str, str]]:
 
 def table(state: State) -> Table:
     """Return a table with a row per subject and two columns per user; before a test, the last violation."""
-    shown = cells(state)
-    columns = ["subject", *(f"{user} {op}" for user in users(state) for op in ("pub", "sub"))]
+    shown = build_cells(state)
+    columns = ["subject", *(f"{user} {op}" for user in shown_users(state) for op in ("pub", "sub"))]
     subjects = state.matrix.subjects if shown else []
     rows = [
         [subject, *(OUTCOMES[cell.outcome] for cell in shown if cell.subject == subject)]

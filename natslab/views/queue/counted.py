@@ -5,13 +5,13 @@ from __future__ import annotations
 from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.subject import overlaps
-from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
+from natslab.views._traffic.chart import Chart, Members, Row, Section, group_rows
 from natslab.views.queue.state import State
 
-GROUPS, ROWS = 3, 18  # groups that are drawn member by member; approximate total of rows
+MAX_GROUPS, MAX_ROWS = 3, 18  # groups that are drawn member by member; approximate total of rows
 
 
-def members_of(state: State) -> Members:
+def queue_members(state: State) -> Members:
     """Return a (client, meter) pair for each queue subscription that matches the view's filters."""
     return [
         (client, meter)
@@ -21,30 +21,30 @@ def members_of(state: State) -> Members:
     ]
 
 
-def chart_of(state: State) -> Chart:
+def build_chart(state: State) -> Chart:
     """Return the chart of queue groups: a row per member, or a row per group if there are many.
 
     Groups are also distinguished by subject, because every NATS service names its queue group "q".
     """
-    members = members_of(state)
+    members = queue_members(state)
     groups = sorted(
-        rows_of(members, lambda _, meter: meter.subject, _group), key=lambda g: (g.name, g.detail)
+        group_rows(members, lambda _, meter: meter.subject, _describe_group), key=lambda g: (g.name, g.detail)
     )
     if not groups:
         about = f" for {short_name(join_names(state.of), 40)}" if state.of else ""
         return Chart(state.traffic, f"No queue group{about} is reported.", "")
-    if len(groups) > GROUPS:
+    if len(groups) > MAX_GROUPS:
         title = f"{pluralize(len(groups), 'queue group')} with {pluralize(len(members), 'member')}"
         line = command(
             "%natslab view queue", sanitize_text(max(groups, key=lambda g: (g.rate, g.total)).name)
         )
         note = f"Each member's share: {line}"
-        return Chart(state.traffic, f"{title}.", note, [Section(title, groups, ROWS, subjects=True)])
+        return Chart(state.traffic, f"{title}.", note, [Section(title, groups, MAX_ROWS, subjects=True)])
     sections = [
         Section(
             f"{group.name}, {group.detail}",
             [Row(client.label, f"at {client.place}", [(client, meter)]) for client, meter in group.members],
-            ROWS // len(groups),
+            MAX_ROWS // len(groups),
         )
         for group in groups
     ]
@@ -55,6 +55,6 @@ def chart_of(state: State) -> Chart:
     return Chart(state.traffic, f"{join_names(shares)}.", note, sections)
 
 
-def _group(members: Members) -> str:
+def _describe_group(members: Members) -> str:
     """Return a group's subtitle, e.g. "3 members in queue workers"."""
     return f"{pluralize(len(members), 'member')} in queue {members[0][1].queue}"

@@ -8,13 +8,13 @@ from itertools import pairwise
 
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import matches, overlaps
-from natslab.views._contract import fold_common, qualified
+from natslab.views._contract import fold_common, qualify_name
 from natslab.views.queue.state import (
-    BRICKS,
-    CLIENTS,
-    LANES,
-    PLACES,
-    RECENT,
+    MAX_BRICKS,
+    MAX_CLIENTS,
+    MAX_LANES,
+    MAX_MESSAGES,
+    MAX_PLACES,
     Brick,
     Due,
     Group,
@@ -22,11 +22,11 @@ from natslab.views.queue.state import (
     Message,
     Publisher,
     State,
-    home_of,
-    homes_of,
-    lanes_of,
-    meant,
-    patterns_of,
+    cluster_of,
+    group_patterns,
+    is_for_group,
+    iter_lanes,
+    member_clusters,
 )
 
 
@@ -36,58 +36,58 @@ def fold(state: State, event: Event) -> None:
     if state.foreign:
         state.traffic.fold(event)
     elif isinstance(event, Sub):
-        _sub(state, event)
+        _on_sub(state, event)
     elif isinstance(event, Conn):
-        _conn(state, event)
+        _on_conn(state, event)
     elif isinstance(event, Pub):
         if not event.dry:
-            _pub(state, event)
+            _on_pub(state, event)
     elif isinstance(event, Recv):
-        _recv(state, event)
+        _on_recv(state, event)
     elif isinstance(event, Hop):
-        _hop(state, event)
+        _on_hop(state, event)
     elif isinstance(event, Many):
-        _many(state, event)
+        _on_many(state, event)
     elif isinstance(event, Drop):
-        _drop(state, event)
+        _on_drop(state, event)
     elif isinstance(event, Snap) and event.what == "connz":
-        _snap(state, event)
+        _on_connz(state, event)
     elif isinstance(event, Server):
         state.clusters[event.name] = event.cluster
 
 
-def _wanted(state: State, queue: str, pattern: str) -> bool:
+def _is_wanted(state: State, queue: str, pattern: str) -> bool:
     """Return whether the view's filters name this queue group or overlap its subject; True without any."""
     return not state.of or any(name == queue or overlaps(name, pattern) for name in state.of)
 
 
-def _sub(state: State, event: Sub) -> None:
+def _on_sub(state: State, event: Sub) -> None:
     """Add a subscription to its client's lane, creating lane and group if needed, or remove a closed one."""
     if event.state == "closed":
-        for group, lane in lanes_of(state):
+        for group, lane in iter_lanes(state):
             if lane.client == event.client and event.sid in lane.subs:
                 del lane.subs[event.sid]
                 if not lane.subs and not lane.gone:
-                    _leave(state, group, lane, "left", event.t)
+                    _mark_gone(state, group, lane, "left", event.t)
         return
-    if _private(event.subject):
+    if _is_internal(event.subject):
         return
     if any(
         lane.client == event.client and event.sid in lane.subs and not lane.gone
-        for _, lane in lanes_of(state)
+        for _, lane in iter_lanes(state)
     ):
         return  # only its auto-unsubscribe limit changed
     group = None
     if not event.queue:
-        lane = _home(state.copies, event.client, event.subject)
-    elif _wanted(state, event.queue, event.subject):
-        name = qualified(state, event.queue, event.client)
+        lane = _ensure_lane(state.copies, event.client, event.subject)
+    elif _is_wanted(state, event.queue, event.subject):
+        name = qualify_name(state, event.queue, event.client)
         group = state.groups.setdefault(name, Group(name, state.tenants.get(event.client, "")))
         before = len(group.lanes)
-        lane = _home(group.lanes, event.client, event.subject)
+        lane = _ensure_lane(group.lanes, event.client, event.subject)
         if len(group.lanes) > before:
             lane.came = group.seen
-            _forget(group)
+            _evict_lane(group)
     else:
         return
     lane.past += sum(lane.served.pop(sid) for sid in list(lane.served) if sid not in lane.subs)
@@ -98,27 +98,27 @@ def _sub(state: State, event: Sub) -> None:
         lane.opened, lane.closed = event.t, math.inf
     lane.gone, lane.foreign = "", event.source == "monitor" or event.client in state.strangers
     if group is not None and not group.apart:
-        clusters = homes_of(state, group)
+        clusters = member_clusters(state, group)
         group.apart = len(clusters) > 1 and any(home in state.clusters for home in clusters)
         if group.apart:
-            _forget_draws(group)
+            _reset_expected(group)
     if lane.foreign and group is not None:
-        _mix(group)
+        _mark_mixed(group)
 
 
-def _mix(group: Group) -> None:
+def _mark_mixed(group: Group) -> None:
     """Flag a group as having an external member, and reset its now unknown expected shares."""
     group.mixed = True
-    _forget_draws(group)
+    _reset_expected(group)
 
 
-def _forget_draws(group: Group) -> None:
+def _reset_expected(group: Group) -> None:
     """Reset the expected share (mean and variance) of every member to zero."""
     for lane in group.lanes.values():
         lane.mean = lane.var = 0.0
 
 
-def _home(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
+def _ensure_lane(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
     """Return the lane for a client's new subscription, adding one to `lanes` if necessary.
 
     The client's existing lane is reused unless one of its open subscriptions overlaps `pattern`.
@@ -134,9 +134,9 @@ def _home(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
     return lanes[name]
 
 
-def _forget(group: Group) -> None:
+def _evict_lane(group: Group) -> None:
     """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing."""
-    if len(group.lanes) <= LANES:
+    if len(group.lanes) <= MAX_LANES:
         return
     gone = [lane for lane in group.lanes.values() if not lane.alive]
     if gone:
@@ -145,37 +145,37 @@ def _forget(group: Group) -> None:
         del group.lanes[first.label]
 
 
-def _conn(state: State, event: Conn) -> None:
+def _on_conn(state: State, event: Conn) -> None:
     """Record a client's server and whether it is external; close or revive its lanes accordingly."""
-    if event.place and (event.client in state.places or len(state.places) < PLACES):
+    if event.place and (event.client in state.places or len(state.places) < MAX_PLACES):
         state.places[event.client] = event.place
     if event.state != "open":
         state.strangers.pop(event.client, None)
-    elif not event.no and len(state.strangers) < CLIENTS:
+    elif not event.no and len(state.strangers) < MAX_CLIENTS:
         state.strangers[event.client] = True
-    for group, lane in lanes_of(state):
+    for group, lane in iter_lanes(state):
         if lane.client != event.client:
             continue
         if event.state == "open":
             if lane.gone == "lost" and lane.subs:
                 lane.gone, lane.opened, lane.closed = "", event.t, math.inf
         elif not lane.gone:
-            _leave(state, group, lane, event.state, event.t)
+            _mark_gone(state, group, lane, event.state, event.t)
         if event.state == "closed":
             lane.subs.clear()
 
 
-def _leave(state: State, group: Group | None, lane: Lane, how: str, t: float) -> None:
+def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: float) -> None:
     """Mark a lane as gone at time `t`, and its in-flight messages as lost."""
-    lane.gone, lane.closed = how, t
+    lane.gone, lane.closed = reason, t
     if group is not None:
         lane.went = group.seen
     for brick in lane.bricks:
         if brick.state == "way":
-            _lose(lane, brick)
+            _mark_lost(lane, brick)
 
 
-def _lose(lane: Lane, brick: Brick) -> None:
+def _mark_lost(lane: Lane, brick: Brick) -> None:
     """Mark a message as lost, and add it to the lane's count and list of lost numbers."""
     brick.state = "lost"
     lane.lost += 1
@@ -183,30 +183,30 @@ def _lose(lane: Lane, brick: Brick) -> None:
         lane.numbers = [*lane.numbers[-19:], brick.n]
 
 
-def _pub(state: State, event: Pub) -> None:
+def _on_pub(state: State, event: Pub) -> None:
     """Number a published message for each group that should get it, or count it as missed by empty ones."""
-    if _private(event.subject):
+    if _is_internal(event.subject):
         return
     due = {}
-    for group in _groups_of(state, event.client):
-        among = _among(group, event.subject)
+    for group in _account_groups(state, event.client):
+        among = _candidates(group, event.subject)
         if among:
             group.issued += 1
             due[group.name] = Due(n=group.issued, among=among)
-        elif meant(group, event.subject):
+        elif is_for_group(group, event.subject):
             group.missed += 1
     if due:
-        _publisher(state, event.client, event.subject, 1)
+        _count_published(state, event.client, event.subject, 1)
         state.twice += len(due) > 1
         _remember(state, Message(event.id, event.client, event.subject, event.t, due))
 
 
-def _groups_of(state: State, client: str) -> list[Group]:
+def _account_groups(state: State, client: str) -> list[Group]:
     """Return the queue groups in the client's account."""
     return [group for group in state.groups.values() if group.account == state.tenants.get(client, "")]
 
 
-def _among(group: Group, subject: str) -> list[str]:
+def _candidates(group: Group, subject: str) -> list[str]:
     """Return the labels of the live members that could get `subject`, once per matching subscription."""
     return [
         lane.label
@@ -217,11 +217,11 @@ def _among(group: Group, subject: str) -> list[str]:
     ]
 
 
-def _publisher(state: State, client: str, subject: str, count: int) -> None:
+def _count_published(state: State, client: str, subject: str, count: int) -> None:
     """Add `count` messages and their subject to the client's Publisher, creating it if there is space."""
     publisher = state.publishers.get(client)
     if publisher is None:
-        if len(state.publishers) >= CLIENTS:
+        if len(state.publishers) >= MAX_CLIENTS:
             return
         publisher = state.publishers[client] = Publisher(client=client, subjects=[])
     publisher.subjects = [*[s for s in publisher.subjects if s != subject][-7:], subject]
@@ -232,39 +232,39 @@ def _remember(state: State, message: Message) -> None:
     """Store `message` as the newest in the state, evicting the oldest beyond MAX_MESSAGES."""
     state.messages[message.id] = message
     state.newest = message.id
-    if len(state.messages) > RECENT:
+    if len(state.messages) > MAX_MESSAGES:
         del state.messages[next(iter(state.messages))]
 
 
-def _recv(state: State, event: Recv) -> None:
+def _on_recv(state: State, event: Recv) -> None:
     """Record a received message in the lane of the group member or plain subscriber that got it."""
     message = state.messages.get(event.id) if event.id else None
     if not event.queue:
-        lane = _lane(state.copies, event.client, event.sid)
-        if lane is None or _private(event.subject):
+        lane = _find_lane(state.copies, event.client, event.sid)
+        if lane is None or _is_internal(event.subject):
             return
-        wanted = any(meant(g, event.subject) for g in state.groups.values())
+        wanted = any(is_for_group(g, event.subject) for g in state.groups.values())
         if message is None and (event.id or not wanted):
             return
         if any(brick.id == event.id for brick in lane.bricks):
             return
         lane.count += 1
         n = min(d.n for d in message.due.values()) if message and message.due else 0
-        _lay(state, lane, Brick(event.id or f"{lane.label}#{lane.count}", n, "here",
+        _insert_brick(state, lane, Brick(event.id or f"{lane.label}#{lane.count}", n, "here",
                                 message.t if message else event.t, event.t))  # fmt: skip
         return
-    group = state.groups.get(qualified(state, event.queue, event.client))
-    lane = _lane(group.lanes, event.client, event.sid) if group else None
+    group = state.groups.get(qualify_name(state, event.queue, event.client))
+    lane = _find_lane(group.lanes, event.client, event.sid) if group else None
     if group and lane:
-        _land(state, group, lane, event.id, event.subject, event.t, "here")
+        _record_delivery(state, group, lane, event.id, event.subject, event.t, "here")
 
 
-def _hop(state: State, event: Hop) -> None:
+def _on_hop(state: State, event: Hop) -> None:
     """Record a trace's delivery to a queue member, adding a lane if the member is external."""
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
     group, message = (
-        state.groups.get(qualified(state, event.queue, event.client)),
+        state.groups.get(qualify_name(state, event.queue, event.client)),
         state.messages.get(event.id),
     )
     if group is None or message is None:
@@ -272,11 +272,11 @@ def _hop(state: State, event: Hop) -> None:
     client = event.client or f"cid {event.cid}"
     lanes = [lane for lane in group.lanes.values() if lane.client == client]
     if not lanes:
-        lane = _home(group.lanes, client, event.sub)
+        lane = _ensure_lane(group.lanes, client, event.sub)
         lane.foreign, lane.opened, lane.came = True, event.t, max(0, group.seen - 1)
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
-        _mix(group)
+        _mark_mixed(group)
     # A trace cannot distinguish one client's subscriptions; its Recv event will.
     alive = [lane for lane in lanes if lane.alive]
     if len(alive) > 1:
@@ -285,14 +285,16 @@ def _hop(state: State, event: Hop) -> None:
     if lane.foreign and lane.gone:
         lane.gone, lane.opened, lane.closed = "", event.t, math.inf
     status = "here" if lane.foreign and not event.error else "way"
-    _land(state, group, lane, event.id, event.subject or message.subject, event.t, status)
+    _record_delivery(state, group, lane, event.id, event.subject or message.subject, event.t, status)
     if event.error or lane.gone:
         for brick in lane.bricks[-50:]:
             if brick.id == event.id and brick.state == "way":
-                _lose(lane, brick)
+                _mark_lost(lane, brick)
 
 
-def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: float, status: str) -> None:
+def _record_delivery(
+    state: State, group: Group, lane: Lane, id: str, subject: str, t: float, status: str
+) -> None:
     """Record that a message was sent to `lane` (status "way") or received by it ("here").
 
     The first report adds a brick and updates counts and expected shares; later ones only update the brick.
@@ -314,7 +316,7 @@ def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: floa
     if due is not None and due.to == lane.label:
         return  # already counted; its brick was evicted
     if due is None:
-        due = Due(n=0, among=_among(group, subject))
+        due = Due(n=0, among=_candidates(group, subject))
         if message is not None:
             group.issued += 1
             due.n = group.issued
@@ -323,8 +325,8 @@ def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: floa
     among = due.among if lane.label in due.among else [*due.among, lane.label]
     due.to, due.among = lane.label, []
     # The server prefers members in the publisher's cluster, so the draw was within one cluster.
-    cluster = home_of(state, lane.client)
-    among = [n for n in among if n not in group.lanes or home_of(state, group.lanes[n].client) == cluster]
+    cluster = cluster_of(state, lane.client)
+    among = [n for n in among if n not in group.lanes or cluster_of(state, group.lanes[n].client) == cluster]
     for name, weight in Counter(among).items():
         if name in group.lanes and not group.mixed and not group.apart:
             p = weight / len(among)
@@ -333,59 +335,59 @@ def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: floa
     group.last = max(group.last, t)
     if lane.foreign:
         lane.told += 1
-        _counted(group, lane)
+        _recount_external(group, lane)
     else:
         group.total += 1
         lane.count += 1
     key = id or f"{group.name}#{group.total}"
-    _lay(state, lane, Brick(key, due.n, status, message.t if message else t, t))
+    _insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
 
 
-def _lay(state: State, lane: Lane, brick: Brick) -> None:
+def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
     """Insert a brick into the lane in publishing order, dropping the oldest if the lane is too long."""
     at = len(lane.bricks)
     while at and brick.n and lane.bricks[at - 1].n > brick.n:
         at -= 1
     lane.bricks.insert(at, brick)
-    limit = max(24, min(160, BRICKS // (1 + sum(1 for _ in lanes_of(state)))))
+    limit = max(24, min(160, MAX_BRICKS // (1 + sum(1 for _ in iter_lanes(state)))))
     if len(lane.bricks) > limit:
         del lane.bricks[: len(lane.bricks) - limit]
 
 
-def _many(state: State, event: Many) -> None:
+def _on_many(state: State, event: Many) -> None:
     """Add a batch of published or received messages to the counts of groups, lanes and publishers."""
-    if event.count <= 0 or _private(event.subject):
+    if event.count <= 0 or _is_internal(event.subject):
         return
     if event.way == "pub":
         groups = 0
-        for group in _groups_of(state, event.client):
-            if _among(group, event.subject):
+        for group in _account_groups(state, event.client):
+            if _candidates(group, event.subject):
                 group.issued += event.count
                 groups += 1
-            elif meant(group, event.subject):
+            elif is_for_group(group, event.subject):
                 group.missed += event.count
         if groups:
-            _publisher(state, event.client, event.subject, event.count)
+            _count_published(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
     elif event.queue:
-        target = state.groups.get(qualified(state, event.queue, event.client))
-        lane = _lane(target.lanes, event.client, event.sid) if target else None
+        target = state.groups.get(qualify_name(state, event.queue, event.client))
+        lane = _find_lane(target.lanes, event.client, event.sid) if target else None
         if target and lane:
             if not target.mixed and not target.apart:
-                _share(state, target, lane, event)
+                _add_expected(state, target, lane, event)
             lane.count += event.count
             lane.bulk += event.count
             target.total += event.count
             target.bulk += event.count
             target.last = max(target.last, event.t)
     else:
-        lane = _lane(state.copies, event.client, event.sid)
-        if lane and any(overlaps(event.subject, p) for g in state.groups.values() for p in patterns_of(g)):
+        lane = _find_lane(state.copies, event.client, event.sid)
+        if lane and any(overlaps(event.subject, p) for g in state.groups.values() for p in group_patterns(g)):
             lane.count += event.count
             lane.bulk += event.count
 
 
-def _share(state: State, group: Group, lane: Lane, event: Many) -> None:
+def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
     """Add a batch's fair shares to the mean and variance of `lane` and its competing members.
 
     The messages are assumed to be spread evenly over the event's time window.
@@ -399,8 +401,8 @@ def _share(state: State, group: Group, lane: Lane, event: Many) -> None:
     begin, end = max(event.since, opened(lane)), min(event.t, lane.closed)
     if begin >= end:
         begin = end = event.t
-    cluster = home_of(state, lane.client)
-    near = [o for o in group.lanes.values() if home_of(state, o.client) == cluster]
+    cluster = cluster_of(state, lane.client)
+    near = [o for o in group.lanes.values() if cluster_of(state, o.client) == cluster]
     rivals = [o for o in near if any(overlaps(event.subject, p) for p in o.patterns)]
     edges = {begin, end, *(opened(o) for o in rivals), *(o.closed for o in rivals)}
     cuts = sorted(e for e in edges if begin <= e <= end)
@@ -412,22 +414,22 @@ def _share(state: State, group: Group, lane: Lane, event: Many) -> None:
             member.var += n / len(present) * (1 - 1 / len(present))
 
 
-def _snap(state: State, event: Snap) -> None:
+def _on_connz(state: State, event: Snap) -> None:
     """Update the lanes of external clients from the per-subscription counts in a connz report."""
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for sub in conn.get("subscriptions") or []:
-            group = state.groups.get(qualified(state, str(sub.get("qgroup", "")), client))
+            group = state.groups.get(qualify_name(state, str(sub.get("qgroup", "")), client))
             for lane in (group.lanes if group else state.copies).values():
                 if lane.client != client or not lane.foreign:
                     continue
-                sid = _sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
+                sid = _find_sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
                 if sid is not None:
                     lane.served[sid] = int(sub.get("msgs", 0))
-                    _counted(group, lane)
+                    _recount_external(group, lane)
 
 
-def _sid(lane: Lane, sid: str, pattern: str) -> int | None:
+def _find_sid(lane: Lane, sid: str, pattern: str) -> int | None:
     """Return the lane's id of a subscription that connz reported, or None if it has no such subscription.
 
     A non-numeric `sid`, which clients other than nats-py may use, is matched by `pattern` instead.
@@ -436,7 +438,7 @@ def _sid(lane: Lane, sid: str, pattern: str) -> int | None:
     return next(sids, None)
 
 
-def _counted(group: Group | None, lane: Lane) -> None:
+def _recount_external(group: Group | None, lane: Lane) -> None:
     """Raise an external lane's count to the larger of the server's and the traces'; update its group."""
     count = max(lane.told, lane.past + sum(lane.served.values()), lane.count)
     bulk = count - lane.told
@@ -446,21 +448,23 @@ def _counted(group: Group | None, lane: Lane) -> None:
     lane.count, lane.bulk = count, bulk
 
 
-def _drop(state: State, event: Drop) -> None:
+def _on_drop(state: State, event: Drop) -> None:
     """Record that a slow client discarded messages: mark its most recently used lane slow, count the loss."""
-    lanes = [lane for group, lane in lanes_of(state) if group and lane.client == event.client and lane.count]
+    lanes = [
+        lane for group, lane in iter_lanes(state) if group and lane.client == event.client and lane.count
+    ]
     if not lanes:
         return
     lane = max(lanes, key=lambda la: max((b.t for b in la.bricks), default=0.0))
     lane.slow = True
     received = [b for b in lane.bricks if b.state == "here" and (not event.id or b.id == event.id)]
     if received and lane.count == len(lane.bricks):
-        _lose(lane, max(received, key=lambda b: b.t))
+        _mark_lost(lane, max(received, key=lambda b: b.t))
     else:
         lane.lost = min(lane.count, lane.lost + event.count)
 
 
-def _lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
+def _find_lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
     """Return the client's lane that has subscription `sid`, else its newest lane, else None."""
     newest = None
     for lane in lanes.values():
@@ -471,6 +475,6 @@ def _lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
     return newest
 
 
-def _private(subject: str) -> bool:
+def _is_internal(subject: str) -> bool:
     """Return whether a subject belongs to an inbox, to natslab itself or to a "$" system API."""
     return subject.startswith(("_INBOX.", "_NATSLAB.", "$"))

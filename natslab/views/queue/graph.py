@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
-from natslab.views.queue.counted import members_of
-from natslab.views.queue.state import State, copies_of
+from natslab.views.queue.counted import queue_members
+from natslab.views.queue.state import State, plain_lanes
 
 
 def dot(state: State) -> str:
     """Return a DOT graph of publishers, groups and subscribers, with message counts on the edges."""
     graph = Graph("queue")
-    for client, meter in members_of(state):
+    for client, meter in queue_members(state):
         group = f"group/{client.account}/{meter.subject}/{meter.queue}"
         graph.node(group, f"{meter.queue} ({meter.subject})", shape="hexagon")
         graph.node(f"lane/{client.label}", client.label)
@@ -25,7 +25,7 @@ def dot(state: State) -> str:
             member, gone = f"lane/{g.name}/{lane.label}", {"style": "dashed"} if lane.gone else {}
             graph.node(member, lane.label, **gone)
             graph.edge(f"group/{g.name}", member, label=lane.count, **gone)
-    for lane in copies_of(state).values():
+    for lane in plain_lanes(state).values():
         graph.node(f"plain/{lane.label}", lane.label)
         for publisher in state.publishers:
             graph.edge(f"pub/{publisher}", f"plain/{lane.label}", label=lane.count)

@@ -13,31 +13,38 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, runs_width, short_name, text_width
 from natslab.views.queue.plan import (
-    COPY,
+    COPY_PITCHES,
     LANE,
-    LEAST,
-    PLAIN,
-    SHOWN,
+    MAX_LANES_DRAWN,
+    MAX_PLAIN,
+    MIN_PITCH,
     TIGHT,
     TOP,
     WIDE,
-    order,
-    plan_of,
+    build_plan,
+    split_lanes,
 )
-from natslab.views.queue.state import Brick, Group, Lane, State, copies_of, lanes_of
-from natslab.views.queue.words import losses, place_of, share_of, spread, verb, verdict_of
+from natslab.views.queue.state import Brick, Group, Lane, State, iter_lanes, plain_lanes
+from natslab.views.queue.words import (
+    departure_verb,
+    describe_fairness,
+    format_losses,
+    format_share,
+    format_spread,
+    server_of,
+)
 
 #: Labels for a brick's state in the inspector.
-WORDS = {"here": "delivered", "way": "on its way", "lost": "lost"}
+STATE_LABELS = {"here": "delivered", "way": "on its way", "lost": "lost"}
 
 
-def _port(key: str, x: float, y: float, gone: bool, r: float) -> list[Mark]:
+def _draw_port(key: str, x: float, y: float, gone: bool, r: float) -> list[Mark]:
     """Return the marks of a member's connection point, crossed out if it is gone."""
     crossed = path(f"{key}/gone", cross(x, y, round(r * 0.71, 2)), "edge ink3 round", 1.5)
     return [port(key, x, y, not gone, r), *([crossed] if gone else [])]
 
 
-def _same(a: Lane, b: Lane) -> bool:
+def _same_share(a: Lane, b: Lane) -> bool:
     """Return whether two lanes' expected shares agree within half a message, in mean and sigma."""
     return abs(a.mean - b.mean) < 0.5 and abs(a.sigma - b.sigma) < 0.5
 
@@ -50,32 +57,32 @@ class Lanes:
 
     def __init__(self, state: State) -> None:
         self.state = state
-        self.plan = plan_of(state)
-        self.plain = list(copies_of(state).values())
+        self.plan = build_plan(state)
+        self.plain = list(plain_lanes(state).values())
         self.gates: dict[str, float] = {}  # group -> y of its entry point
         self.places: dict[tuple[str, str], float] = {}  # (group or "", label) -> y of the lane
         self.copies: dict[str, list[str]] = {}  # message -> keys of its bricks
-        for group, lane in lanes_of(state):
+        for group, lane in iter_lanes(state):
             for brick in lane.bricks:
                 self.copies.setdefault(brick.id, []).append(self.key(brick, lane, group))
         self.hulls = Pen()
         self.pen = Pen()
-        self.bottom = self._everything()
+        self.bottom = self._draw_all()
 
     @staticmethod
     def key(brick: Brick, lane: Lane, group: Group | None) -> str:
         """Return a brick's mark key; it includes the group because one client may have several lanes."""
         return f"msg/{brick.id}@{lane.label}" + (f"/{group.name}" if group else "/")
 
-    def _everything(self) -> float:
+    def _draw_all(self) -> float:
         """Draw all plain subscribers and groups, record their positions, and return the y below them."""
         y = TOP
-        for lane in self.plain[:PLAIN]:
+        for lane in self.plain[:MAX_PLAIN]:
             self.places["", lane.label] = y
-            self.pen.add(*self.copy_lane(lane, y))
+            self.pen.add(*self.draw_plain_lane(lane, y))
             y += LANE
-        if len(self.plain) > PLAIN:
-            rest = self.plain[PLAIN:]
+        if len(self.plain) > MAX_PLAIN:
+            rest = self.plain[MAX_PLAIN:]
             text = (
                 f"and {len(rest)} more plain subscribers: {format_int(sum(la.count for la in rest))} copies"
             )
@@ -83,28 +90,28 @@ class Lanes:
             y += 24
         top = y + 48.5 - LANE if self.plain else 150.5
         for group in self.state.groups.values():
-            top = self.hull(group, top) + 22
+            top = self.draw_group(group, top) + 22
         return top + 2
 
-    def head(self, key: str, lane: Lane, y: float, title: str) -> Marks:
+    def draw_heading(self, key: str, lane: Lane, y: float, title: str) -> Marks:
         """Return the mark with a lane's port, name, server and message count."""
         tight = self.plan.tight and not key.startswith("plain/")
         size = "t12" if tight else "t14"
         at = self.plan.at
         pen, max_width = Pen(key), self.plan.x0 - at.names - 8
-        pen.add(*_port(f"{key}/port", at.port, y, bool(lane.gone), 3 if tight else 4.5))
+        pen.add(*_draw_port(f"{key}/port", at.port, y, bool(lane.gone), 3 if tight else 4.5))
         ink = " ink3 strike" if lane.gone else " w6"
         pen.label("name", at.names, y + 4.5, fit(lane.label, max_width, f"{size} w6"), size + ink)
         ink = f"{'t12' if tight else 't20'} w6 num end{' ink3' if lane.gone else ''}"
         pen.label("count", at.end, y + (4.5 if tight else 7), format_int(lane.count), ink)
-        if place_of(self.state, lane) and not tight:
+        if server_of(self.state, lane) and not tight:
             pen.label(
-                "place", at.names, y + 19, f"at {place_of(self.state, lane)}", "t11 ink3", room=max_width
+                "place", at.names, y + 19, f"at {server_of(self.state, lane)}", "t11 ink3", room=max_width
             )
         details = {"messages": lane.count, "lost": lane.lost, "state": lane.gone or "open"}
         return pen.group(title, state=details)
 
-    def copy_lane(self, lane: Lane, y: float) -> list[Mark]:
+    def draw_plain_lane(self, lane: Lane, y: float) -> list[Mark]:
         """Return the marks of a plain subscriber: a thin brick per copy, or a comb if there are too many."""
         x0 = self.plan.x0
         text = "a copy of each" if not lane.gone else "left"
@@ -114,35 +121,35 @@ class Lanes:
         title = f"{short_name(lane.label)} has no queue name: it got a copy of each, {got}."
         pen = Pen()
         n = len(lane.bricks)
-        if n == lane.count and n * LEAST <= available:
+        if n == lane.count and n * MIN_PITCH <= available:
             # Discrete pitches, so that a new copy rarely moves the others.
-            pitch = next(p for p in COPY if n * p <= available)
+            pitch = next(p for p in COPY_PITCHES if n * p <= available)
             for i, brick in enumerate(lane.bricks):
                 key, x = self.key(brick, lane, None), x0 + i * pitch
                 pen.rect(key, x, y - 10.5, pitch * 0.775, 20, "flight fill", pitch / 6,
-                         **self.told(key, lane, brick, None, message=brick.n))  # fmt: skip
-            pen.add(*self.ticks(lane, pitch, y))
+                         **self.brick_attrs(key, lane, brick, None, message=brick.n))  # fmt: skip
+            pen.add(*self.draw_ticks(lane, pitch, y))
             end = x0 + n * pitch
         else:
             # A comb rather than a bar, because its scale differs from the members'.
             max_count = max(la.count for la in self.plain)
-            teeth = max(1, int(available * lane.count / max_count / LEAST))
-            comb = "".join(f"M{x0 + 1.2 + i * LEAST:.1f} {y - 10.5:g}V{y + 9.5:g}" for i in range(teeth))
+            teeth = max(1, int(available * lane.count / max_count / MIN_PITCH))
+            comb = "".join(f"M{x0 + 1.2 + i * MIN_PITCH:.1f} {y - 10.5:g}V{y + 9.5:g}" for i in range(teeth))
             details = {"messages": lane.count}
             pen.path(f"comb/{lane.label}", comb, "edge flight", 2.4, title=title, state=details)
-            end = x0 + teeth * LEAST
+            end = x0 + teeth * MIN_PITCH
         if lane.count:
             pen.label(f"plain/{lane.label}/words", end + 10, y + 4.5, text, "t12 ink2")
-        return [*pen.marks, self.head(f"plain/{lane.label}", lane, y, title)]
+        return [*pen.marks, self.draw_heading(f"plain/{lane.label}", lane, y, title)]
 
-    def ticks(self, lane: Lane, pitch: float, y: float) -> list[Mark]:
+    def draw_ticks(self, lane: Lane, pitch: float, y: float) -> list[Mark]:
         """Return message numbers under a plain lane where they fit: lost ones in bold, last, first,
         quartiles.
         """
         bricks, n = lane.bricks, len(lane.bricks)
         if n < 4 or not any(b.n for b in bricks):
             return []
-        lost = {b.id for group, la in lanes_of(self.state) if group for b in la.bricks if b.state == "lost"}
+        lost = {b.id for group, la in iter_lanes(self.state) if group for b in la.bricks if b.state == "lost"}
         picked = [i for i, b in enumerate(bricks) if b.id in lost]
         picked += [n - 1, 0, *(round(n * q / 4) - 1 for q in (1, 2, 3))]
         used: list[Point] = []
@@ -160,15 +167,15 @@ class Lanes:
                 pen.path(f"{key}/stem", stem, "edge ink", 1.5)
         return pen.marks
 
-    def hull(self, group: Group, top: float) -> float:
+    def draw_group(self, group: Group, top: float) -> float:
         """Draw one group's box and members from `top`, record their positions, and return its bottom y."""
         plan, at = self.plan, self.plan.at
-        shown, rest = order(self.state, group)
+        shown, rest = split_lanes(self.state, group)
         step = TIGHT if plan.tight else LANE
         first = y = top + (66 if plan.tight else 73.5)
         for i, lane in enumerate(shown):
-            if rest and i == SHOWN // 2:
-                text = f"{len(rest)} more between, {spread(rest)}"
+            if rest and i == MAX_LANES_DRAWN // 2:
+                text = f"{len(rest)} more between, {format_spread(rest)}"
                 self.pen.label(f"more/{group.name}", self.plan.at.names, y + 6, text, "t12 ink3")
                 y += 26
             self.places[group.name, lane.label] = y
@@ -178,7 +185,7 @@ class Lanes:
         self.gates[group.name] = (first + last) / 2
         name, text = short_name(group.name, 30), "queue group: each message goes to one member"
         key = f"hull/{group.name}"
-        title, details = f"{name}: {verdict_of(self.state, group) or text}.", {"messages": group.total}
+        title, details = f"{name}: {describe_fairness(self.state, group) or text}.", {"messages": group.total}
         attrs = {"title": title, "state": {**details, "lost": group.losses}}
         width, height = at.end + 13.5 - at.gate, bottom - top
         self.hulls.rect(key, at.gate, top, width, height, "edge line none", 12, **attrs)
@@ -191,17 +198,17 @@ class Lanes:
         text = f"\u2002{text}"
         name = fit(group.name, at.end + 6 - x - text_width(text, "t12"), "t14 w6")
         self.hulls.label(f"{key}/name", x, top + 24.5, [(name, "t14 w6"), (text, "t12 ink3")])
-        self.hulls.add(*self.bands(group, shown))
+        self.hulls.add(*self.draw_bands(group, shown))
         for lane in shown:
-            self.pen.add(*self.member(group, lane))
+            self.pen.add(*self.draw_member(group, lane))
         return bottom
 
-    def bands(self, group: Group, lanes: list[Lane]) -> list[Mark]:
+    def draw_bands(self, group: Group, lanes: list[Lane]) -> list[Mark]:
         """Return the marks of the fair share bands (mean ± 2 sigma), merging neighbours with equal shares."""
         plan, half = self.plan, (TIGHT if self.plan.tight else 44) / 2
         runs: list[list[Lane]] = []
         for before, lane in zip([None, *lanes], lanes, strict=False):
-            near = before and before.var > 0 and _same(before, lane)
+            near = before and before.var > 0 and _same_share(before, lane)
             far = (
                 before and self.places[group.name, lane.label] - self.places[group.name, before.label] > LANE
             )
@@ -218,33 +225,33 @@ class Lanes:
             right = min(plan.right, plan.x(lane.mean + 2 * lane.sigma))
             names = [short_name(la.label) for la in run]
             members = join_names(names) if len(run) < 6 else f"each of {len(run)} members"
-            title = f"A fair share for {members} is {share_of(lane)}: 19 of 20 fair draws end in here."
+            title = f"A fair share for {members} is {format_share(lane)}: 19 of 20 fair draws end in here."
             key = f"band/{group.name}/{lane.label}"
             details = {"mean": round(lane.mean, 2), "sigma": round(lane.sigma, 2)}
             pen.rect(key, left, y0, right - left, y1 - y0, "panel2 fill", 6, title=title, state=details)
             pen.path(f"{key}/mean", f"M{mean:.2f} {y0:g}V{y1:g}", "edge ink3")
             if run is runs[0]:
-                caption = [("expected ", "t11 ink3 middle"), (share_of(lane), "t11 num")]
+                caption = [("expected ", "t11 ink3 middle"), (format_share(lane), "t11 num")]
                 middle = runs_width(caption) / 2
                 x = min(max(mean, plan.x0 + middle), plan.right - middle)
                 pen.label(f"{key}/expected", x, y0 - 7, caption)
-            elif not plan.tight and not _same(lane, runs[0][0]):
-                pen.add(*self.aside(key, lane, y0 + half, right))
+            elif not plan.tight and not _same_share(lane, runs[0][0]):
+                pen.add(*self.draw_share_label(key, lane, y0 + half, right))
         return pen.marks
 
-    def aside(self, key: str, lane: Lane, y: float, right: float) -> list[Mark]:
+    def draw_share_label(self, key: str, lane: Lane, y: float, right: float) -> list[Mark]:
         """Return the label with a lane's fair share, placed near its band's `right` edge; [] if it has no
         space.
         """
-        text = share_of(lane)
+        text = format_share(lane)
         width = text_width(text, "t11")
         taken = self.plan.x(lane.count) + 4
         if lane.lost:
-            taken += text_width(self.loss(lane), "t12") + 14
+            taken += text_width(self.format_loss(lane), "t12") + 14
         x = right - 10 if right - 10 - width > taken else max(right, taken) + 8 + width
         return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")] if x <= self.plan.right else []
 
-    def loss(self, lane: Lane) -> str:
+    def format_loss(self, lane: Lane) -> str:
         """Return the label for a lane that lost messages: "lost", "lost 23" or "5 lost"."""
         if self.plan.how == "numbered":
             return "lost"
@@ -254,18 +261,18 @@ class Lanes:
             else f"{format_int(lane.lost)} lost"
         )
 
-    def member(self, group: Group, lane: Lane) -> list[Mark]:
+    def draw_member(self, group: Group, lane: Lane) -> list[Mark]:
         """Return the marks of one member's lane: its bricks or bar, loss label and heading."""
         plan, y = self.plan, self.places[group.name, lane.label]
         key = f"lane/{group.name}/{lane.label}"
         title = (
             f"{short_name(lane.label)} got {format_int(lane.count)} of {pluralize(group.total, 'message')}"
         )
-        title += f"; a fair share is {share_of(lane)}." if lane.var > 0 else "."
+        title += f"; a fair share is {format_share(lane)}." if lane.var > 0 else "."
         if lane.gone:
-            title += f" It {verb(lane)} after message {format_int(lane.went)}."
+            title += f" It {departure_verb(lane)} after message {format_int(lane.went)}."
         if lane.lost:
-            title += f" Lost: {losses(lane)}."
+            title += f" Lost: {format_losses(lane)}."
         pen = Pen(key)
         if lane.count:
             height = {"numbered": 22, "slim": 20, "bar": 22}[plan.how] if not plan.tight else 12
@@ -273,15 +280,15 @@ class Lanes:
             gap = 2 if plan.how != "bar" else 0
             pen.rect("halo", plan.x0 - 2, y - height / 2 - 2, size + 4 - gap, height + 4, "ground fill", 5)
             if plan.how == "bar":
-                pen.add(*self.bar(key, lane, y, size, height, title))
+                pen.add(*self.draw_bar(key, lane, y, size, height, title))
             else:
-                pen.add(*(self.brick(group, lane, b, plan.x(i), y) for i, b in enumerate(lane.bricks)))
+                pen.add(*(self.draw_brick(group, lane, b, plan.x(i), y) for i, b in enumerate(lane.bricks)))
             end = plan.x0 + size + 6 - gap
-            if lane.lost and end + text_width(self.loss(lane), "t12") <= plan.right:
-                pen.label("lost", end, y + 4.5, self.loss(lane), "t12 w6")
-        return [*pen.marks, self.head(key, lane, y, title)]
+            if lane.lost and end + text_width(self.format_loss(lane), "t12") <= plan.right:
+                pen.label("lost", end, y + 4.5, self.format_loss(lane), "t12 w6")
+        return [*pen.marks, self.draw_heading(key, lane, y, title)]
 
-    def bar(self, key: str, lane: Lane, y: float, size: float, height: float, title: str) -> list[Mark]:
+    def draw_bar(self, key: str, lane: Lane, y: float, size: float, height: float, title: str) -> list[Mark]:
         """Return a lane's messages as a bar `size` pixels long, with the lost part marked at its end."""
         x0, top = self.plan.x0, y - height / 2
         pen, details = Pen(), {"messages": lane.count}
@@ -295,13 +302,13 @@ class Lanes:
             pen.rect(f"bar/{key}/lost", end, top, lost, height, "dead fill", 2, title=tooltip, state=details)
         return pen.marks
 
-    def brick(self, group: Group, lane: Lane, brick: Brick, x: float, y: float) -> Mark:
+    def draw_brick(self, group: Group, lane: Lane, brick: Brick, x: float, y: float) -> Mark:
         """Return the mark of one message in a member's lane, styled by its state."""
         key = self.key(brick, lane, group)
         classes = {"here": "flight fill", "lost": "dead fill", "way": "flight edge base-ground"}[brick.state]
         edge = 1.5 if brick.state == "way" else 0.0  # its stroke stays inside
         size, height = self.plan.unit - 2 - edge, (22 if self.plan.how == "numbered" else 20) - edge
-        attrs = self.told(key, lane, brick, group, message=brick.n, state=WORDS[brick.state])
+        attrs = self.brick_attrs(key, lane, brick, group, message=brick.n, state=STATE_LABELS[brick.state])
         inset = edge / 2
         if self.plan.how == "slim":
             return rect(key, x + inset, y - 10 + inset, size, height, classes, 1.5, width=edge or 1, **attrs)
@@ -312,17 +319,21 @@ class Lanes:
             pen.label("n", inset + size / 2, 15, str(brick.n), f"{on}t11 w5 num middle")
         return pen.group(x=x, y=y - 11, **attrs)
 
-    def told(
+    def brick_attrs(
         self, key: str, lane: Lane, brick: Brick, group: Group | None, **details: object
     ) -> dict[str, Any]:
         """Return the "title", "state" and "light" (linked copies) keyword arguments for a brick's mark."""
-        return {"title": self.story(brick, lane, group), "state": details, "light": self.light(brick, key)}
+        return {
+            "title": self.describe_brick(brick, lane, group),
+            "state": details,
+            "light": self.linked_keys(brick, key),
+        }
 
-    def light(self, brick: Brick, key: str) -> list[str]:
+    def linked_keys(self, brick: Brick, key: str) -> list[str]:
         """Return the keys of the other bricks of the same message, which are highlighted with it."""
         return [copy for copy in self.copies[brick.id] if copy != key]
 
-    def story(self, brick: Brick, lane: Lane, group: Group | None) -> str:
+    def describe_brick(self, brick: Brick, lane: Lane, group: Group | None) -> str:
         """Return the tooltip sentence that says what happened to one copy of a message."""
         message = self.state.messages.get(brick.id)
         start, receiver = f"Message {brick.n}" if brick.n else "A message", short_name(lane.label)

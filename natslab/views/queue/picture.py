@@ -10,11 +10,11 @@ from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, 
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.subject import matches
-from natslab.views._contract import blank
-from natslab.views.queue.counted import chart_of
+from natslab.views._contract import blank_scene
+from natslab.views.queue.counted import build_chart
 from natslab.views.queue.lanes import Lanes
-from natslab.views.queue.plan import PLAIN, SEAT, SEATS, TOP, Places, order
-from natslab.views.queue.state import Brick, Lane, Message, State, lanes_of, meant
+from natslab.views.queue.plan import MAX_PLAIN, MAX_PUBLISHERS, PUBLISHER_PITCH, TOP, Columns, split_lanes
+from natslab.views.queue.state import Brick, Lane, Message, State, is_for_group, iter_lanes
 from natslab.views.queue.words import describe
 
 TITLE = "Queue group"
@@ -27,14 +27,14 @@ def draw(state: State) -> Scene:
     For an attached NATS, return a bar chart of the servers' counters instead.
     """
     if state.foreign:
-        return chart_of(state).scene(state, "queue", TITLE)
+        return build_chart(state).to_scene(state, "queue", TITLE)
     sentence, note = describe(state)
-    scene = blank(state, "queue", TITLE, SOURCES, sentence, note)
+    scene = blank_scene(state, "queue", TITLE, SOURCES, sentence, note)
     scene.width = state.width
     scene.controls = _controls(state)
     if state.groups:
         canvas = _Canvas(state)
-        scene.marks, scene.height = canvas.everything(), canvas.bottom
+        scene.marks, scene.height = canvas.draw(), canvas.bottom
         scene.flights, scene.legend = canvas.flights(), canvas.legend()
     return scene
 
@@ -59,12 +59,12 @@ def _controls(state: State) -> list[Action]:
     return actions
 
 
-def _way(key: str, points: list[Point], classes: str, width: float = 1, dash: str = "") -> Path:
+def _draw_path(key: str, points: list[Point], classes: str, width: float = 1, dash: str = "") -> Path:
     """Return a path mark with rounded corners through `points`."""
     return path(key, points_path(points, 8), f"{classes} way", width, dash=dash)
 
 
-def _route(at: Places, source_y: float, target: Point) -> list[Point]:
+def _route(at: Columns, source_y: float, target: Point) -> list[Point]:
     """Return the points from a publisher's port at `source_y`, along the trunk, to `target`."""
     (x, y), start = target, (at.source, source_y)
     return (
@@ -80,18 +80,18 @@ class _Canvas:
         self.lanes = Lanes(state)
         self.at = self.lanes.plan.at
         self.bottom = self.lanes.bottom
-        self.seats: dict[str, float] = {}  # publisher -> y of its port
+        self.publisher_y: dict[str, float] = {}  # publisher -> y of its port
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Return all marks in drawing order; this also places the publishers and updates `bottom`."""
         lanes = self.lanes
-        publishers = self.publishers(TOP if lanes.plain else next(iter(lanes.gates.values())))
+        publishers = self.draw_publishers(TOP if lanes.plain else next(iter(lanes.gates.values())))
         pen = Pen()
         pen.label("head/bricks", lanes.plan.x0, 132, self.caption(), "t11 ink3")
         pen.label("head/count", self.at.end, 132, "messages", "t11 ink3 end")
-        if self.seats:
+        if self.publisher_y:
             pen.label("head/publisher", 24, 132, "publisher", "t11 ink3")
-        return [*pen.marks, *lanes.hulls.marks, *self.ways(), *publishers, *lanes.pen.marks]
+        return [*pen.marks, *lanes.hulls.marks, *self.draw_paths(), *publishers, *lanes.pen.marks]
 
     def caption(self) -> str:
         """Return the longest caption that fits to explain the bricks or bars, or "" if none fits."""
@@ -100,23 +100,23 @@ class _Canvas:
             captions = [f"how many messages each one got{end}", f"how many each got{end}"]
         else:
             captions = ["each brick is one message"]
-            if any(b.n for group, lane in lanes_of(self.state) if group for b in lane.bricks):
+            if any(b.n for group, lane in iter_lanes(self.state) if group for b in lane.bricks):
                 captions.insert(0, f"{captions[0]}, numbered as it was published")
         available = self.at.end - self.lanes.plan.x0 - 66
         return next((text for text in captions if text_width(text, "t11") <= available), "")
 
-    def publishers(self, y: float) -> list[Mark]:
+    def draw_publishers(self, y: float) -> list[Mark]:
         """Return the marks of the first few publishers from `y` down, always including the latest one.
 
         Their positions are recorded in `publisher_y`, and `bottom` is extended to cover them.
         """
         publishers = list(self.state.publishers.values())
         newest = self.state.messages.get(self.state.newest)
-        if newest and newest.client not in [p.client for p in publishers[:SEATS]]:
+        if newest and newest.client not in [p.client for p in publishers[:MAX_PUBLISHERS]]:
             publishers.sort(key=lambda p: p.client != newest.client)
         marks = Pen()
-        for i, publisher in enumerate(publishers[:SEATS]):
-            port_y = self.seats[publisher.client] = y + i * SEAT
+        for i, publisher in enumerate(publishers[:MAX_PUBLISHERS]):
+            port_y = self.publisher_y[publisher.client] = y + i * PUBLISHER_PITCH
             subject, pen = publisher.subjects[-1], Pen(f"pub/{publisher.client}")
             pen.label("name", 24, port_y - 4, publisher.client, "t14 w6", room=self.at.source - 31)
             pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", room=self.at.source - 18)
@@ -125,13 +125,15 @@ class _Canvas:
             title += f", the newest to {short_name(subject, 80)}."
             marks.add(pen.group(title, state={"messages": publisher.count}))
             self.bottom = max(self.bottom, port_y + 40)
-        if len(publishers) > SEATS:
-            last = y + SEATS * SEAT - 12
-            marks.label("more/publishers", 24, last, f"and {len(publishers) - SEATS} more", "t12 ink3")
+        if len(publishers) > MAX_PUBLISHERS:
+            last = y + MAX_PUBLISHERS * PUBLISHER_PITCH - 12
+            marks.label(
+                "more/publishers", 24, last, f"and {len(publishers) - MAX_PUBLISHERS} more", "t12 ink3"
+            )
             self.bottom = max(self.bottom, last + 24)
         return marks.marks
 
-    def way(self, group: str, lane: Lane) -> list[Point]:
+    def lane_points(self, group: str, lane: Lane) -> list[Point]:
         """Return the points from a group's entry to a lane's port; only the port if `group` is ""."""
         y = self.lanes.places[group, lane.label]
         if not group:
@@ -140,42 +142,42 @@ class _Canvas:
         turn = [(self.at.split, gate), (self.at.split, y)] if y != gate else []
         return [(self.at.gate, gate), *turn, (self.at.port, y)]
 
-    def ways(self) -> list[Mark]:
+    def draw_paths(self) -> list[Mark]:
         """Return the paths from the publishers to every port, with the newest message's path highlighted."""
         state = self.state
         thin: list[Mark] = []
-        for client, port_y in self.seats.items():
+        for client, port_y in self.publisher_y.items():
             subjects = state.publishers[client].subjects
             for name, gate in self.lanes.gates.items():
-                if any(meant(state.groups[name], s) for s in subjects):
+                if any(is_for_group(state.groups[name], s) for s in subjects):
                     points = _route(self.at, port_y, (self.at.gate, gate))
-                    thin.append(_way(f"way/{client}>{name}", points, "edge line"))
-            for lane in self.lanes.plain[:PLAIN]:
+                    thin.append(_draw_path(f"way/{client}>{name}", points, "edge line"))
+            for lane in self.lanes.plain[:MAX_PLAIN]:
                 if any(matches(p, s) for p in lane.patterns for s in subjects):
                     points = _route(self.at, port_y, (self.at.port, self.lanes.places["", lane.label]))
-                    thin.append(_way(f"way/{client}>plain/{lane.label}", points, "edge line"))
+                    thin.append(_draw_path(f"way/{client}>plain/{lane.label}", points, "edge line"))
         for group in state.groups.values():
-            for lane in order(state, group)[0]:
-                points, dash = self.way(group.name, lane), "4 3" if lane.gone else ""
-                thin.append(_way(f"way/{group.name}/{lane.label}", points, "edge line", dash=dash))
+            for lane in split_lanes(state, group)[0]:
+                points, dash = self.lane_points(group.name, lane), "4 3" if lane.gone else ""
+                thin.append(_draw_path(f"way/{group.name}/{lane.label}", points, "edge line", dash=dash))
         strong: dict[str, Mark] = {}
         newest = state.messages.get(state.newest)
         if newest:
-            for name, lane, _ in self.landings(newest):
-                points = self.way(name, lane)
-                if newest.client in self.seats:
-                    key, source_y = f"taken/{name or lane.label}/", self.seats[newest.client]
-                    strong[key] = _way(key, _route(self.at, source_y, points[0]), "edge flight", 3)
+            for name, lane, _ in self.find_copies(newest):
+                points = self.lane_points(name, lane)
+                if newest.client in self.publisher_y:
+                    key, source_y = f"taken/{name or lane.label}/", self.publisher_y[newest.client]
+                    strong[key] = _draw_path(key, _route(self.at, source_y, points[0]), "edge flight", 3)
                 if name:
                     key = f"taken/{name}/{lane.label}"
-                    strong[key] = _way(key, points, "edge flight", 3)
+                    strong[key] = _draw_path(key, points, "edge flight", 3)
         gates = [port(f"gate/{name}", self.at.gate, gate) for name, gate in self.lanes.gates.items()]
         return [*thin, *strong.values(), *gates]
 
-    def landings(self, message: Message) -> list[tuple[str, Lane, Brick]]:
+    def find_copies(self, message: Message) -> list[tuple[str, Lane, Brick]]:
         """Return (group name or "", lane, brick) for each drawn lane that got a copy of the message."""
         copies = []
-        for group, lane in lanes_of(self.state):
+        for group, lane in iter_lanes(self.state):
             name = group.name if group else ""
             if (name, lane.label) in self.lanes.places:
                 brick = next((b for b in reversed(lane.bricks) if b.id == message.id), None)
@@ -187,23 +189,25 @@ class _Canvas:
         """Return animations for up to eight just published messages; the newest is large and numbered."""
         flights: list[Flight] = []
         since, newest = self.state.now - RECENTLY, list(self.state.messages.values())[-8:]
-        recent = [m for m in newest if m.t >= since and m.client in self.seats]
+        recent = [m for m in newest if m.t >= since and m.client in self.publisher_y]
         for message in recent:
             large = message is recent[-1] and not self.lanes.plan.tight
-            for name, lane, brick in self.landings(message):
+            for name, lane, brick in self.find_copies(message):
                 if lane.gone and brick.state != "lost":
                     continue
-                points = self.way(name, lane)
+                points = self.lane_points(name, lane)
                 flight = Flight(
                     key=f"fly/{message.id}@{lane.label}/{name}",
-                    d=points_path([*_route(self.at, self.seats[message.client], points[0]), *points[1:]], 8),
+                    d=points_path(
+                        [*_route(self.at, self.publisher_y[message.client], points[0]), *points[1:]], 8
+                    ),
                     x=self.at.port,
                     y=points[-1][1],
                     t0=message.t,
                     t1=brick.t,
                     r=8 if large else 5,
                     label=str(brick.n) if large and brick.n else "",
-                    title=self.lanes.story(brick, lane, self.state.groups.get(name)),
+                    title=self.lanes.describe_brick(brick, lane, self.state.groups.get(name)),
                     group=f"msg/{message.id}",
                 )
                 if brick.state == "way":
@@ -218,7 +222,7 @@ class _Canvas:
         """Return legend entries, with message counts, for the states present, and one for the fair share
         band.
         """
-        lanes = [lane for _, lane in lanes_of(self.state) if lane.count]
+        lanes = [lane for _, lane in iter_lanes(self.state) if lane.count]
         lost = sum(lane.lost for lane in lanes)
         in_flight = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)
         delivered = sum(lane.count for lane in lanes) - lost - in_flight

@@ -10,10 +10,10 @@ import msgspec
 from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import short_name, text_width
-from natslab.views.queue.state import Group, Lane, State, copies_of
+from natslab.views.queue.state import Group, Lane, State, plain_lanes
 
 
-class Places(NamedTuple):
+class Columns(NamedTuple):
     """The x coordinates of the scene's elements, from left to right."""
 
     source: float  # the publishers' ports
@@ -22,23 +22,23 @@ class Places(NamedTuple):
     split: float
     port: float  # the members' ports
     names: float  # left edge of the names
-    most: float  # maximum width of a name
+    name_width: float  # maximum width of a name
     right: float  # right limit of bricks, bands and labels
     end: float  # right edge of the counts
 
 
-WIDE = Places(129.0, 150.0, 168.5, 190.0, 226.0, 238.0, 150.0, 816.0, 862.0)
-CLOSE = Places(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 74.0, NARROW - 40.0, NARROW - 34.0)
+WIDE = Columns(129.0, 150.0, 168.5, 190.0, 226.0, 238.0, 150.0, 816.0, 862.0)
+COMPACT = Columns(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 74.0, NARROW - 40.0, NARROW - 34.0)
 
-PITCH, SLIM, LEAST = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
-COPY = (SLIM, 7.2, 5.9, 4.9, 4.1, LEAST)
-NEAR = 19.0  # pitch of numbered bricks in a narrow scene
+PITCH, SLIM, MIN_PITCH = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
+COPY_PITCHES = (SLIM, 7.2, 5.9, 4.9, 4.1, MIN_PITCH)
+NARROW_PITCH = 19.0  # pitch of numbered bricks in a narrow scene
 LANE, TIGHT = 52.0, 20.0  # lane to lane
 TOP = 168.0  # y of the first lane's centre
-SEAT = 46.0  # publisher to publisher
-MANY = 12  # with more members than this, lanes are sorted and packed
-SHOWN = 30  # per group when packed; the middle ones are only counted
-PLAIN, SEATS = 5, 3  # plain subscribers and publishers drawn individually
+PUBLISHER_PITCH = 46.0  # publisher to publisher
+TIGHT_ABOVE = 12  # with more members than this, lanes are sorted and packed
+MAX_LANES_DRAWN = 30  # per group when packed; the middle ones are only counted
+MAX_PLAIN, MAX_PUBLISHERS = 5, 3  # plain subscribers and publishers drawn individually
 
 
 class Plan(msgspec.Struct):
@@ -49,49 +49,49 @@ class Plan(msgspec.Struct):
     unit: float  # pixels per message
     how: str  # numbered | slim | bar
     tight: bool
-    at: Places
+    at: Columns
 
     def x(self, messages: float) -> float:
         """Return the x at which a lane with this many messages ends."""
         return self.x0 + messages * self.unit
 
 
-def tight(state: State) -> bool:
+def is_tight(state: State) -> bool:
     """Return whether there are so many members that their lanes are sorted and packed closely."""
-    return sum(len(g.lanes) for g in state.groups.values()) > MANY
+    return sum(len(g.lanes) for g in state.groups.values()) > TIGHT_ABOVE
 
 
-def order(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
+def split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
     """Return the group's lanes to draw, top to bottom, and the remaining ones that are only counted."""
     lanes = list(group.lanes.values())
-    if not tight(state):
+    if not is_tight(state):
         return lanes, []
     lanes.sort(key=lambda lane: (-lane.count, lane.label))
-    if len(lanes) <= SHOWN:
+    if len(lanes) <= MAX_LANES_DRAWN:
         return lanes, []
-    half = SHOWN // 2
+    half = MAX_LANES_DRAWN // 2
     return lanes[:half] + lanes[-half:], lanes[half:-half]
 
 
-def plan_of(state: State) -> Plan:
+def build_plan(state: State) -> Plan:
     """Return the layout with the largest scale that fits: numbered bricks, thin bricks or bars."""
-    at = WIDE if state.width == WIDTH else CLOSE
+    at = WIDE if state.width == WIDTH else COMPACT
     lanes = [lane for group in state.groups.values() for lane in group.lanes.values()]
-    plain = list(copies_of(state).values())
-    packed = tight(state)
+    plain = list(plain_lanes(state).values())
+    packed = is_tight(state)
     longest = max((text_width(short_name(lane.label), "t14 w6") for lane in lanes + plain), default=0)
     if len(state.clusters) > 1 and not packed:
         # A lane shows its server below its name.
         places = [state.places.get(lane.client, "") for lane in lanes + plain]
         longest = max([longest, *(text_width(f"at {short_name(place)}", "t11") for place in places if place)])
-    x0 = at.names + min(max(longest + 9, 50), at.most)
+    x0 = at.names + min(max(longest + 9, 50), at.name_width)
     max_count = max((lane.count for lane in lanes + plain), default=0)
     right = min(at.right, at.end - text_width(format_int(max_count), "t20 w6") - 14)
     reach = max(
         [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0] + [la.count for la in lanes] + [1]
     )
     numbers = max((brick.n for lane in lanes for brick in lane.bricks), default=0)
-    pitch = (PITCH if at is WIDE else NEAR) if numbers < 1000 else PITCH + 8
+    pitch = (PITCH if at is WIDE else NARROW_PITCH) if numbers < 1000 else PITCH + 8
     as_bricks = not packed and all(lane.count == len(lane.bricks) for lane in lanes)
     if as_bricks and reach * pitch <= right - x0:
         return Plan(x0, right, pitch, "numbered", packed, at)

@@ -12,10 +12,10 @@ from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
 # Limits on what is stored individually; counts are unbounded.
-BRICKS, RECENT, LANES, CLIENTS, PLACES = 2_000, 1_000, 200, 50, 2_000
-ENOUGH = 5.0  # messages that a member must expect before fairness is tested
-HARDLY = 0.001  # a p-value below this is called unfair
-UNEVEN = 0.05
+MAX_BRICKS, MAX_MESSAGES, MAX_LANES, MAX_CLIENTS, MAX_PLACES = 2_000, 1_000, 200, 50, 2_000
+MIN_EXPECTED = 5.0  # messages that a member must expect before fairness is tested
+P_UNFAIR = 0.001  # a p-value below this is called unfair
+P_UNEVEN = 0.05
 
 
 class Brick(msgspec.Struct, array_like=True):
@@ -114,15 +114,15 @@ class Group(msgspec.Struct, omit_defaults=True):
         """The number of messages known for the group: published or delivered, whichever is greater."""
         return max(self.issued, self.total)
 
-    def _judged(self) -> list[Lane]:
+    def _testable_lanes(self) -> list[Lane]:
         """Return the members that expect enough messages for a chi-squared test; [] if fewer than two."""
-        lanes = [lane for lane in self.lanes.values() if lane.mean >= ENOUGH and lane.var > 0]
+        lanes = [lane for lane in self.lanes.values() if lane.mean >= MIN_EXPECTED and lane.var > 0]
         return lanes if len(lanes) > 1 else []
 
     @property
     def chi2(self) -> float:
         """Pearson's chi-squared statistic over the members that expect at least five messages."""
-        return sum((lane.count - lane.mean) ** 2 / lane.mean for lane in self._judged())
+        return sum((lane.count - lane.mean) ** 2 / lane.mean for lane in self._testable_lanes())
 
     @property
     def p(self) -> float | None:
@@ -133,7 +133,7 @@ class Group(msgspec.Struct, omit_defaults=True):
         are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members were always present.
         Uses the Wilson-Hilferty approximation.
         """
-        lanes = self._judged()
+        lanes = self._testable_lanes()
         if self.mixed or self.apart or not lanes:
             return None
         dof = sum(lane.var / lane.mean for lane in lanes)
@@ -145,7 +145,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     def fair(self) -> bool | None:
         """Whether randomness explains the shares (p >= 0.001); None if `p` is None."""
         p = self.p
-        return None if p is None else p >= HARDLY
+        return None if p is None else p >= P_UNFAIR
 
 
 class Due(msgspec.Struct, array_like=True):
@@ -196,18 +196,18 @@ class State(ViewState, kw_only=True):
     @property
     def plain(self) -> dict[str, int]:
         """The number of copies of the groups' messages that each plain subscriber received."""
-        return {name: lane.count for name, lane in copies_of(self).items()}
+        return {name: lane.count for name, lane in plain_lanes(self).items()}
 
 
-def home_of(state: State, client: str) -> str:
+def cluster_of(state: State, client: str) -> str:
     """Return the cluster of a client's server, or the server's name if unclustered; "" if unknown."""
     place = state.places.get(client, "")
     return state.clusters.get(place) or place
 
 
-def homes_of(state: State, group: Group) -> list[str]:
+def member_clusters(state: State, group: Group) -> list[str]:
     """Return the sorted clusters (or unclustered servers) in which the group has live members."""
-    return sorted({home_of(state, lane.client) for lane in group.lanes.values() if lane.alive} - {""})
+    return sorted({cluster_of(state, lane.client) for lane in group.lanes.values() if lane.alive} - {""})
 
 
 def start(of: tuple[str, ...] = ()) -> State:
@@ -215,7 +215,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def lanes_of(state: State) -> Iterator[tuple[Group | None, Lane]]:
+def iter_lanes(state: State) -> Iterator[tuple[Group | None, Lane]]:
     """Yield (group, lane) for every member, then (None, lane) for every plain subscriber."""
     for group in state.groups.values():
         for lane in group.lanes.values():
@@ -224,17 +224,17 @@ def lanes_of(state: State) -> Iterator[tuple[Group | None, Lane]]:
         yield None, lane
 
 
-def patterns_of(group: Group) -> set[str]:
+def group_patterns(group: Group) -> set[str]:
     """Return every subject pattern that a current or former member subscribed to."""
     return {p for lane in group.lanes.values() for p in lane.patterns}
 
 
-def copies_of(state: State) -> dict[str, Lane]:
+def plain_lanes(state: State) -> dict[str, Lane]:
     """Return, by label, the plain subscribers whose subjects overlap those of a shown group.
 
     Departed subscribers that received nothing are left out.
     """
-    patterns = {p for group in state.groups.values() for p in patterns_of(group)}
+    patterns = {p for group in state.groups.values() for p in group_patterns(group)}
     return {
         name: lane
         for name, lane in state.copies.items()
@@ -242,6 +242,6 @@ def copies_of(state: State) -> dict[str, Lane]:
     }
 
 
-def meant(group: Group, subject: str) -> bool:
+def is_for_group(group: Group, subject: str) -> bool:
     """Return whether `subject` matches a pattern of any current or former member of the group."""
     return any(matches(p, subject) for lane in group.lanes.values() for p in lane.patterns)

@@ -6,32 +6,32 @@ from collections.abc import Iterator, Sequence
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
-from natslab.views._contract import Table, unheard
-from natslab.views.queue.counted import chart_of
-from natslab.views.queue.plan import PLAIN, order
-from natslab.views.queue.state import ENOUGH, UNEVEN, Group, Lane, State, copies_of, homes_of
+from natslab.views._contract import Table, describe_outage
+from natslab.views.queue.counted import build_chart
+from natslab.views.queue.plan import MAX_PLAIN, split_lanes
+from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State, member_clusters, plain_lanes
 
 
-def verb(lane: Lane) -> str:
+def departure_verb(lane: Lane) -> str:
     """Return how a departed member went: "died", "lost its connection" or "left"."""
     if lane.lost and not lane.slow:
         return "died"
     return "lost its connection" if lane.gone == "lost" else "left"
 
 
-def share_of(lane: Lane) -> str:
+def format_share(lane: Lane) -> str:
     """Return a lane's fair share as mean ± two sigma, e.g. "14 ± 6"."""
-    if lane.mean < ENOUGH:
+    if lane.mean < MIN_EXPECTED:
         return f"{lane.mean:.1f} ± {2 * lane.sigma:.1f}"
     return f"{format_int(round(lane.mean))} ± {format_int(round(2 * lane.sigma))}"
 
 
-def _there(group: Group) -> list[Lane]:
+def _notable_lanes(group: Group) -> list[Lane]:
     """Return the members that are still subscribed or have received a message."""
     return [lane for lane in group.lanes.values() if lane.count or lane.alive]
 
 
-def spread(lanes: Sequence[Lane]) -> str:
+def format_spread(lanes: Sequence[Lane]) -> str:
     """Return the range of the lanes' message counts, e.g. "3 to 9 each" or "5 each"."""
     low, high = min(lane.count for lane in lanes), max(lane.count for lane in lanes)
     return f"{format_int(low)} to {format_int(high)} each" if low < high else f"{format_int(low)} each"
@@ -40,25 +40,25 @@ def spread(lanes: Sequence[Lane]) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (the shares, and whether they are fair) and a note on losses and membership."""
     if state.foreign:
-        return chart_of(state).words
+        return build_chart(state).summary
     groups = list(state.groups.values())
     if not groups:
-        if unheard(state):
-            return unheard(state), "Queue groups appear here when one is up."
+        if describe_outage(state):
+            return describe_outage(state), "Queue groups appear here when one is up."
         if state.of:
             return f"No queue group yet for {join_names([short_name(name, 30) for name in state.of])}.", ""
         return (
             "No queue group yet: nobody subscribes with a queue name.",
             "A subscription without a queue name gets its own copy of every message.",
         )
-    sentence = _sentence(groups[0]) if len(groups) == 1 else _several(state, groups)
+    sentence = _describe_group(groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
     note = join_note(_notes(state, groups))
     return sentence, note
 
 
-def _sentence(group: Group) -> str:
+def _describe_group(group: Group) -> str:
     """Return the headline for a single group: how it shared its messages, and whether that was fair."""
-    name, lanes, messages = short_name(group.name), _there(group), pluralize(group.total, "message")
+    name, lanes, messages = short_name(group.name), _notable_lanes(group), pluralize(group.total, "message")
     if not group.total:
         k = len(group.alive)
         return f"{name} has {f'{k} members'[: None if k != 1 else -1]} and no message yet."
@@ -73,7 +73,7 @@ def _sentence(group: Group) -> str:
     if group.mixed or group.apart:
         return first_short(
             f"{name} shared {messages}: {counts}.",
-            f"{len(lanes)} members of {name} shared {messages}, {spread(lanes)}.",
+            f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}.",
             f"{len(lanes)} members shared {messages}.",
         )
     if not any(lane.var > 0 for lane in lanes):
@@ -83,15 +83,15 @@ def _sentence(group: Group) -> str:
     if group.fair is False:
         verdict = "That is unlikely to be chance."
     elif group.fair:
-        verdict = "That is a fair draw." if (group.p or 0) >= UNEVEN else "Lopsided, but chance does that."
+        verdict = "That is a fair draw." if (group.p or 0) >= P_UNEVEN else "Lopsided, but chance does that."
     return first_short(
         f"{name} shared {messages}{'' if group.fair is False else ' by chance'}: {counts}. {verdict}",
-        f"{len(lanes)} members of {name} shared {messages}, {spread(lanes)}. {verdict}",
+        f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}. {verdict}",
         f"{len(lanes)} members shared {messages}. {verdict}",
     )
 
 
-def _several(state: State, groups: list[Group]) -> str:
+def _describe_groups(state: State, groups: list[Group]) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
     lead = f"{spell_number(len(groups)).capitalize()} groups"
     named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
@@ -110,7 +110,9 @@ def _several(state: State, groups: list[Group]) -> str:
 
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
-    typos = [(a.name, b.name) for i, a in enumerate(groups) for b in groups[i + 1 :] if _typo(a.name, b.name)]
+    typos = [
+        (a.name, b.name) for i, a in enumerate(groups) for b in groups[i + 1 :] if _is_typo(a.name, b.name)
+    ]
     if typos:
         a, b = (short_name(n, 14) for n in typos[0])
         yield f"{a} and {b} differ in one letter: another name is another group."
@@ -119,7 +121,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
     if len(lossy) == 1:
-        yield _loss(*lossy[0])
+        yield _describe_loss(*lossy[0])
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         names = (
@@ -134,13 +136,13 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     for group in groups:
         if len(groups) == 1 and group.fair is False:
             yield f"χ² is {group.chi2:.0f}: fewer than one fair draw in 1000 is as uneven."
-        elif len(groups) == 1 and group.p is not None and group.p < UNEVEN:
+        elif len(groups) == 1 and group.p is not None and group.p < P_UNEVEN:
             yield f"About one fair draw in {1 / group.p:.0f} is as uneven."
         if group.missed:
             it = "it" if group.missed == 1 else "them"
             came = f"{pluralize(group.missed, 'message')} came"
             yield f"{came} while {short_name(group.name)} was empty: nobody got {it}."
-        missing = _missing(state, group)
+        missing = _count_missing(state, group)
         if missing:
             yield f"{pluralize(missing, 'message')} of {format_int(group.issued)} reached no member."
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
@@ -150,7 +152,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         group, lane = departed[0]
         replaced = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
         after = "; the others took over" if group.seen > lane.went and replaced else ""
-        yield f"{short_name(lane.label)} {verb(lane)} after message {format_int(lane.went)}{after}."
+        yield f"{short_name(lane.label)} {departure_verb(lane)} after message {format_int(lane.went)}{after}."
     elif 1 < len(departed) < 5:
         yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."
     late = [lane for _, lane in lanes if lane.came and lane.alive]
@@ -159,7 +161,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     if any(g.bulk for g in groups):
         yield "Counted in bulk: who got which message is not known."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
-        clusters = homes_of(state, groups[0])
+        clusters = member_clusters(state, groups[0])
         if len(clusters) < 2:
             yield "Each message goes to one member, chosen at random."
         elif groups[0].apart:
@@ -168,7 +170,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
             yield "Members in the publisher's own cluster come first; others get it when there is none."
 
 
-def _loss(group: Group, lane: Lane) -> str:
+def _describe_loss(group: Group, lane: Lane) -> str:
     """Return a sentence on the messages that a member lost, and why."""
     name = short_name(lane.label)
     subject = f"{pluralize(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
@@ -176,14 +178,14 @@ def _loss(group: Group, lane: Lane) -> str:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
         return f"{name} was too slow: {subject[0].lower()}{subject[1:]} thrown away unread."
-    start = f"{name} {verb(lane)} after message {format_int(lane.went)}. " if lane.gone else ""
+    start = f"{name} {departure_verb(lane)} after message {format_int(lane.went)}. " if lane.gone else ""
     its, are = ("its", "is") if lane.lost == 1 else ("their", "are")
     end = "lost: core NATS never sends again."
     long = f"{start}{subject} on {its} way to {'it' if start else name} and {are} {end}"
     return long if len(long) <= NOTE else f"{start}{subject} {end}"
 
 
-def _missing(state: State, group: Group) -> int:
+def _count_missing(state: State, group: Group) -> int:
     """Return how many messages were published to a batch-counted group but reached no member.
 
     Return 0 until a second after the last arrival, and for groups with an external member.
@@ -193,7 +195,7 @@ def _missing(state: State, group: Group) -> int:
     return group.issued - group.total if group.bulk and state.now > group.last + 1 else 0
 
 
-def _typo(a: str, b: str) -> bool:
+def _is_typo(a: str, b: str) -> bool:
     """Return whether two names of three or more characters differ only in case or by one letter."""
     if a == b or min(len(a), len(b)) < 3:
         return False
@@ -210,7 +212,7 @@ def _typo(a: str, b: str) -> bool:
 def table(state: State) -> Table:
     """Return the table: a row per group, member and plain subscriber; a counter table if attached."""
     if state.foreign:
-        return chart_of(state).table()
+        return build_chart(state).table()
     result = Table(
         columns=["group", "member", "messages", "lost", "fair share", "what happened"], rows=[], keys=[]
     )
@@ -220,33 +222,47 @@ def table(state: State) -> Table:
         result.keys.append(key)
 
     for group in state.groups.values():
-        name, k = group.name, len(_there(group))
+        name, k = group.name, len(_notable_lanes(group))
         lost = format_int(group.losses) if group.losses else ""
         members = f"{k} member{'' if k == 1 else 's'}"
-        add_row(f"hull/{name}", name, members, format_int(group.total), lost, "", verdict_of(state, group))
-        shown, rest = order(state, group)
+        add_row(
+            f"hull/{name}", name, members, format_int(group.total), lost, "", describe_fairness(state, group)
+        )
+        shown, rest = split_lanes(state, group)
         for lane in shown:
-            share, key = share_of(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
-            add_row(key, name, lane.label, format_int(lane.count), losses(lane), share, _fate(state, lane))
+            share, key = format_share(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
+            add_row(
+                key,
+                name,
+                lane.label,
+                format_int(lane.count),
+                format_losses(lane),
+                share,
+                _describe_member(state, lane),
+            )
         if rest:
             hidden = sum(lane.lost for lane in rest)
             lost = format_int(hidden) if hidden else ""
             total = format_int(sum(lane.count for lane in rest))
-            add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", spread(rest))
-    lanes = list(copies_of(state).values())
-    for lane in lanes[:PLAIN]:
+            add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", format_spread(rest))
+    lanes = list(plain_lanes(state).values())
+    for lane in lanes[:MAX_PLAIN]:
         # The server counts everything that an external subscription got, not only the groups' messages.
-        status = ", ".join(s for s in ("" if lane.foreign else "a copy of each", _fate(state, lane)) if s)
-        add_row(f"plain/{lane.label}", "", lane.label, format_int(lane.count), losses(lane), "", status)
-    if len(lanes) > PLAIN:
-        rest = lanes[PLAIN:]
+        status = ", ".join(
+            s for s in ("" if lane.foreign else "a copy of each", _describe_member(state, lane)) if s
+        )
+        add_row(
+            f"plain/{lane.label}", "", lane.label, format_int(lane.count), format_losses(lane), "", status
+        )
+    if len(lanes) > MAX_PLAIN:
+        rest = lanes[MAX_PLAIN:]
         add_row(
             "more/", "", f"{len(rest)} more", format_int(sum(lane.count for lane in rest)), "", "", "copies"
         )
     return result
 
 
-def losses(lane: Lane) -> str:
+def format_losses(lane: Lane) -> str:
     """Return a lane's losses as a count with known message numbers, e.g. "2 (7, 9)"; "" if none.
 
     A single lost message is given by its number alone.
@@ -257,35 +273,37 @@ def losses(lane: Lane) -> str:
     return f"{format_int(lane.lost)} ({numbers})" if numbers else format_int(lane.lost)
 
 
-def place_of(state: State, lane: Lane) -> str:
+def server_of(state: State, lane: Lane) -> str:
     """Return the server that a lane's client is connected to; "" if unknown or the lab has only one."""
     return state.places.get(lane.client, "") if len(state.clusters) > 1 else ""
 
 
-def _fate(state: State, lane: Lane) -> str:
+def _describe_member(state: State, lane: Lane) -> str:
     """Return a lane's "what happened" cell: its server, whether external, when it joined or left."""
-    parts = [f"at {place_of(state, lane)}"] if place_of(state, lane) else []
+    parts = [f"at {server_of(state, lane)}"] if server_of(state, lane) else []
     if lane.foreign:
         parts.append("not a client of this lab")
     if lane.gone:
-        parts.append(f"{verb(lane)} after message {format_int(lane.went)}")
+        parts.append(f"{departure_verb(lane)} after message {format_int(lane.went)}")
     elif lane.came:
         parts.append(f"came after message {format_int(lane.came)}")
     return ", ".join(parts)
 
 
-def verdict_of(state: State, group: Group) -> str:
+def describe_fairness(state: State, group: Group) -> str:
     """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
     parts = []
     if group.p is not None:
         verdict = "a fair draw"
         if group.fair is False:
             verdict = "fewer than 1 fair draw in 1000 is as uneven"
-        elif group.p < UNEVEN:
+        elif group.p < P_UNEVEN:
             verdict = f"about 1 fair draw in {1 / group.p:.0f} is as uneven"
-        parts.append(f"{spread(_there(group))}, χ² {group.chi2:.0f}: {verdict}")
+        parts.append(f"{format_spread(_notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
         parts.append(f"{format_int(group.missed)} while it was empty")
-    if _missing(state, group):
-        parts.append(f"{format_int(_missing(state, group))} of {format_int(group.issued)} reached no member")
+    if _count_missing(state, group):
+        parts.append(
+            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} reached no member"
+        )
     return "; ".join(parts)

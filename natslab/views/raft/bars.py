@@ -7,13 +7,13 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import text_width
 from natslab.views.raft import focus
 from natslab.views.raft.plan import LINE, Plan
-from natslab.views.raft.room import short_names
+from natslab.views.raft.room import abbreviate_names
 from natslab.views.raft.state import Group, Line, State, leader_of
 
-LASTS = 0.1  # seconds; a story line that lasts this long shows a time range
+MIN_DURATION = 0.1  # seconds; a story line that lasts this long shows a time range
 
 
-def quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
+def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
     """Return the quorum bars of the two largest partitions as one mark; [] below two peers.
 
     A bar has a filled segment for each reachable member and a line at the quorum size.
@@ -23,7 +23,7 @@ def quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
         return []
     width = 42.0 if total <= 3 else 34.0 if total <= 5 else 27.0
     pitch = width + 3
-    sides = focus.sides(state, group)[:2] or [focus.Side("", [], [], False)]
+    sides = focus.find_partitions(state, group)[:2] or [focus.Side("", [], [], False)]
     key = "quorum"
     x0 = plan.grid
     quorum_x = x0 + pitch * group.quorum - 1.5
@@ -31,12 +31,12 @@ def quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
     pen.label("needed", quorum_x, plan.bars - 20, "needed", "t12 ink2 middle")
     pen.label("head", plan.names, plan.bars + 4, "reach", "t11 ink3")
     for i, side in enumerate(sides):
-        pen.add(*_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, width, quorum_x))
-    text = "; ".join(verdict(state, group, s) for s in sides)
+        pen.add(*_draw_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, width, quorum_x))
+    text = "; ".join(format_verdict(state, group, s) for s in sides)
     return [pen.group(f"{text[:1].upper()}{text[1:]}.", state={"needed": group.quorum})]
 
 
-def _bar(
+def _draw_bar(
     state: State,
     group: Group,
     side: focus.Side,
@@ -49,7 +49,7 @@ def _bar(
     """Return the marks of one partition's quorum bar at `y`; `width` is that of one segment."""
     pen = Pen(key)
     members = [*side.names, *side.silent]
-    labels = short_names(group.peers, width - 2)
+    labels = abbreviate_names(group.peers, width - 2)
     for k in range(len(group.peers)):
         name = members[k] if k < len(members) else ""
         x = plan.grid + (width + 3) * k
@@ -61,7 +61,7 @@ def _bar(
             pen.label(f"{k}/name", x + width / 2, y + 4.5, short, classes)
     pen.path("line", f"M{quorum_x:g} {y - 14:g}V{y + 14:g}", "edge ink none", 2)
     x = plan.grid + (width + 3) * len(group.peers) + 12
-    text = verdict(state, group, side)
+    text = format_verdict(state, group, side)
     classes = "t12 w6" if side.enough else "t12"
     if text_width(text, classes) > plan.end - x:
         text = text.replace(" and commit", "")
@@ -69,7 +69,7 @@ def _bar(
     return pen.marks
 
 
-def verdict(state: State, group: Group, side: focus.Side) -> str:
+def format_verdict(state: State, group: Group, side: focus.Side) -> str:
     """Return a partition's size and what it can do, e.g. "2 of 3: can commit"."""
     size = f"{len(side.names)} of {len(group.peers)}"
     if not side.enough:
@@ -80,16 +80,16 @@ def verdict(state: State, group: Group, side: focus.Side) -> str:
     return f"{size}: can elect and commit"
 
 
-def when(line: Line) -> str:
+def format_time(line: Line) -> str:
     """Return a story line's time in seconds, as a range ("1.250–3.4") if it lasted a while."""
-    return f"{line.t:.3f}" + (f"–{line.until:.1f}" if line.until - line.t >= LASTS else "")
+    return f"{line.t:.3f}" + (f"–{line.until:.1f}" if line.until - line.t >= MIN_DURATION else "")
 
 
-def lines(group: Group, plan: Plan) -> list[Mark]:
+def draw_story(group: Group, plan: Plan) -> list[Mark]:
     """Return one mark for each of the newest story lines, with the last one highlighted."""
     marks: list[Mark] = []
     shown = group.story[-plan.lines :]
-    times = [when(line) for line in shown]
+    times = [format_time(line) for line in shown]
     x = plan.names + max([66.0, *(text_width(t, "mono t11") + 12 for t in times)])
     for i, line in enumerate(shown):
         y = plan.story + LINE * i

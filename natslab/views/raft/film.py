@@ -15,36 +15,36 @@ from natslab.drawing.scene import Circle, Flight, Mark, Path
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import first_fitting, text_width
-from natslab.views._film import WIDE, Film, Frame, Moment
+from natslab.views._film import FRAME_WIDTH, Film, Frame, Moment
 from natslab.views.raft import focus
-from natslab.views.raft.picture import HOW, SOURCES
-from natslab.views.raft.plan import Column, Plan, columns_of, plan_of
-from natslab.views.raft.ring import Ring, crossed, n
-from natslab.views.raft.room import Room, short_names
+from natslab.views.raft.picture import SOURCE_LABELS, SOURCES
+from natslab.views.raft.plan import Column, Plan, choose_columns, plan_group
+from natslab.views.raft.ring import Ring, cross_path, fmt
+from natslab.views.raft.room import LabelPlacer, abbreviate_names
 from natslab.views.raft.state import (
-    EARLIEST,
-    LATEST,
+    TIMEOUT_MAX,
+    TIMEOUT_MIN,
     Election,
     Group,
     Line,
     Member,
     State,
-    candidate,
+    is_up,
     leader_of,
-    reach,
-    up,
+    open_election,
+    reachable_peers,
 )
-from natslab.views.raft.story import entries
-from natslab.views.raft.wires import Wires, before, straight
-from natslab.views.raft.words import describe, name_of, verb
+from natslab.views.raft.story import format_range
+from natslab.views.raft.wires import Wires, line_path, point_before
+from natslab.views.raft.words import describe, format_group, inflect
 
-SMALL = 0.633  # relative to the full-size picture
-RADIUS, WIDER = 92.0, 110.0  # ring radius before scaling: up to five members, more than five
+SCALE = 0.633  # relative to the full-size picture
+RADIUS, LARGE_RADIUS = 92.0, 110.0  # ring radius before scaling: up to five members, more than five
 # story line kinds that lead to an election
-TROUBLE = frozenset({"server", "wire cut", "wire held", "down"})
-QUIET = 1.5  # seconds of silence that get their own frame
-OVER = 24.0  # px trimmed from each end of a wall
-LOOKS = {
+FAULT_KINDS = frozenset({"server", "wire cut", "wire held", "down"})
+MIN_SILENCE = 1.5  # seconds of silence that get their own frame
+WALL_TRIM = 24.0  # px trimmed from each end of a wall
+CELL_CLASSES = {
     "committed": "done fill edge round",  # the stroke rounds the corners
     "stored": "stored edge none",
     "divergent": "dead edge none",
@@ -63,7 +63,7 @@ def moments(state: State) -> Film:
 
     Without such an election the Film has no moments, and its sentence and note explain why.
     """
-    group = focus.focus(state)
+    group = focus.focused_group(state)
     if group is None:
         sentence, note = describe(state)
         return Film(sentence, note=note if state.of else "Name a group: %natslab picture raft STREAM --film")
@@ -75,14 +75,14 @@ def moments(state: State) -> Film:
             else f"leader({','.join(filter(None, (group.stream, group.consumer)))})"
         )
         return Film(
-            f"No other server has taken over {name_of(group)} yet: there is nothing to show in frames.",
+            f"No other server has taken over {format_group(group)} yet: there is nothing to show in frames.",
             note=f"Let one: %natslab kill {target}, and look again some seconds later.",
         )
-    fault = _trouble(group, election)
+    fault = _find_fault(group, election)
     last_heartbeat = election.t - max(0.0, election.silence)  # the group was healthy at this point
     began = fault.t if fault is not None else last_heartbeat
     steps = [Moment("healthy", t=min(began - 1e-6, last_heartbeat))]
-    if election.silence >= QUIET:
+    if election.silence >= MIN_SILENCE:
         steps.append(Moment("silence", t=max(began, election.t - election.silence / 2)))
     lead = next(
         (x for x in group.story if x.what == "lead" and x.of == [election.who] and x.n > election.n), None
@@ -94,44 +94,53 @@ def moments(state: State) -> Film:
     steps.append(
         Moment("after", t=done.t) if done is not None else Moment("after", n=election.settled or won)
     )
-    headline, timed = (_said(group, election, fault, after) for after in ("", _after(election)))
-    return Film(headline, timed, _of(group), HOW.get(group.by, SOURCES), steps, focus.key_of(group))
+    headline, timed = (
+        _summarize_election(group, election, fault, after) for after in ("", _format_silence(election))
+    )
+    return Film(
+        headline,
+        timed,
+        _format_members(group),
+        SOURCE_LABELS.get(group.by, SOURCES),
+        steps,
+        focus.group_key(group),
+    )
 
 
-def _trouble(group: Group, election: Election) -> Line | None:
+def _find_fault(group: Group, election: Election) -> Line | None:
     """Return the first story line about a fault of the old leader that led to `election`, or None."""
     fault = None
     for line in reversed([x for x in group.story if x.n < election.n]):
         if line.what == "lead":
             break
-        if line.what in TROUBLE and election.before in "|".join(line.of).split("|"):
+        if line.what in FAULT_KINDS and election.before in "|".join(line.of).split("|"):
             fault = line
     return fault
 
 
-def _after(election: Election) -> str:
+def _format_silence(election: Election) -> str:
     """Return the silence before an election as "after 6.1 s ", or "" if it was short."""
-    return f"after {election.silence:.1f} s " if election.silence >= QUIET else ""
+    return f"after {election.silence:.1f} s " if election.silence >= MIN_SILENCE else ""
 
 
-def _said(group: Group, election: Election, fault: Line | None, after: str) -> str:
+def _summarize_election(group: Group, election: Election, fault: Line | None, after: str) -> str:
     """Return a headline about a won election: its cause, the votes and the winner, shortened to fit."""
     voters = [v for v in election.granted() if v != election.who]
     cause = f"{fault.text}; " if fault is not None else ""
     request = f"{after}{election.who} asks for votes in term {election.term}"
     won = f"leads with {len(voters) + 1} of {len(group.peers)}" if voters else "leads"
-    grant = f"{join_names(voters)} {verb(voters, 'grants', 'grant')}, and {election.who} {won}."
+    grant = f"{join_names(voters)} {inflect(voters, 'grants', 'grant')}, and {election.who} {won}."
     full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
     variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
-    return _begins(group, first_fitting(*variants))
+    return _capitalize(group, first_fitting(*variants))
 
 
-def _begins(group: Group, text: str) -> str:
+def _capitalize(group: Group, text: str) -> str:
     """Return `text` with its first letter capitalised, unless its first word is a server name."""
     return text if text.split(" ")[0] in group.peers else text[:1].upper() + text[1:]
 
 
-def _of(group: Group) -> str:
+def _format_members(group: Group) -> str:
     """Return a sentence that names the group and its servers, e.g. "ORDERS on n1, n2 and n3." """
     return f"{'The meta group' if group.type == 'meta' else group.title} on {join_names(group.peers)}."
 
@@ -141,39 +150,39 @@ def _of(group: Group) -> str:
 
 def frame(state: State) -> Frame:
     """Return one filmstrip frame of the shown group: ring, logs, caption and table row; empty if none."""
-    group = focus.focus(state)
+    group = focus.focused_group(state)
     if group is None:
         return Frame([], 0.0, "", {})
-    plan = _plan(state, group)
-    placer = Room(0.0, plan.right)
+    plan = _plan_frame(state, group)
+    placer = LabelPlacer(0.0, plan.right)
     ring, wires = Ring(state, group, plan, placer), Wires(state, group, plan, placer)
-    silent = {m.name for m in group.members.values() if state.now - m.heard >= QUIET}
-    marks = _alike(_small(wires.lines()))
+    silent = {m.name for m in group.members.values() if state.now - m.heard >= MIN_SILENCE}
+    marks = _merge_paths(_scale_marks(wires.draw_links()))
     marks += [
         mark
-        for mark in _small([*ring.servers(), *wires.barriers()])
+        for mark in _scale_marks([*ring.draw_servers(), *wires.draw_walls()])
         if "/silence/" not in mark.key or (mark.key.split("/")[1] in silent and "/tick" not in mark.key)
     ]
-    flights = [_smaller(f) for f in wires.flights()]
-    lowest = max(y for _, y in plan.places.values()) * SMALL
+    flights = [_scale_flight(f) for f in wires.draw_flights()]
+    lowest = max(y for _, y in plan.places.values()) * SCALE
     for name in group.peers:
-        marks += _name(state, group, plan, name)
-    logs, bottom = _logs(state, group, lowest + (70 if len(group.peers) < 4 else 56))
+        marks += _draw_labels(state, group, plan, name)
+    logs, bottom = _draw_logs(state, group, lowest + (70 if len(group.peers) < 4 else 56))
     leader = leader_of(state, group)
     row = {
         "Leader": leader.name if leader is not None else "nobody",
         "Term": format_int(max((m.term for m in group.members.values()), default=0)),
         "Committed": format_int(group.commit),
-        "Votes": _votes(state, group),
+        "Votes": _format_votes(state, group),
     }
-    return Frame([*marks, *logs], bottom, _words(state, group), row, flights)
+    return Frame([*marks, *logs], bottom, _format_caption(state, group), row, flights)
 
 
-def _plan(state: State, group: Group) -> Plan:
+def _plan_frame(state: State, group: Group) -> Plan:
     """Return the group's layout with the ring centred in a frame, in unscaled coordinates."""
-    peers, width = group.peers, WIDE / SMALL
-    plan = plan_of(state, group)
-    radius = RADIUS if len(peers) <= 5 else WIDER
+    peers, width = group.peers, FRAME_WIDTH / SCALE
+    plan = plan_group(state, group)
+    radius = RADIUS if len(peers) <= 5 else LARGE_RADIUS
     middle = (width / 2, radius + 52)
     start = -90.0 if len(peers) != 2 else 180.0
     start -= 180 / len(peers) if len(peers) > 3 else 0
@@ -191,26 +200,26 @@ def _plan(state: State, group: Group) -> Plan:
     return plan
 
 
-def _small(marks: Iterable[Mark]) -> Iterable[Mark]:
+def _scale_marks(marks: Iterable[Mark]) -> Iterable[Mark]:
     """Yield the circles and paths among `marks`, flattened and scaled to a frame; text is dropped."""
     for mark in marks:
         if isinstance(mark, Marks):
-            yield from _small(mark.marks)
+            yield from _scale_marks(mark.marks)
         elif isinstance(mark, Circle) and not mark.key.endswith("/badge"):
-            x, y, r = (round(v * SMALL, 2) for v in (mark.x, mark.y, mark.r))
+            x, y, r = (round(v * SCALE, 2) for v in (mark.x, mark.y, mark.r))
             yield circle(mark.key, x, y, r, mark.classes, min(mark.width, 1.75), dash=mark.dash)
         elif isinstance(mark, Path):
-            d = smaller(mark.d)
+            d = scale_path(mark.d)
             if mark.key.startswith("lost/"):  # the cross keeps its size
                 xs, ys = zip(*path_points(d), strict=True)
-                d = crossed((min(xs) + max(xs)) / 2, (min(ys) + max(ys)) / 2, 4)
+                d = cross_path((min(xs) + max(xs)) / 2, (min(ys) + max(ys)) / 2, 4)
             elif mark.key.startswith("wall/") and len(path_points(d)) == 2:
-                d = straight(*shorter(*path_points(d)))
+                d = line_path(*trim_wall(*path_points(d)))
             classes = mark.classes.replace("menu", "").strip()
             yield path(mark.key, d, classes, mark.width, dash=mark.dash, opacity=mark.opacity)
 
 
-def _alike(marks: Iterable[Mark]) -> list[Mark]:
+def _merge_paths(marks: Iterable[Mark]) -> list[Mark]:
     """Return the paths among `marks`, merged into one per style: frames need no mark per link."""
     by_style: dict[tuple[str, float, str], list[str]] = {}
     for mark in marks:
@@ -222,39 +231,39 @@ def _alike(marks: Iterable[Mark]) -> list[Mark]:
     ]
 
 
-def shorter(p: Point, q: Point) -> tuple[Point, Point]:
+def trim_wall(p: Point, q: Point) -> tuple[Point, Point]:
     """Return the ends of the wall p–q, each moved inwards so that it clears the server names."""
-    trim = min(OVER, math.dist(p, q) / 4)
-    return before(q, p, trim), before(p, q, trim)
+    trim = min(WALL_TRIM, math.dist(p, q) / 4)
+    return point_before(q, p, trim), point_before(p, q, trim)
 
 
-def smaller(d: str) -> str:
+def scale_path(d: str) -> str:
     """Return the SVG path `d` scaled to frame size; arc flags are unchanged."""
 
     def scale_command(match: re.Match[str]) -> str:
         command, values = match[1], match[2].split()
         keep = {2, 3, 4} if command == "A" else set()
-        return command + " ".join(v if i % 7 in keep else n(float(v) * SMALL) for i, v in enumerate(values))
+        return command + " ".join(v if i % 7 in keep else fmt(float(v) * SCALE) for i, v in enumerate(values))
 
     return re.sub(r"([MLHVAZ])([^MLHVAZ]*)", scale_command, d)
 
 
-def _smaller(flight: Flight) -> Flight:
+def _scale_flight(flight: Flight) -> Flight:
     """Return a copy of `flight` scaled to frame size, without its number label."""
     return msgspec.structs.replace(
-        flight, d=smaller(flight.d), x=round(flight.x * SMALL, 2), y=round(flight.y * SMALL, 2),
+        flight, d=scale_path(flight.d), x=round(flight.x * SCALE, 2), y=round(flight.y * SCALE, 2),
         r=min(flight.r, 6.0), sign="" if flight.sign.isdecimal() else flight.sign,
     )  # fmt: skip
 
 
-def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
+def _draw_labels(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
     """Return a server's labels in a frame: the term inside its circle, name and role next to it.
 
     In groups of more than three, the short name goes inside the circle and the role is omitted.
     """
     member = group.members.get(name) or Member(name=name)
-    x, y = (v * SMALL for v in plan.places[name])
-    key, offline, r = f"srv/{name}", not up(state, name), plan.r * SMALL
+    x, y = (v * SCALE for v in plan.places[name])
+    key, offline, r = f"srv/{name}", not is_up(state, name), plan.r * SCALE
     crowded, beside = len(group.peers) > 3, plan.places[name][1] < plan.centre[1] - 10
     ink = " ink3" if offline else ""
     pen = Pen(key)
@@ -262,15 +271,17 @@ def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
         size = "t12" if crowded else "t14"
         pen.label("term", x, y + (11 if crowded else 5), format_int(member.term), f"{size} w6 middle")
     if crowded:
-        short = short_names(group.peers, 30)[name]
+        short = abbreviate_names(group.peers, 30)[name]
         # The "down" symbol fills the circle, so the name goes below it.
         return [
             *pen.marks,
             label(f"{key}/name", x, y + r + 13 if offline else y - 3, short, f"t11 middle{ink}"),
         ]
-    left, role = x + r + 14, _role(state, group, member)
-    max_width = WIDE - left - 4 if beside else 60
-    shown = name if text_width(name, "t13 w6") <= max_width else short_names(group.peers, max_width)[name]
+    left, role = x + r + 14, _format_role(state, group, member)
+    max_width = FRAME_WIDTH - left - 4 if beside else 60
+    shown = (
+        name if text_width(name, "t13 w6") <= max_width else abbreviate_names(group.peers, max_width)[name]
+    )
     if beside:
         pen.label("name", left, y - 2, shown, f"t13 w6{ink}")
         return [*pen.marks, label(f"{key}/role", left, y + 14, role, "t12 ink2", max_width=max_width)]
@@ -280,12 +291,12 @@ def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
     return [*pen.marks, text]
 
 
-def _role(state: State, group: Group, member: Member) -> str:
+def _format_role(state: State, group: Group, member: Member) -> str:
     """Return a member's short status ("leader", "asks", "grants", "down", ...); "" for a follower."""
     status = state.servers.get(member.name, "up")
     if status not in ("up", "lame duck"):
         return status
-    election = candidate(group)
+    election = open_election(group)
     if (
         election is not None
         and member.name in election.answers
@@ -297,39 +308,44 @@ def _role(state: State, group: Group, member: Member) -> str:
     return "asks" if member.role == "candidate" else ""
 
 
-def _logs(state: State, group: Group, y: float) -> tuple[list[Mark], float]:
+def _draw_logs(state: State, group: Group, y: float) -> tuple[list[Mark], float]:
     """Return one log row per member, starting at `y`, and the y below the last row."""
-    columns = columns_of(state, group)[-int((WIDE - GRID - 8) / PITCH) :]
+    columns = choose_columns(state, group)[-int((FRAME_WIDTH - GRID - 8) / PITCH) :]
     marks: list[Mark] = []
-    short = short_names(group.peers, GRID - 18)
+    short = abbreviate_names(group.peers, GRID - 18)
     for name in group.peers:
         member = group.members.get(name) or Member(name=name)
         marks.append(label(f"log/{name}/name", 14, y + 4, short[name], "t11 ink2"))
-        cells = _cells(state, group, member, columns, y)
-        marks.append(Marks(key=f"log/{name}", marks=cells, classes="" if up(state, name) else "stale"))
+        cells = _draw_cells(state, group, member, columns, y)
+        marks.append(Marks(key=f"log/{name}", marks=cells, classes="" if is_up(state, name) else "stale"))
         y += ROW
     return marks, y
 
 
-def _cells(state: State, group: Group, member: Member, columns: list[Column], y: float) -> list[Mark]:
+def _draw_cells(state: State, group: Group, member: Member, columns: list[Column], y: float) -> list[Mark]:
     """Return a member's log cells as one path per cell status; omitted ranges are dotted lines."""
     kinds: dict[str, list[str]] = {}
     for i, column in enumerate(columns):
         x = GRID + PITCH * i
-        kind = focus.cell(state, group, member, column.a) if column.a == column.b else "left out"
+        kind = focus.entry_status(state, group, member, column.a) if column.a == column.b else "left out"
         half = CELL / 2 + (1 if kind == "divergent" else -1 if kind == "committed" else 0)
-        left, right, top, bottom = n(x + CELL / 2 - half), n(x + CELL / 2 + half), n(y - half), n(y + half)
+        left, right, top, bottom = (
+            fmt(x + CELL / 2 - half),
+            fmt(x + CELL / 2 + half),
+            fmt(y - half),
+            fmt(y + half),
+        )
         d = f"M{left} {top}H{right}V{bottom}H{left}Z"
         if kind == "divergent":
-            d = f"M{n(x + CELL / 2)} {top}L{right} {n(y)}L{n(x + CELL / 2)} {bottom}L{left} {n(y)}Z"
+            d = f"M{fmt(x + CELL / 2)} {top}L{right} {fmt(y)}L{fmt(x + CELL / 2)} {bottom}L{left} {fmt(y)}Z"
         elif kind == "left out":
-            d = f"M{n(x + 2)} {n(y)}H{n(x + 9)}"
+            d = f"M{fmt(x + 2)} {fmt(y)}H{fmt(x + 9)}"
         kinds.setdefault(kind, []).append(d)
     return [
         path(
             f"log/{member.name}/{kind.replace(' ', '-')}",
             "".join(segments),
-            LOOKS[kind],
+            CELL_CLASSES[kind],
             2 if kind == "committed" else 1.25,
             dash="3 2" if kind == "stored" else "",
         )
@@ -340,10 +356,14 @@ def _cells(state: State, group: Group, member: Member, columns: list[Column], y:
 # --- captions -----------------------------------------------------------------------------------
 
 
-def _votes(state: State, group: Group) -> str:
+def _format_votes(state: State, group: Group) -> str:
     """Return the votes for the current candidate or leader, e.g. "2 of 3"; "-" if unknown."""
-    election, leader = candidate(group), leader_of(state, group)
-    if election is None and leader is not None and len(reach(state, group, leader.name)) >= group.quorum:
+    election, leader = open_election(group), leader_of(state, group)
+    if (
+        election is None
+        and leader is not None
+        and len(reachable_peers(state, group, leader.name)) >= group.quorum
+    ):
         election = next((e for e in reversed(group.elections) if e.won and e.term == leader.term), None)
     return (
         f"{len(election.granted())} of {len(group.peers)}"
@@ -352,15 +372,15 @@ def _votes(state: State, group: Group) -> str:
     )
 
 
-def _some(names: list[str]) -> str:
+def _format_names(names: list[str]) -> str:
     """Return one or two short names as a phrase, or else their count, e.g. "three others"."""
     text = join_names(names)
     return text if len(names) < 3 and len(text) < 14 else f"{spell_number(len(names))} others"
 
 
-def _words(state: State, group: Group) -> str:
+def _format_caption(state: State, group: Group) -> str:
     """Return a frame's caption: the running election, the fault being waited out, or the leader."""
-    election, leader = candidate(group), leader_of(state, group)
+    election, leader = open_election(group), leader_of(state, group)
     if election is not None:
         granted = [v for v in election.granted() if v != election.who]
         received = election.knows(state.now)
@@ -368,26 +388,24 @@ def _words(state: State, group: Group) -> str:
         if not granted:
             return text
         in_flight = [v for v in granted if v not in received]
-        grant = f"{_some(granted)} {verb(granted, 'grants', 'grant')}"
-        return (
-            f"{text} {_begins(group, grant)}{f'; {election.who} does not know it yet' if in_flight else ''}."
-        )
-    waiting = [p for p in group.peers if up(state, p) and p != group.leader]
-    line = next((x for x in reversed(group.story) if x.what in TROUBLE), None)
-    cut = leader is not None and len(reach(state, group, leader.name)) < group.quorum
+        grant = f"{_format_names(granted)} {inflect(granted, 'grants', 'grant')}"
+        return f"{text} {_capitalize(group, grant)}{f'; {election.who} does not know it yet' if in_flight else ''}."
+    waiting = [p for p in group.peers if is_up(state, p) and p != group.leader]
+    line = next((x for x in reversed(group.story) if x.what in FAULT_KINDS), None)
+    cut = leader is not None and len(reachable_peers(state, group, leader.name)) < group.quorum
     if (leader is None or cut) and line is not None:
-        wait = f"{_some(waiting)} {verb(waiting, 'waits', 'wait')} ≈ {EARLIEST:g}–{LATEST:g} s"
-        return f"{_begins(group, line.text)}; {wait}."
+        wait = f"{_format_names(waiting)} {inflect(waiting, 'waits', 'wait')} ≈ {TIMEOUT_MIN:g}–{TIMEOUT_MAX:g} s"
+        return f"{_capitalize(group, line.text)}; {wait}."
     if leader is None:
         return "Nobody leads."
     last = next((e for e in reversed(group.elections) if e.won and e.who == leader.name), None)
     votes = f" with {len(last.granted())} of {len(group.peers)}" if last is not None and last.answers else ""
     for member in group.members.values():
-        first, end = focus.doomed(state, group, member)
+        first, end = focus.divergent_range(state, group, member)
         if first:
-            doomed = f"{verb(range(first, end + 1), 'entry', 'entries')} {entries(first, end)}"
+            doomed = f"{inflect(range(first, end + 1), 'entry', 'entries')} {format_range(first, end)}"
             return f"{leader.name} leads{votes}; {doomed} on {member.name} will go."
-    unreachable = [p for p in group.peers if p not in reach(state, group, leader.name)]
+    unreachable = [p for p in group.peers if p not in reachable_peers(state, group, leader.name)]
     if unreachable:
         return f"{leader.name} leads{votes}, without {join_names(unreachable)}."
     return f"{leader.name} leads term {leader.term}; each second a heartbeat."

@@ -5,25 +5,25 @@ from __future__ import annotations
 import msgspec
 
 from natslab._util.text import natural_key
-from natslab.views._contract import selected
+from natslab.views._contract import matches_selection
 from natslab.views.raft.state import (
     Entry,
     Group,
     Log,
     Member,
     State,
+    claimed_leaders,
+    find_wire,
+    is_up,
     leader_of,
-    leaders,
-    matches,
-    reach,
-    up,
-    wire,
+    matches_filter,
+    reachable_peers,
 )
 
-RING = 7  # members that fit on a ring
-MOST = 40  # groups in the list; healthy ones are omitted first
-FEW = 20  # with more groups than this, the list is shown instead of a ring
-BELOW = 6  # other groups listed below a ring
+MAX_RING = 7  # members that fit on a ring
+MAX_ROWS = 40  # groups in the list; healthy ones are omitted first
+MAX_FOCUS_GROUPS = 20  # with more groups than this, the list is shown instead of a ring
+MAX_ROWS_BELOW = 6  # other groups listed below a ring
 
 
 class Side(msgspec.Struct):
@@ -35,32 +35,32 @@ class Side(msgspec.Struct):
     enough: bool
 
 
-def focus(state: State) -> Group | None:
+def focused_group(state: State) -> Group | None:
     """Return the group to draw as a ring, or None to show the group list instead.
 
     In order: the group named by `state.of`, the selected one, the only replicated stream, the meta group.
     """
     if state.of:
-        matching = [g for g in state.groups.values() if g.type and matches(state.of, g)]
-        return matching[-1] if matching and 0 < len(matching[-1].peers) <= RING else None
-    chosen = [g for g in state.groups.values() if selected(state.selection, key_of(g))]
-    if len(chosen) == 1 and 0 < len(chosen[0].peers) <= RING:
+        matching = [g for g in state.groups.values() if g.type and matches_filter(state.of, g)]
+        return matching[-1] if matching and 0 < len(matching[-1].peers) <= MAX_RING else None
+    chosen = [g for g in state.groups.values() if matches_selection(state.selection, group_key(g))]
+    if len(chosen) == 1 and 0 < len(chosen[0].peers) <= MAX_RING:
         return chosen[0]
-    groups = listed(state)
+    groups = list_groups(state)
     streams = [g for g in groups if g.type == "stream" and len(g.peers) > 1]
     # A single replicated stream is the obvious focus; among several, none is.
     first = streams[0] if len(streams) == 1 else groups[0] if groups and groups[0].type == "meta" else None
-    if first is not None and len(groups) <= FEW and 0 < len(first.peers) <= RING:
+    if first is not None and len(groups) <= MAX_FOCUS_GROUPS and 0 < len(first.peers) <= MAX_RING:
         return first
     return None
 
 
-def key_of(group: Group) -> str:
+def group_key(group: Group) -> str:
     """Return the key of a group's mark, "group/<name>"."""
     return f"group/{group.name}"
 
 
-def listed(state: State) -> list[Group]:
+def list_groups(state: State) -> list[Group]:
     """Return the groups, meta first, then each stream with its consumers; filtered by `state.of`."""
     rank = {"meta": 0, "stream": 1, "consumer": 1}
     groups = [g for g in state.groups.values() if g.type and (not state.of or g.stream == state.of[0])]
@@ -75,18 +75,18 @@ def listed(state: State) -> list[Group]:
     )
 
 
-def sides(state: State, group: Group) -> list[Side]:
+def find_partitions(state: State, group: Group) -> list[Side]:
     """Return the group's network partitions, largest first. Members that are down are in none."""
-    remaining = [p for p in group.peers if up(state, p)]
+    remaining = [p for p in group.peers if is_up(state, p)]
     frozen = [p for p in group.peers if state.servers.get(p) == "frozen"]
-    leading = [m.name for m in leaders(state, group)]
+    leading = [m.name for m in claimed_leaders(state, group)]
     partitions: list[Side] = []
     while remaining:
         # Start from a leader, or else from the member that reaches the most peers.
         hub = min(remaining, key=lambda p: (p not in leading, leading.index(p) if p in leading else 0,
-                                       -len(reach(state, group, p)), group.peers.index(p)))  # fmt: skip
-        names = reach(state, group, hub)
-        near = [p for p in frozen if _open(state, hub, p)]
+                                       -len(reachable_peers(state, group, p)), group.peers.index(p)))  # fmt: skip
+        names = reachable_peers(state, group, hub)
+        near = [p for p in frozen if _is_link_open(state, hub, p)]
         partitions.append(Side(hub, names, near, len(names) >= group.quorum))
         remaining = [p for p in remaining if p not in names]
     if not partitions and frozen:
@@ -94,66 +94,66 @@ def sides(state: State, group: Group) -> list[Side]:
     return sorted(partitions, key=lambda s: (-len(s.names), group.peers.index(s.hub) if s.hub else 0))
 
 
-def _open(state: State, a: str, b: str) -> bool:
+def _is_link_open(state: State, a: str, b: str) -> bool:
     """Return whether the link between two servers is neither cut nor held, ignoring server state."""
-    link = wire(state, a, b)
+    link = find_wire(state, a, b)
     return link is None or link.state in ("open", "delayed")
 
 
-def truth(state: State, group: Group) -> Member | None:
+def reference_member(state: State, group: Group) -> Member | None:
     """Return the member whose log is authoritative (the newest term's leader), or None."""
     return leader_of(state, group)
 
 
-def old_leaders(state: State, group: Group) -> list[Member]:
+def stale_leaders(state: State, group: Group) -> list[Member]:
     """Return the running members that still claim to lead in an outdated term."""
     newest = max([group.term, *(e.term for e in group.elections if e.won)], default=0)
-    return [m for m in leaders(state, group) if m.term < newest]
+    return [m for m in claimed_leaders(state, group) if m.term < newest]
 
 
-def cell(state: State, group: Group, member: Member, index: int) -> str:
+def entry_status(state: State, group: Group, member: Member, index: int) -> str:
     """Return the status of `index` in a member's log: committed, stored, divergent or missing."""
     if index <= member.commit and index <= member.log.last:
         return "committed"
     if index > member.log.last:
         return "missing"
-    leader = truth(state, group)
+    leader = reference_member(state, group)
     if leader is None or leader is member or index <= member.log.agrees(leader.log):
         return "stored"
     # Past the end of the leader's log nothing conflicts yet, but an old leader's entries will be dropped.
     return "divergent" if index <= leader.log.last or member.log.term(index) < leader.term else "stored"
 
 
-def tail(group: Group, member: Member) -> tuple[int, int]:
+def uncommitted_range(group: Group, member: Member) -> tuple[int, int]:
     """Return the first and last index that a member has but does not know to be committed, or (0, 0)."""
     first = max(member.commit, 0) + 1
     return (first, member.log.last) if first <= member.log.last else (0, 0)
 
 
-def doomed(state: State, group: Group, member: Member) -> tuple[int, int]:
+def divergent_range(state: State, group: Group, member: Member) -> tuple[int, int]:
     """Return the first and last index that a member will drop for the leader's entries, or (0, 0)."""
-    first, last = tail(group, member)
+    first, last = uncommitted_range(group, member)
     if not first:
         return 0, 0
-    while first <= last and cell(state, group, member, first) != "divergent":
+    while first <= last and entry_status(state, group, member, first) != "divergent":
         first += 1
     return (first, last) if first <= last else (0, 0)
 
 
-def holders(group: Group, index: int, term: int) -> list[str]:
+def find_holders(group: Group, index: int, term: int) -> list[str]:
     """Return the names of the members whose log has the entry with this index and term."""
     return [p for p in group.peers if p in group.members and group.members[p].log.term(index) == term]
 
 
-def open_entries(state: State, group: Group) -> list[Entry]:
+def uncommitted_entries(state: State, group: Group) -> list[Entry]:
     """Return the entries that are in some log but not known to be committed, sorted by index."""
-    pending = [e for e in group.entries.values() if e.done < 0 and holders(group, e.index, e.term)]
+    pending = [e for e in group.entries.values() if e.done < 0 and find_holders(group, e.index, e.term)]
     return sorted(pending, key=lambda e: (e.index, e.term))
 
 
-def behind(state: State, group: Group) -> dict[str, int]:
+def follower_lags(state: State, group: Group) -> dict[str, int]:
     """Map each lagging follower's name to how many of the leader's entries it lacks; {} if no leader."""
-    leader = truth(state, group)
+    leader = reference_member(state, group)
     if leader is None:
         return {}
     logs = {p: group.members[p].log if p in group.members else Log() for p in group.peers}
@@ -161,32 +161,36 @@ def behind(state: State, group: Group) -> dict[str, int]:
     return {name: n for name, n in lags.items() if n > 0 and name != leader.name}
 
 
-def chosen(state: State, groups: list[Group], limit: int = MOST) -> list[Group]:
+def limit_groups(state: State, groups: list[Group], limit: int = MAX_ROWS) -> list[Group]:
     """Return at most `limit` of `groups` in their order, keeping the meta group and the least healthy."""
     if len(groups) <= limit:
         return groups
-    worst = sorted(groups, key=lambda g: -weight(state, g))[:limit]
+    worst = sorted(groups, key=lambda g: -display_priority(state, g))[:limit]
     names = {g.name for g in worst}
     return [g for g in groups if g.name in names]
 
 
-def weight(state: State, group: Group) -> int:
+def display_priority(state: State, group: Group) -> int:
     """Return a group's rank for the list: meta highest, then groups unable to commit, then by lag."""
     if group.type == "meta":
         return 10**12
-    return 10**9 if lack(state, group) else max(behind(state, group).values(), default=0)
+    return 10**9 if commit_blocker(state, group) else max(follower_lags(state, group).values(), default=0)
 
 
-def others(state: State, shown: Group) -> list[Group]:
+def other_groups(state: State, shown: Group) -> list[Group]:
     """Return all groups except `shown`; [] if the view is filtered to one group."""
-    return [] if state.of else [g for g in listed(state) if g is not shown]
+    return [] if state.of else [g for g in list_groups(state) if g is not shown]
 
 
-def lack(state: State, group: Group) -> str:
+def commit_blocker(state: State, group: Group) -> str:
     """Return why a group cannot commit ("no majority", "no leader", ...), or "" if it can."""
     leader = leader_of(state, group)
-    if len(group.peers) > 1 and (group.lost or not any(s.enough for s in sides(state, group))):
+    if len(group.peers) > 1 and (group.lost or not any(s.enough for s in find_partitions(state, group))):
         return "no majority"
     if leader is None:
         return "no leader"
-    return "" if len(reach(state, group, leader.name)) >= group.quorum else "a leader without a majority"
+    return (
+        ""
+        if len(reachable_peers(state, group, leader.name)) >= group.quorum
+        else "a leader without a majority"
+    )

@@ -5,49 +5,49 @@ from __future__ import annotations
 from natslab.tape.event import Conn, End, Event, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.raft import publishes, reports, story
-from natslab.views.raft.protocol import arrive, close, lead, take
-from natslab.views.raft.state import Group, State, Wire, pair_of, wanted
+from natslab.views.raft.protocol import apply_message, close_election, deliver_acks, set_leader
+from natslab.views.raft.state import Group, State, Wire, is_tracked, link_key
 
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     if isinstance(event, Server):
-        _server(state, event)
+        _handle_server(state, event)
     fold_common(state, event)
     if isinstance(event, Raft):
-        _raft(state, event)
+        _handle_raft(state, event)
     elif isinstance(event, Link):
-        _link(state, event)
+        _handle_link(state, event)
     elif isinstance(event, Leader):
-        _leader(state, event)
+        _handle_leader(state, event)
     elif isinstance(event, Quorum):
-        _quorum(state, event)
+        _handle_quorum(state, event)
     elif isinstance(event, Snap):
-        _snap(state, event)
+        _handle_snapshot(state, event)
     elif isinstance(event, Pub):
-        publishes.published(state, event)
+        publishes.handle_publish(state, event)
     elif isinstance(event, Store):
         if event.client:
-            publishes.answered(state, event)
+            publishes.handle_pub_ack(state, event)
     elif isinstance(event, End):
-        publishes.ended(state, event)
+        publishes.handle_request_end(state, event)
     elif isinstance(event, Conn):
-        publishes.connected(state, event)
+        publishes.handle_connection(state, event)
 
 
-def _raft(state: State, event: Raft) -> None:
+def _handle_raft(state: State, event: Raft) -> None:
     """Apply a RAFT protocol message to its group, if that group is tracked in detail."""
-    group = reports.group(state, event.group)
-    if group is None or not wanted(state, group) or event.a == event.b:
+    group = reports.ensure_group(state, event.group)
+    if group is None or not is_tracked(state, group) or event.a == event.b:
         return
     group.active = event.t
-    arrive(group, event.t)
-    publishes.late(group, event)
-    take(state, group, event)
-    _commits(group, event)
+    deliver_acks(group, event.t)
+    publishes.mark_overdue_entries(group, event)
+    apply_message(state, group, event)
+    _update_commit(group, event)
 
 
-def _commits(group: Group, event: Event) -> None:
+def _update_commit(group: Group, event: Event) -> None:
     """If the group's commit index advanced, mark the entries committed and add a story line.
 
     This also clears `group.lost`. The first call only records the starting point, without a story line.
@@ -63,51 +63,51 @@ def _commits(group: Group, event: Event) -> None:
         return
     member = max(group.members.values(), key=lambda m: m.commit)
     first, group.told = group.told + 1, commit
-    story.committed(group, event, first, commit, member.log)
+    story.note_commit(group, event, first, commit, member.log)
     group.lost = False
     for entry in group.entries.values():
         if first <= entry.index <= commit and member.log.term(entry.index) == entry.term:
             entry.done = event.t
 
 
-def _snap(state: State, event: Snap) -> None:
+def _handle_snapshot(state: State, event: Snap) -> None:
     """Apply a "group", "raft" or "stream" report to the state; ignore other snapshots."""
     if event.what == "group":
-        reports.says_what(state, event)
+        reports.apply_group_report(state, event)
     elif event.what == "raft":
-        reports.says_raft(state, event)
+        reports.apply_raft_report(state, event)
         group = state.groups.get(str(event.data.get("group", "")))
         if group is not None:
-            _commits(group, event)
-            publishes.late(group, event)
+            _update_commit(group, event)
+            publishes.mark_overdue_entries(group, event)
     elif event.what == "stream":
-        reports.says_stream(state, event)
+        reports.apply_stream_report(state, event)
 
 
-def _leader(state: State, event: Leader) -> None:
+def _handle_leader(state: State, event: Leader) -> None:
     """Record the leader that a Leader event names, creating its group if needed."""
-    group = reports.group(state, event.group)
+    group = reports.ensure_group(state, event.group)
     if group is None:
         return
     group.active = event.t
     if event.leader:
-        lead(state, group, event, event.leader, event.term)
+        set_leader(state, group, event, event.leader, event.term)
 
 
-def _quorum(state: State, event: Quorum) -> None:
+def _handle_quorum(state: State, event: Quorum) -> None:
     """Record that a group lost or regained its quorum, with a story line if that is a change."""
-    group = reports.group(state, event.group)
+    group = reports.ensure_group(state, event.group)
     if group is None or group.lost == event.lost:
         return
     group.lost, group.active = event.lost, event.t
     if event.lost:
         prefix = f"{event.place or 'a server'} says that " if event.how == "observed" else ""
-        story.tell(group, event, f"{prefix}the quorum is lost", "quorum")
+        story.add_line(group, event, f"{prefix}the quorum is lost", "quorum")
     else:
-        story.tell(group, event, "there is a quorum again", "quorum")
+        story.add_line(group, event, "there is a quorum again", "quorum")
 
 
-def _server(state: State, event: Server) -> None:
+def _handle_server(state: State, event: Server) -> None:
     """Apply a server's state change to its groups: add story lines, reset its role, end its elections."""
     previous = state.servers.get(event.name, "")
     if event.state == previous:
@@ -126,7 +126,7 @@ def _server(state: State, event: Server) -> None:
         if member is None:
             continue
         if text and previous:
-            story.tell(group, event, text, "server", [event.name])
+            story.add_line(group, event, text, "server", [event.name])
         if event.state == "up" and previous == "frozen":
             member.thawed = event.t
         if event.state in ("down", "removed"):
@@ -134,12 +134,12 @@ def _server(state: State, event: Server) -> None:
         if event.state in ("down", "removed", "frozen"):
             for election in group.elections:
                 if election.who == event.name:
-                    close(election, event)
+                    close_election(election, event)
 
 
-def _link(state: State, event: Link) -> None:
+def _handle_link(state: State, event: Link) -> None:
     """Add, update or remove a link; on a change, reset its lost-message counts and add story lines."""
-    key = pair_of(event.a, event.b)
+    key = link_key(event.a, event.b)
     if event.state == "removed":
         state.wires.pop(key, None)
         return
@@ -151,14 +151,14 @@ def _link(state: State, event: Link) -> None:
         changed = (wire.state, wire.delay) != (event.state, event.delay)
     if changed:
         wire.state, wire.since = event.state, event.t
-        for group in _between(state, event):
+        for group in _groups_using_link(state, event):
             for direction in (f"{event.a}>{event.b}", f"{event.b}>{event.a}"):
                 group.gone.pop(direction, None)
-            story.wires(state, group, event, f"wire {event.state}", key)
+            story.note_link_change(state, group, event, f"wire {event.state}", key)
     wire.delay, wire.connected = event.delay, event.connected
     wire.laid = wire.laid or event.connected
 
 
-def _between(state: State, event: Link) -> list[Group]:
+def _groups_using_link(state: State, event: Link) -> list[Group]:
     """Return the groups that have members at both ends of the event's link."""
     return [g for g in state.groups.values() if event.a in g.peers and event.b in g.peers]

@@ -5,21 +5,21 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from natslab.drawing.scene import Flight, Legend, Mark, walk
-from natslab.views.raft.matrix import Matrix
-from natslab.views.raft.state import EARLIEST, LATEST, Group
+from natslab.views.raft.matrix import LogMatrix
+from natslab.views.raft.state import TIMEOUT_MAX, TIMEOUT_MIN, Group
 from natslab.views.raft.wires import Wires
 
 
-def legend(
-    matrix: Matrix, marks: list[Mark], flights: list[Flight], group: Group, wires: Wires
+def build_legend(
+    matrix: LogMatrix, marks: list[Mark], flights: list[Flight], group: Group, wires: Wires
 ) -> list[Legend]:
     """Return a legend entry for each kind of mark in the picture, with counts; transient kinds last."""
     count = matrix.counts.get
     keys = [m.key for m in walk(marks)]
-    leader = matrix.right.name if matrix.right is not None else "the leader"
+    leader = matrix.leader.name if matrix.leader is not None else "the leader"
     silence = (
-        f"How long a follower has heard nothing from a leader. Between the ticks, after {EARLIEST:g} to "
-        f"{LATEST:g} s, it asks for votes."
+        f"How long a follower has heard nothing from a leader. Between the ticks, after {TIMEOUT_MIN:g} to "
+        f"{TIMEOUT_MAX:g} s, it asks for votes."
     )
     cells = [
         Legend("done fill", "square", "committed", count("committed"),
@@ -55,13 +55,13 @@ def legend(
     return [
         *cells,
         *(entry for sign, entry in signs if any(sign in key for key in keys)),
-        *_messages(flights, group, live=matrix.state.mode == "live"),
-        *_lost(flights, group, wires),
+        *_message_entries(flights, group, live=matrix.state.mode == "live"),
+        *_lost_entries(flights, group, wires),
         *(entry for entry in transient if entry.count),
     ]
 
 
-def _messages(flights: list[Flight], group: Group, *, live: bool) -> list[Legend]:
+def _message_entries(flights: list[Flight], group: Group, *, live: bool) -> list[Legend]:
     """Return the legend entries for requests and replies in flight.
 
     In live mode they are shown permanently and without counts, because messages come and go constantly.
@@ -81,7 +81,7 @@ def _messages(flights: list[Flight], group: Group, *, live: bool) -> list[Legend
     return [entry for entry in kinds if always or entry.count]
 
 
-def _lost(flights: list[Flight], group: Group, wires: Wires) -> list[Legend]:
+def _lost_entries(flights: list[Flight], group: Group, wires: Wires) -> list[Legend]:
     """Return the legend entries for unanswered and lost messages, omitting those with a count of 0."""
     unanswered = sum(f.sign == "?" and "edge" in f.classes for f in flights)
     lost = sum(counts.total for counts in group.gone.values()) if wires.walls else 0

@@ -7,8 +7,8 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.raft import focus
-from natslab.views.raft.ring import crossed
-from natslab.views.raft.state import Group, State, leader_of, up
+from natslab.views.raft.ring import cross_path
+from natslab.views.raft.state import Group, State, is_up, leader_of
 
 TOP, ROW = 160.0, 26.0
 #: The x of each column; "term" and "committed" are right-aligned to it.
@@ -16,28 +16,31 @@ WIDE = {"group": 44.0, "leader": 330.0, "term": 470.0, "committed": 560.0, "repl
 SLIM = {"group": 32.0, "leader": 190.0, "term": 266.0, "replicas": 280.0, "lag": 366.0}
 
 
-def columns(state: State) -> dict[str, float]:
+def column_positions(state: State) -> dict[str, float]:
     """Map the name of each column that fits the picture's width to its x."""
     return WIDE if state.width == WIDTH else SLIM
 
 
-def rows(state: State) -> tuple[list[Mark], float]:
+def draw_list(state: State) -> tuple[list[Mark], float]:
     """Return the marks of the group list and the y below it; lists servers if there are no groups."""
-    groups = focus.listed(state)
+    groups = focus.list_groups(state)
     if not groups:
-        return servers(state)
+        return draw_servers(state)
     total = pluralize(len(groups), "group")
-    marks = [*heads(state, TOP - 24), label("list/total", state.width - 24, TOP - 24, total, "t11 ink3 end")]
+    marks = [
+        *draw_headings(state, TOP - 24),
+        label("list/total", state.width - 24, TOP - 24, total, "t11 ink3 end"),
+    ]
     y = TOP
-    for group in focus.chosen(state, groups):
-        marks.append(row(state, group, y))
+    for group in focus.limit_groups(state, groups):
+        marks.append(draw_row(state, group, y))
         y += ROW
-    omitted = len(groups) - focus.MOST
+    omitted = len(groups) - focus.MAX_ROWS
     if omitted > 0:
         marks.append(
             label(
                 "list/more",
-                columns(state)["group"],
+                column_positions(state)["group"],
                 y,
                 f"and {format_int(omitted)} more, all well",
                 "t12 ink3",
@@ -47,7 +50,7 @@ def rows(state: State) -> tuple[list[Mark], float]:
     return marks, y
 
 
-def servers(state: State) -> tuple[list[Mark], float]:
+def draw_servers(state: State) -> tuple[list[Mark], float]:
     """Return a status label for each of the first nine servers, and the y below them."""
     marks: list[Mark] = []
     y = 130.0
@@ -58,23 +61,23 @@ def servers(state: State) -> tuple[list[Mark], float]:
     return marks, y
 
 
-def heads(state: State, y: float) -> list[Mark]:
+def draw_headings(state: State, y: float) -> list[Mark]:
     """Return the column headings of the group list at baseline `y`."""
     return [
         label(
             f"list/{heading}", x, y, heading, f"t11 ink3{' end' if heading in ('term', 'committed') else ''}"
         )
-        for heading, x in columns(state).items()
+        for heading, x in column_positions(state).items()
     ]
 
 
-def row(state: State, group: Group, y: float) -> Mark:
+def draw_row(state: State, group: Group, y: float) -> Mark:
     """Return one group's row at baseline `y`: name, leader, term, commit index, replicas and lag."""
-    key = focus.key_of(group)
+    key = focus.group_key(group)
     leader = leader_of(state, group)
-    lags = focus.behind(state, group)
+    lags = focus.follower_lags(state, group)
     worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
-    xs = columns(state)
+    xs = column_positions(state)
     narrow = xs is SLIM
     title = fit(group.title, xs["leader"] - xs["group"] - 12, "t13 w5")
     leader_name = leader.name if leader else "nobody"
@@ -89,8 +92,8 @@ def row(state: State, group: Group, y: float) -> Mark:
     for i, name in enumerate(group.peers[:9]):
         x = xs["replicas"] + 6 + (9.5 if narrow and len(group.peers) > 5 else 15.0) * i
         is_leader = leader is not None and name == leader.name
-        if not up(state, name):
-            d = crossed(x, y - 4, 3.5)
+        if not is_up(state, name):
+            d = cross_path(x, y - 4, 3.5)
             pen.path(f"{name}", d, "edge ink2 none", 1.75)
         elif is_leader:
             pen.circle(f"{name}", x, y - 4, 5.5, "edge ink none", 1.25)
@@ -115,22 +118,22 @@ def row(state: State, group: Group, y: float) -> Mark:
     )
 
 
-def also(state: State, shown: Group, y: float) -> tuple[list[Mark], float]:
+def draw_other_groups(state: State, shown: Group, y: float) -> tuple[list[Mark], float]:
     """Return rows for a few groups other than `shown`, starting at `y`, and the y below them."""
-    groups = focus.others(state, shown)
+    groups = focus.other_groups(state, shown)
     if not groups:
         return [], y
     heading = f"{spell_number(len(groups)).capitalize()} more {'group' if len(groups) == 1 else 'groups'}"
     pen = Pen()
     pen.path("also/line", f"M24 {y + 8:g}H{state.width - 24}", "edge hair")
     pen.label("also/head", 24, y + 34, heading, "t14 w6" if state.width == WIDTH else "t13 w6")
-    pen.add(*heads(state, y + 34)[1:])
+    pen.add(*draw_headings(state, y + 34)[1:])
     y += 62
-    for group in focus.chosen(state, groups, focus.BELOW):
-        pen.add(row(state, group, y))
+    for group in focus.limit_groups(state, groups, focus.MAX_ROWS_BELOW):
+        pen.add(draw_row(state, group, y))
         y += ROW
-    if len(groups) > focus.BELOW:
-        text = f"and {len(groups) - focus.BELOW} more"
-        pen.label("also/more", columns(state)["group"], y, text, "t12 ink3")
+    if len(groups) > focus.MAX_ROWS_BELOW:
+        text = f"and {len(groups) - focus.MAX_ROWS_BELOW} more"
+        pen.label("also/more", column_positions(state)["group"], y, text, "t12 ink3")
         y += ROW
     return pen.marks, y

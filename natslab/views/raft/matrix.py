@@ -11,14 +11,14 @@ from natslab.drawing.scene import Group as Marks
 from natslab.drawing.scene import Mark, Rect
 from natslab.drawing.text import ago, runs_width, text_width
 from natslab.views.raft import focus
-from natslab.views.raft.plan import CELL, GAP, PITCH, WIDEST, Plan, heading
-from natslab.views.raft.state import Ask, Entry, Group, Member, State, known_by_leader, leader_of, up
+from natslab.views.raft.plan import CELL, GAP, MAX_NAME_WIDTH, PITCH, Plan, format_index
+from natslab.views.raft.state import Ask, Entry, Group, Member, State, is_up, leader_of, match_index
 
-FRESH = 1.0  # seconds for which a new entry is drawn as in flight
-RECENT = 30.0  # seconds for which a failed publish is shown
+IN_FLIGHT_TIME = 1.0  # seconds for which a new entry is drawn as in flight
+FAILURE_TIME = 30.0  # seconds for which a failed publish is shown
 HALF = CELL / 2
 #: Labels for RAFT's internal entries whose operation names are unclear.
-KINDS = {
+OP_LABELS = {
     "peers": "list of members",
     "add peer": "a member more",
     "remove peer": "a member less",
@@ -27,18 +27,18 @@ KINDS = {
 }
 
 
-class Matrix:
+class LogMatrix:
     """Draws the log of every member of a group, aligned by index, and counts the marks for the legend."""
 
     def __init__(self, state: State, group: Group, plan: Plan) -> None:
         self.state = state
         self.group = group
         self.plan = plan
-        self.right = leader_of(state, group)
+        self.leader = leader_of(state, group)
         self.counts: dict[str, int] = {}  # marks drawn per kind, for the legend
         self.kinds: set[str] = set()  # labels of the internal entries drawn
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Return all marks of the matrix: headings, publish lanes, log rows and notes."""
         if not self.plan.columns:
             y = self.plan.rows[self.group.peers[0]] if self.group.peers else self.plan.head + 69
@@ -46,18 +46,25 @@ class Matrix:
                 "log/none", self.plan.grid, y + 4, "no entry of the log was seen yet", "t12 ink3"
             )
             return [
-                *(self.row_name(name) for name in self.group.peers),
+                *(self.draw_row_name(name) for name in self.group.peers),
                 *([] if len(self.group.peers) < 1 else [placeholder]),
             ]
-        return [*self.head(), *self.lanes(), *self.rows(), *self.term_rule(), *self.known(), *self.notes()]
+        return [
+            *self.draw_headings(),
+            *self.draw_lanes(),
+            *self.draw_rows(),
+            *self.draw_term_rule(),
+            *self.draw_match_indexes(),
+            *self.draw_notes(),
+        ]
 
-    def head(self) -> list[Mark]:
+    def draw_headings(self) -> list[Mark]:
         """Return the index labels above the columns, with "…" for omitted ranges."""
         pen = Pen()
         pen.label("log/head", self.plan.names, self.plan.head, "index", "t11 ink3")
         for i, column in enumerate(self.plan.columns):
             if column.a == column.b:
-                text = heading(column.a, i)
+                text = format_index(column.a, i)
                 if text:
                     x, align = (column.x, "middle") if column.a < 10_000 else (column.x - HALF, "")
                     pen.label(f"index/{column.a}", x, self.plan.head, text, f"t12 ink2 num {align}".strip())
@@ -66,13 +73,13 @@ class Matrix:
                 pen.label(f"gap/{column.a}", column.x, self.plan.head, "…", "t12 ink3 middle", title=title)
         return pen.marks
 
-    def count(self, kind: str, n: int = 1) -> None:
+    def count_marks(self, kind: str, n: int = 1) -> None:
         """Add `n` to the legend count for a kind of mark."""
         self.counts[kind] = self.counts.get(kind, 0) + n
 
     # --- publishes ---------------------------------------------------------------------------------
 
-    def lanes(self) -> list[Mark]:
+    def draw_lanes(self) -> list[Mark]:
         """Return the lanes above the logs: each entry's publish status, then the failed publishes."""
         is_stream = self.group.type == "stream"
         pen = Pen()
@@ -82,19 +89,19 @@ class Matrix:
             if i == 0 and (entries or is_stream):
                 pen.label("lane/head", self.plan.names, y + 4, heading, "t11 ink3")
             for entry in entries:
-                pen.add(*self.entry(entry, y))
+                pen.add(*self.draw_entry(entry, y))
             if server:
                 pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"at {server}", "t12 ink2", room=100)
-        return [*pen.marks, *self.unstored(self.plan.head + 25)]
+        return [*pen.marks, *self.draw_failures(self.plan.head + 25)]
 
-    def entry(self, entry: Entry, y: float) -> list[Mark]:
+    def draw_entry(self, entry: Entry, y: float) -> list[Mark]:
         """Return an entry's mark (internal, acked, in flight or unanswered); [] if it has no column."""
         x = self.plan.x(entry.index)
         if x is None:
             return []
         key = f"entry/{entry.index}/{entry.term}"
         requests = [a for a in self.state.asks.values() if (a.index, a.term) == (entry.index, entry.term)]
-        kinds = [KINDS.get(op, op) for op in entry.ops]
+        kinds = [OP_LABELS.get(op, op) for op in entry.ops]
         contents = (
             pluralize(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
         )
@@ -104,12 +111,12 @@ class Matrix:
         marks: list[Mark]
         if not entry.messages:
             marks = [rect(f"{key}/o", x - 2.5, y - 2.5, 5, 5, "fill ink3", 2.5)]
-            self.count("own")
+            self.count_marks("own")
             self.kinds.update(kinds)
             title += " Committed." if entry.done >= 0 else " Not committed yet."
         elif entry.done >= 0:
             marks = glyphs.message(key, "acked", x, y, 8)
-            self.count("acked")
+            self.count_marks("acked")
             stored_as = (
                 f" Stored as {join_names([f'message {format_int(s)}' for s in entry.seqs[:3]])}."
                 if entry.seqs
@@ -119,17 +126,17 @@ class Matrix:
         else:
             age = self.state.now - entry.t
             waiting = [a for a in requests if not a.outcome]
-            if age < FRESH and (waiting or not requests):
-                marks = glyphs.message(key, "flight", x, y, 8, level=1 - age / FRESH)
-                self.count("way")
+            if age < IN_FLIGHT_TIME and (waiting or not requests):
+                marks = glyphs.message(key, "flight", x, y, 8, level=1 - age / IN_FLIGHT_TIME)
+                self.count_marks("way")
                 title += " On its way: its publisher waits."
             else:
-                marks = unanswered(key, x, y)
-                self.count("open")
+                marks = draw_unanswered(key, x, y)
+                self.count_marks("open")
                 title += " Not committed: its publisher has no answer. It may still be stored."
         return [Marks(key=key, marks=marks, title=title, state={"index": entry.index, "term": entry.term})]
 
-    def unstored(self, y: float) -> list[Mark]:
+    def draw_failures(self, y: float) -> list[Mark]:
         """Return marks for recent publishes that were refused or timed out without becoming an entry."""
         last = max((e.t for e in self.group.entries.values() if e.messages and e.done >= 0), default=-1.0)
         x = self.plan.verdict + (
@@ -140,14 +147,17 @@ class Matrix:
             requests = [
                 a
                 for a in self.state.asks.values()
-                if a.outcome == kind and a.t > last and self.state.now - a.ended < RECENT and not a.index
+                if a.outcome == kind
+                and a.t > last
+                and self.state.now - a.ended < FAILURE_TIME
+                and not a.index
             ]
             if requests:
-                marks += self.bounced(kind, requests, x, y)
+                marks += self.draw_failure(kind, requests, x, y)
                 y += 20
         return marks
 
-    def bounced(self, kind: str, requests: list[Ask], x: float, y: float) -> list[Mark]:
+    def draw_failure(self, kind: str, requests: list[Ask], x: float, y: float) -> list[Mark]:
         """Return one counted mark for publishes that failed the same way, "refused" or "timeout"."""
         newest = requests[-1]
         key = f"publish/{kind}"
@@ -155,8 +165,8 @@ class Matrix:
         if kind == "refused":
             marks, caption = glyphs.message(key, "terminated", x + 8, y, 8), f"{prefix}{newest.why}"
         else:
-            marks, caption = unanswered(key, x + 8, y), f"{prefix}no answer"
-            self.count("open", len(requests))
+            marks, caption = draw_unanswered(key, x + 8, y), f"{prefix}no answer"
+            self.count_marks("open", len(requests))
         max_width = self.plan.end - x - 24
         place = f" at {newest.place}" if newest.place else ""
         title = f"{pluralize(len(requests), 'publish', 'publishes')}{place}: {caption.removeprefix(prefix)}."
@@ -165,31 +175,31 @@ class Matrix:
 
     # --- the logs ------------------------------------------------------------------------------------
 
-    def rows(self) -> list[Mark]:
+    def draw_rows(self) -> list[Mark]:
         """Return the name label and the log row of every member."""
         marks: list[Mark] = []
         for name in self.group.peers:
-            marks.append(self.row_name(name))
-            marks += self.row(name)
+            marks.append(self.draw_row_name(name))
+            marks += self.draw_row(name)
         return marks
 
-    def row_name(self, name: str) -> Mark:
+    def draw_row_name(self, name: str) -> Mark:
         """Return the name label of a member's row, dimmed if the server is not up."""
-        ink = "" if up(self.state, name) else " ink3"
+        ink = "" if is_up(self.state, name) else " ink3"
         return label(
             f"log/{name}/name",
             self.plan.names,
             self.plan.rows[name] + 5,
             name,
             f"t14 w6{ink}",
-            max_width=WIDEST,
+            max_width=MAX_NAME_WIDTH,
         )
 
-    def row(self, name: str) -> list[Mark]:
+    def draw_row(self, name: str) -> list[Mark]:
         """Return a member's log cells, then its commit index and lag, or when it was last seen if down."""
         member = self.group.members.get(name) or Member(name=name)
         y = self.plan.rows[name]
-        cells = [self.cell(member, c.a, c.x, y) for c in self.plan.columns if c.a == c.b]
+        cells = [self.draw_cell(member, c.a, c.x, y) for c in self.plan.columns if c.a == c.b]
         gaps: list[Mark] = [
             path(f"gap/{name}/{c.a}", f"M{c.x - 5:g} {y:g}H{c.x + 5:g}", "edge ink3 dots none")
             for c in self.plan.columns
@@ -198,7 +208,7 @@ class Matrix:
         key = f"log/{name}"
         marks: list[Mark] = [Marks(key=key, marks=[*cells, *gaps])]
         max_width = self.plan.end - self.plan.verdict
-        if not up(self.state, name):
+        if not is_up(self.state, name):
             status = "not known"
             if member.seen >= 0:
                 age = ago(self.state.now - member.seen)
@@ -207,7 +217,7 @@ class Matrix:
             marks.append(label(f"{key}/of", self.plan.verdict, y + 4, status, "t12 ink3"))
         elif member.log.last or member.commit:
             number = (format_int(member.commit), "t12 w6 num")
-            lag = self.right.log.last - member.log.last if self.right is not None else 0
+            lag = self.leader.log.last - member.log.last if self.leader is not None else 0
             runs = [("commit ", "t12 ink2"), number]
             if lag > 2:
                 lag_run = (f"{format_int(lag)} behind", "t12 ink3")
@@ -225,11 +235,11 @@ class Matrix:
             marks.append(text)
         return marks
 
-    def cell(self, member: Member, index: int, x: float, y: float) -> Mark:
+    def draw_cell(self, member: Member, index: int, x: float, y: float) -> Mark:
         """Return the cell for `index` in a member's log, styled by status; count it for the legend."""
-        status = focus.cell(self.state, self.group, member, index)
-        offline = not up(self.state, member.name)
-        self.count("silent" if offline and status in ("committed", "stored") else status)
+        status = focus.entry_status(self.state, self.group, member, index)
+        offline = not is_up(self.state, member.name)
+        self.count_marks("silent" if offline and status in ("committed", "stored") else status)
         term = member.log.term(index)
         if not term and status == "committed":
             # A committed entry has the same term in every log.
@@ -269,9 +279,9 @@ class Matrix:
 
     # --- annotations -----------------------------------------------------------------------------------
 
-    def term_rule(self) -> list[Mark]:
+    def draw_term_rule(self) -> list[Mark]:
         """Return a dashed vertical line where the newest visible term begins; [] if there is none."""
-        boundary = self.newest_term()
+        boundary = self.find_term_start()
         if boundary is None:
             return []
         term, x = boundary
@@ -286,11 +296,11 @@ class Matrix:
             )
         ]
 
-    def newest_term(self) -> tuple[int, float] | None:
+    def find_term_start(self) -> tuple[int, float] | None:
         """Return the newest term that begins between two columns and the x of that boundary, or None."""
         log = (
-            self.right.log
-            if self.right is not None
+            self.leader.log
+            if self.leader is not None
             else max(
                 (m.log for m in self.group.members.values()),
                 key=lambda g: (g.term(g.last), g.last),
@@ -306,35 +316,35 @@ class Matrix:
                 return term, round(column.x - width / 2, 2)
         return None
 
-    def known(self) -> list[Mark]:
+    def draw_match_indexes(self) -> list[Mark]:
         """Return a triangle under each follower's row at the last index it has acked to the leader."""
         marks: list[Mark] = []
-        if self.right is None:
+        if self.leader is None:
             return marks
         for name in self.group.peers:
-            index = known_by_leader(self.group, name, self.state.now)
-            x = self.plan.x(index) if name != self.right.name else None
+            index = match_index(self.group, name, self.state.now)
+            x = self.plan.x(index) if name != self.leader.name else None
             if x is None:
                 continue
             y = self.plan.rows[name] + HALF + 3
-            title = f"{self.right.name} knows that {name} has everything up to {format_int(index)}."
+            title = f"{self.leader.name} knows that {name} has everything up to {format_int(index)}."
             d = f"M{x:g} {y - 1:g}L{x + 4:g} {y + 5:g}H{x - 4:g}Z"
             marks.append(path(f"known/{name}", d, "fill ink halo", title=title))
         return marks
 
-    def notes(self) -> list[Mark]:
+    def draw_notes(self) -> list[Mark]:
         """Return the captions under the rows (term start, unreplicated tail, triangle key) that fit."""
         y = self.plan.notes
         wanted: list[tuple[str, float, str, str]] = []
-        boundary = self.newest_term()
+        boundary = self.find_term_start()
         if boundary is not None:
             wanted.append(("rule/words", boundary[1], f"term {format_int(boundary[0])} begins", "middle"))
-        only = self.only()
+        only = self.find_unreplicated()
         if only is not None:
             wanted.append(("only", only[1], only[0], "middle"))
-        signs = [m.key for m in self.known()]
-        if signs and self.right is not None:
-            wanted.append(("known/words", self.plan.grid, f"▲ as far as {self.right.name} knows", ""))
+        signs = [m.key for m in self.draw_match_indexes()]
+        if signs and self.leader is not None:
+            wanted.append(("known/words", self.plan.grid, f"▲ as far as {self.leader.name} knows", ""))
         marks: list[Mark] = []
         taken: list[tuple[float, float, float]] = []
         for key, x, text, align in wanted:
@@ -349,20 +359,20 @@ class Matrix:
                     break
         return marks
 
-    def only(self) -> tuple[str, float] | None:
+    def find_unreplicated(self) -> tuple[str, float] | None:
         """Return the caption "only on <name>" and its x for a log tail that one member alone has, or None."""
         last = self.group.last
         longest = [m for m in self.group.members.values() if m.log.last == last]
         if len(longest) != 1 or len(self.group.peers) < 2:
             return None
         next_last = max((m.log.last for m in self.group.members.values() if m is not longest[0]), default=0)
-        if next_last >= last or (longest[0] is self.right and longest[0].commit >= last):
+        if next_last >= last or (longest[0] is self.leader and longest[0].commit >= last):
             return None
         xs = [x for i in range(next_last + 1, last + 1) if (x := self.plan.x(i)) is not None]
         return (f"only on {longest[0].name}", (xs[0] + xs[-1]) / 2) if xs else None
 
 
-def unanswered(key: str, x: float, y: float) -> list[Mark]:
+def draw_unanswered(key: str, x: float, y: float) -> list[Mark]:
     """Return the symbol of an unanswered publish: a "?" in a box that is open on the right."""
     d = (
         f"M{x + 10:g} {y - 10:g}H{x - 7:g}A3 3 0 0 0 {x - 10:g} {y - 7:g}"

@@ -6,90 +6,90 @@ from natslab._util.text import join_names, natural_key
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.raft import bars, focus, listing
-from natslab.views.raft.legend import legend
-from natslab.views.raft.matrix import Matrix
-from natslab.views.raft.plan import LEFT, Plan, plan_of
+from natslab.views.raft.legend import build_legend
+from natslab.views.raft.matrix import LogMatrix
+from natslab.views.raft.plan import LEFT, Plan, plan_group
 from natslab.views.raft.ring import Ring
-from natslab.views.raft.room import Room
+from natslab.views.raft.room import LabelPlacer
 from natslab.views.raft.state import Group, State
 from natslab.views.raft.wires import Wires
-from natslab.views.raft.words import describe, timed
+from natslab.views.raft.words import describe, describe_timed
 
 TITLE = "RAFT"
 SOURCES = "seen on the wires between the servers"
-HOW = {
+SOURCE_LABELS = {
     "wire": SOURCES,
     "system account": "heard at each server, over the system account",
     "monitoring": "as each server reports it; no messages are seen",
 }
-NOBODY = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
+MIN_SILENCE = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
 
 
 def draw(state: State) -> Scene:
     """Return the scene: the focused group as a ring with its logs, or else a list of groups."""
-    sentence, note = describe(state)[0], timed(state)[1]
-    group = focus.focus(state)
+    sentence, note = describe(state)[0], describe_timed(state)[1]
+    group = focus.focused_group(state)
     source = next((g.by for g in ([group] if group else state.groups.values()) if g.by), "wire")
-    scene = blank(state, "raft", TITLE, HOW.get(source, SOURCES), sentence, note)
+    scene = blank_scene(state, "raft", TITLE, SOURCE_LABELS.get(source, SOURCES), sentence, note)
     scene.width = state.width
     if group is None:
-        scene.marks, bottom = listing.rows(state)
+        scene.marks, bottom = listing.draw_list(state)
         scene.height = bottom + 6
         return scene
-    plan = plan_of(state, group)
-    placer = Room(LEFT, plan.right)
+    plan = plan_group(state, group)
+    placer = LabelPlacer(LEFT, plan.right)
     ring = Ring(state, group, plan, placer)
     wires = Wires(state, group, plan, placer)
-    matrix = Matrix(state, group, plan)
-    names, votes, walls = ring.names(), ring.votes(), wires.barriers()
-    scene.flights = wires.flights()
+    matrix = LogMatrix(state, group, plan)
+    names, votes, walls = ring.draw_names(), ring.draw_votes(), wires.draw_walls()
+    scene.flights = wires.draw_flights()
     scene.marks = [
-        title(state, group, plan),
-        *wires.lines(),
-        *ring.servers(),
+        draw_title(state, group, plan),
+        *wires.draw_links(),
+        *ring.draw_servers(),
         *walls,
         *names,
-        *wires.words(),
+        *wires.draw_labels(),
         *votes,
-        *matrix.everything(),
-        *bars.quorum(state, group, plan),
-        *bars.lines(group, plan),
+        *matrix.draw(),
+        *bars.draw_quorum(state, group, plan),
+        *bars.draw_story(group, plan),
     ]
-    other_rows, bottom = listing.also(state, group, plan.bottom)
+    other_rows, bottom = listing.draw_other_groups(state, group, plan.bottom)
     scene.marks += other_rows
     scene.height = bottom + 18
-    scene.legend = legend(matrix, scene.marks, scene.flights, group, wires)
+    scene.legend = build_legend(matrix, scene.marks, scene.flights, group, wires)
     scene.leads = group.name
-    scene.burst = burst(group)
+    scene.burst = find_burst(group)
     return scene
 
 
-def title(state: State, group: Group, plan: Plan) -> Mark:
+def draw_title(state: State, group: Group, plan: Plan) -> Mark:
     """Return the heading: the group's name and the servers it is and is not on."""
     name = fit(group.title if group.type != "meta" else "Meta group", 190, "t14 w6")
     text = label("group/title", LEFT, 128, name, "t14 w6")
     max_width = plan.right - LEFT - text_width(name, "t14 w6") - 10
     detail = "which streams there are, and where"
     if group.type != "meta":
-        detail = f"on {names(group.peers)}"
+        detail = f"on {format_peers(group.peers)}"
         others = sorted((s for s in state.servers if s not in group.peers), key=natural_key)
         if others:
-            variants = (f"{detail}, not on {names(others)}", f"{detail}, not on {len(others)} others")
+            variants = (f"{detail}, not on {format_peers(others)}", f"{detail}, not on {len(others)} others")
             detail = next((m for m in variants if text_width(m, "t12") <= max_width), variants[1])
     text.runs.append((f"\u2002{fit(detail, max_width, 't12')}", "t12 ink3"))
     return text
 
 
-def names(peers: list[str]) -> str:
+def format_peers(peers: list[str]) -> str:
     """Return server names as a phrase: "n1 to n5", "n1, n2 and n3" or "no server"."""
     if len(peers) > 4 and peers == [f"n{i}" for i in range(1, len(peers) + 1)]:
         return f"{peers[0]} to {peers[-1]}"
     return join_names(peers) if peers else "no server"
 
 
-def burst(group: Group) -> Burst | None:
+def find_burst(group: Group) -> Burst | None:
     """Return the newest won election as a Burst to replay in slow motion, or None."""
     for election in reversed(group.elections):
         if election.won:
@@ -101,6 +101,6 @@ def burst(group: Group) -> Burst | None:
                 + ("" if group.type == "meta" else f" of {name}"),
                 first=election.n - 1,
                 last=last,
-                auto=bool(election.settled) and bool(election.before) and election.silence >= NOBODY,
+                auto=bool(election.settled) and bool(election.before) and election.silence >= MIN_SILENCE,
             )
     return None

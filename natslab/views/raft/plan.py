@@ -12,16 +12,16 @@ from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.views.raft import focus
-from natslab.views.raft.state import Entry, Group, State, up
+from natslab.views.raft.state import Entry, Group, State, is_up
 
 RADIUS = 146.0
 LEFT, NAMES, GRID, END = 24.0, 456.0, 504.0, 876.0  # x of the ring, row names, first column, right edge
-RING_END, NEAR_END = 436.0, NARROW - 24.0  # right edge of the ring; of a narrow picture
-HEAD, LANE, ROW, FIRST, APART = 137.0, 28.0, 32.0, 206.0, 10.0
+RING_END, NARROW_END = 436.0, NARROW - 24.0  # right edge of the ring; of a narrow picture
+HEAD, LANE, ROW, FIRST, PARTITION_GAP = 137.0, 28.0, 32.0, 206.0, 10.0
 CELL, PITCH, GAP = 22.0, 31.0, 20.0  # cell size, column pitch, width of an omitted range
-COLUMNS = 8
-WIDEST = 118.0  # px
-LINES, FEWER, LINE = 8, 5, 22.0  # story lines when wide, when narrow, and their pitch
+MAX_COLUMNS = 8
+MAX_NAME_WIDTH = 118.0  # px
+LINES, NARROW_LINES, LINE = 8, 5, 22.0  # story lines when wide, when narrow, and their pitch
 
 
 class Column(msgspec.Struct, array_like=True):
@@ -58,35 +58,35 @@ class Plan(msgspec.Struct):
         return next((c.x for c in self.columns if c.a == c.b == index), None)
 
 
-def plan_of(state: State, group: Group) -> Plan:
+def plan_group(state: State, group: Group) -> Plan:
     """Return a group's layout: logs to the right of the ring, or below it in a narrow picture."""
     peers, narrow = group.peers, state.width != WIDTH
-    places, r, centre = ring(peers, 14.0 if narrow else 0.0)
+    places, r, centre = place_on_ring(peers, 14.0 if narrow else 0.0)
     ring_bottom = max([places[p][1] for p in peers], default=300.0) + r + 90
     right, left, end, head = (RING_END, NAMES, END, HEAD)
     if narrow:
         # with three peers the votes go in a corner, otherwise below the ring
         ring_bottom += -18 if len(peers) == 3 else 16
-        right, left, end, head = NEAR_END, LEFT, NEAR_END, ring_bottom + 20
-    grid = grid_of(peers) + left - NAMES
-    columns = columns_of(state, group)
+        right, left, end, head = NARROW_END, LEFT, NARROW_END, ring_bottom + 20
+    grid = grid_left(peers) + left - NAMES
+    columns = choose_columns(state, group)
     x = grid
     for column in columns:
         width = PITCH if column.a == column.b else GAP
         column.x = round(x + width / 2 - (PITCH - CELL) / 2, 2)
         x += width
-    lanes = lanes_of(state, group, columns)
+    lanes = build_lanes(state, group, columns)
     y = head + FIRST - HEAD + LANE * (len(lanes) - 1)
     rows: dict[str, float] = {}
-    breaks = _parts(state, group)
+    breaks = _partition_breaks(state, group)
     for i, name in enumerate(peers):
         rows[name] = y
-        y += ROW + (APART if i + 1 in breaks else 0)
+        y += ROW + (PARTITION_GAP if i + 1 in breaks else 0)
     last = y - ROW
     notes = last + 35
     bars = notes + 56
     story = bars + (34 if len(peers) > 1 else 0) + 54
-    count = FEWER if narrow else LINES
+    count = NARROW_LINES if narrow else LINES
     return Plan(
         places, r, centre, right, left, end, head, columns, grid, lanes, rows,
         round(max(x, grid + 2 * PITCH) + 8, 2), notes, bars, story, count,
@@ -94,12 +94,14 @@ def plan_of(state: State, group: Group) -> Plan:
     )  # fmt: skip
 
 
-def grid_of(peers: list[str]) -> float:
+def grid_left(peers: list[str]) -> float:
     """Return the x of the first log column in a wide picture, to the right of the longest name."""
-    return max(GRID, NAMES + min(WIDEST, max([text_width(p, "t14 w6") for p in peers], default=0)) + 10)
+    return max(
+        GRID, NAMES + min(MAX_NAME_WIDTH, max([text_width(p, "t14 w6") for p in peers], default=0)) + 10
+    )
 
 
-def ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point], float, Point]:
+def place_on_ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point], float, Point]:
     """Return each peer's position (clockwise), the radius of a server's circle and the ring's centre.
 
     `shift` moves everything to the right by that many pixels.
@@ -122,9 +124,9 @@ def ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point], float,
     return places, r, centre
 
 
-def _parts(state: State, group: Group) -> set[int]:
+def _partition_breaks(state: State, group: Group) -> set[int]:
     """Return the row numbers where a new partition starts; empty if partitions overlap or interleave."""
-    sides = focus.sides(state, group)
+    sides = focus.find_partitions(state, group)
     side_of = {name: i for i, side in enumerate(sides) for name in (*side.names, *side.silent)}
     if len(side_of) < sum(len(side.names) + len(side.silent) for side in sides):
         return set()  # a member is in two partitions
@@ -136,7 +138,7 @@ def _parts(state: State, group: Group) -> set[int]:
 # --- columns ------------------------------------------------------------------------------------
 
 
-def columns_of(state: State, group: Group) -> list[Column]:
+def choose_columns(state: State, group: Group) -> list[Column]:
     """Return the log columns to show, without x: the newest indexes, scrolled in steps of four.
 
     Older indexes appear only where the logs differ, with gap columns between them. [] if all logs are empty.
@@ -144,40 +146,40 @@ def columns_of(state: State, group: Group) -> list[Column]:
     top = group.last
     if not top:
         return []
-    limit = int((GRID + COLUMNS * PITCH + 1 - grid_of(group.peers)) / PITCH)
+    limit = int((GRID + MAX_COLUMNS * PITCH + 1 - grid_left(group.peers)) / PITCH)
     start = max(1, -(-(top - limit) // 4) * 4 + 1) if top > limit else 1
-    required = sorted(i for i in _interesting(state, group, top) if 0 < i <= top)
+    required = sorted(i for i in _required_indexes(state, group, top) if 0 < i <= top)
     if not required or required[0] >= start:
         return [Column(i, i) for i in range(start, top + 1)]
     if required[0] > top - limit:
         return [Column(i, i) for i in range(top - limit + 1, top + 1)]
-    return _squeezed(required, top, limit)
+    return _columns_with_gaps(required, top, limit)
 
 
-def _interesting(state: State, group: Group, top: int) -> set[int]:
+def _required_indexes(state: State, group: Group, top: int) -> set[int]:
     """Return the indexes to keep visible: the newest two and the ends of ranges where logs differ."""
     indexes = {top, top - 1}
-    leader = focus.truth(state, group)
+    leader = focus.reference_member(state, group)
     for member in group.members.values():
         if not member.log.last:
             continue
-        first, last = focus.doomed(state, group, member)
+        first, last = focus.divergent_range(state, group, member)
         if first:
             indexes |= {first - 1, first, last}
-        first, last = focus.tail(group, member)
+        first, last = focus.uncommitted_range(group, member)
         if first and (leader is None or member is leader):
             indexes |= {first, last}
-        if up(state, member.name) and member.log.last < top:
+        if is_up(state, member.name) and member.log.last < top:
             indexes.add(member.log.last)
     return indexes
 
 
-def _squeezed(required: list[int], top: int, limit: int) -> list[Column]:
+def _columns_with_gaps(required: list[int], top: int, limit: int) -> list[Column]:
     """Return columns for `top`, `required` and nearby indexes, with gaps, within `limit` column widths."""
     shown: set[int] = set()
     for index in [top, *required, *(i for m in required for i in (m + 1, m - 1)), *range(top - 1, 0, -1)]:
         extended = shown | {index}
-        if 0 < index <= top and _room(extended) <= limit * PITCH:
+        if 0 < index <= top and _columns_width(extended) <= limit * PITCH:
             shown = extended
         elif len(shown) >= limit - 1:
             break
@@ -190,7 +192,7 @@ def _squeezed(required: list[int], top: int, limit: int) -> list[Column]:
     return columns
 
 
-def _room(shown: set[int]) -> float:
+def _columns_width(shown: set[int]) -> float:
     """Return the width in pixels of columns for the indexes `shown`, including the gaps between them."""
     indexes = sorted(shown)
     gaps = sum(b - a > 1 for a, b in itertools.pairwise(indexes))
@@ -200,17 +202,17 @@ def _room(shown: set[int]) -> float:
 # --- lanes --------------------------------------------------------------------------------------
 
 
-def lanes_of(state: State, group: Group, columns: list[Column]) -> list[tuple[str, list[Entry]]]:
+def build_lanes(state: State, group: Group, columns: list[Column]) -> list[tuple[str, list[Entry]]]:
     """Return up to three publish lanes as (server, visible entries), the main lane first.
 
     Each leader whose entries conflict with the main lane gets its own. A lone main lane has the server "".
     """
     shown = {c.a for c in columns if c.a == c.b}
-    leader = focus.truth(state, group)
+    leader = focus.reference_member(state, group)
     main: list[Entry] = []
     conflicting: dict[str, list[Entry]] = {}
     for entry in sorted(group.entries.values(), key=lambda e: (e.index, -e.term)):
-        if entry.index not in shown or not focus.holders(group, entry.index, entry.term):
+        if entry.index not in shown or not focus.find_holders(group, entry.index, entry.term):
             continue
         if (
             (leader is not None and leader.log.term(entry.index) not in (0, entry.term))
@@ -224,13 +226,13 @@ def lanes_of(state: State, group: Group, columns: list[Column]) -> list[tuple[st
     return [*lanes, *sorted(conflicting.items())][:3]
 
 
-def visible(state: State, group: Group) -> list[Entry]:
+def visible_uncommitted(state: State, group: Group) -> list[Entry]:
     """Return the uncommitted entries that are drawn in a publish lane."""
-    lanes = lanes_of(state, group, columns_of(state, group))
+    lanes = build_lanes(state, group, choose_columns(state, group))
     drawn = {(e.index, e.term) for _, lane in lanes for e in lane}
-    return [e for e in focus.open_entries(state, group) if (e.index, e.term) in drawn]
+    return [e for e in focus.uncommitted_entries(state, group) if (e.index, e.term) in drawn]
 
 
-def heading(index: int, i: int) -> str:
+def format_index(index: int, i: int) -> str:
     """Return the heading of column `i`; from index 10,000 on, "" for all but every third column."""
     return format_int(index) if index < 10_000 or i % 3 == 0 else ""

@@ -6,11 +6,11 @@ import msgspec
 
 from natslab.tape.event import Event, Raft
 from natslab.views.raft import story
-from natslab.views.raft.publishes import made
+from natslab.views.raft.publishes import match_publishes
 from natslab.views.raft.state import (
-    ELECTIONS,
-    ENTRIES,
-    FLOWN,
+    MAX_ELECTIONS,
+    MAX_ENTRIES,
+    MAX_FLIGHTS,
     Answer,
     Election,
     Entry,
@@ -19,15 +19,15 @@ from natslab.views.raft.state import (
     Member,
     Message,
     State,
-    up,
-    wire,
+    find_wire,
+    is_up,
 )
 
-PROMPT = 1.5  # seconds; an election sooner than this after a heartbeat is not due to a timeout
-MESSAGES = ("message", "batch message", "batch commit")  # log operations that store a publish
+MIN_TIMEOUT = 1.5  # seconds; an election sooner than this after a heartbeat is not due to a timeout
+MESSAGE_OPS = ("message", "batch message", "batch commit")  # log operations that store a publish
 
 
-def member(group: Group, name: str) -> Member:
+def ensure_member(group: Group, name: str) -> Member:
     """Return the group's member called `name`, adding it to `members` and `peers` if it is new."""
     if name not in group.members:
         group.members[name] = Member(name=name)
@@ -36,42 +36,42 @@ def member(group: Group, name: str) -> Member:
     return group.members[name]
 
 
-def take(state: State, group: Group, event: Raft) -> None:
+def apply_message(state: State, group: Group, event: Raft) -> None:
     """Record one RAFT message for drawing, and update the group's members, elections and logs from it."""
     if event.what == "catchup" and group.leader not in ("", event.b):
         # A catch-up carries the term and leader of the original entries, not of the sender.
         event = msgspec.structs.replace(event, a=group.leader)
-    sender, receiver = member(group, event.a), member(group, event.b)
+    sender, receiver = ensure_member(group, event.a), ensure_member(group, event.b)
     sender.seen = event.t
-    arrival = _comes(state, event)
-    _draw(group, event, arrival)
-    if _stopped(state, event):
-        _lose(group, event)
+    arrival = _arrival_time(state, event)
+    _record_flight(group, event, arrival)
+    if _is_blocked(state, event):
+        _count_lost(group, event)
     if event.what == "vote":
-        _vote(state, group, event, sender, arrival)
+        _handle_vote_request(state, group, event, sender, arrival)
     elif event.what == "voted":
-        _voted(group, event, sender, receiver, arrival)
+        _handle_vote_reply(group, event, sender, receiver, arrival)
     elif event.what in ("append", "catchup"):
-        _append(state, group, event, sender, receiver, arrival)
+        _handle_append(state, group, event, sender, receiver, arrival)
     elif event.what == "appended":
-        _appended(group, event, sender, receiver, arrival)
+        _handle_append_reply(group, event, sender, receiver, arrival)
 
 
-def _comes(state: State, event: Raft) -> float:
+def _arrival_time(state: State, event: Raft) -> float:
     """Return when a message arrives, in tape seconds; -1 if it is blocked or the receiver is not up."""
-    if _stopped(state, event) or not up(state, event.b):
+    if _is_blocked(state, event) or not is_up(state, event.b):
         return -1.0
-    link = wire(state, event.a, event.b)
+    link = find_wire(state, event.a, event.b)
     return event.t + (link.delay if link is not None and link.state == "delayed" else 0.0)
 
 
-def _stopped(state: State, event: Raft) -> bool:
+def _is_blocked(state: State, event: Raft) -> bool:
     """Return whether a message is marked as lost or its link is cut or held."""
-    link = wire(state, event.a, event.b)
+    link = find_wire(state, event.a, event.b)
     return bool(event.lost) or (link is not None and link.state in ("cut", "held"))
 
 
-def _draw(group: Group, event: Raft, arrival: float) -> None:
+def _record_flight(group: Group, event: Raft, arrival: float) -> None:
     """Append a message to `group.flown` for drawing; a reply also marks its request as answered."""
     request_kinds = {"voted": ("vote",), "appended": ("append", "catchup")}.get(event.what, ())
     request_n = 0
@@ -97,10 +97,10 @@ def _draw(group: Group, event: Raft, arrival: float) -> None:
             guess=event.how == "inferred",
         )
     )
-    del group.flown[:-FLOWN]
+    del group.flown[:-MAX_FLIGHTS]
 
 
-def _lose(group: Group, event: Raft) -> None:
+def _count_lost(group: Group, event: Raft) -> None:
     """Add a blocked message to the counts in `group.gone` for its direction."""
     lost = group.gone.setdefault(f"{event.a}>{event.b}", Lost())
     if event.what == "append" and not event.entries:
@@ -118,79 +118,79 @@ def _lose(group: Group, event: Raft) -> None:
 # --- elections ----------------------------------------------------------------------------------
 
 
-def election(group: Group, term: int, name: str) -> Election | None:
+def find_election(group: Group, term: int, name: str) -> Election | None:
     """Return the election in which server `name` is the candidate for `term`, or None."""
     return next((e for e in reversed(group.elections) if (e.term, e.who) == (term, name)), None)
 
 
-def asks(state: State, group: Group, event: Event, name: str, term: int) -> Election:
+def ensure_election(state: State, group: Group, event: Event, name: str, term: int) -> Election:
     """Return the election of candidate `name` for `term`.
 
     If it is new, append it to the group, close elections of earlier terms and add a story line.
     """
-    existing = election(group, term, name)
+    existing = find_election(group, term, name)
     if existing is not None:
         return existing
-    nominee = member(group, name)
+    nominee = ensure_member(group, name)
     for earlier in group.elections:
         if earlier.term < term:
-            close(earlier, event)
+            close_election(earlier, event)
     silence = max(0.0, event.t - nominee.heard) if nominee.heard >= 0 else -1.0
     started = Election(term=term, who=name, n=event.n, t=event.t, silence=silence, before=group.leader)
     group.elections.append(started)
-    del group.elections[:-ELECTIONS]
+    del group.elections[:-MAX_ELECTIONS]
     text = f"{name} asks for votes in term {term}"
-    if group.handed >= 0 and event.t - group.handed < PROMPT:
+    if group.handed >= 0 and event.t - group.handed < MIN_TIMEOUT:
         text += f": {group.leader} hands over to it"
-    elif nominee.thawed >= 0 and event.t - nominee.thawed < PROMPT:
+    elif nominee.thawed >= 0 and event.t - nominee.thawed < MIN_TIMEOUT:
         text += ": frozen, it heard nothing"
-    elif silence >= PROMPT:
+    elif silence >= MIN_TIMEOUT:
         text += f", after {silence:.1f} s of silence"
-    story.tell(group, event, text, "ask", [name])
+    story.add_line(group, event, text, "ask", [name])
     return started
 
 
-def close(election: Election, event: Event) -> None:
+def close_election(election: Election, event: Event) -> None:
     """Mark an election as ended by `event`, unless it is already over."""
     if not election.over:
         election.over, election.end = True, event.n
 
 
-def _vote(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
+def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
     """Make the sender a candidate and record its vote request; ignore a request from an older term."""
     if event.term < sender.term:
         return
     sender.role, sender.term, sender.voted = "candidate", event.term, sender.name
-    _know(sender, event.index, event.last_term, event.t)
-    election = asks(state, group, event, sender.name, event.term)
+    _set_last_entry(sender, event.index, event.last_term, event.t)
+    election = ensure_election(state, group, event, sender.name, event.term)
     answer = election.answers.setdefault(event.b, Answer())
     answer.asked, answer.lost, answer.rpc = arrival, arrival < 0, event.rpc
 
 
-def _voted(group: Group, event: Raft, voter: Member, nominee: Member, arrival: float) -> None:
+def _handle_vote_reply(group: Group, event: Raft, voter: Member, nominee: Member, arrival: float) -> None:
     """Update the voter's term, role and vote, and record its answer in the election and the story."""
     if event.term > voter.term:
         voter.voted = ""
     if event.ok and event.term >= voter.term:
         voter.voted = nominee.name
     if event.term > voter.term or (event.ok and voter.role in ("leader", "candidate")):
-        if voter.role == "leader" and (group.handed < 0 or event.t - group.handed > PROMPT):
-            story.tell(group, event, f"{voter.name} steps down", "down", [voter.name])
+        if voter.role == "leader" and (group.handed < 0 or event.t - group.handed > MIN_TIMEOUT):
+            story.add_line(group, event, f"{voter.name} steps down", "down", [voter.name])
         voter.role = "follower"
     voter.term = max(voter.term, event.term)
-    election = _asked(group, event)
+    election = _election_for_reply(group, event)
     if election is None or (event.ok and election.term != event.term):
         return
     answer = election.answers.setdefault(voter.name, Answer())
     repeated = answer.ok is not None
     answer.ok, answer.comes = event.ok, arrival
     if not event.ok:
-        answer.why = _refusal(voter, nominee, election)
+        answer.why = _refusal_reason(voter, nominee, election)
     if not repeated and not election.over:
-        story.votes(group, event, voter.name, event.ok, answer.why)
+        story.note_vote(group, event, voter.name, event.ok, answer.why)
 
 
-def _asked(group: Group, event: Raft) -> Election | None:
+def _election_for_reply(group: Group, event: Raft) -> Election | None:
     """Return the election whose request a vote reply answers, else the receiver's newest, else None."""
     elections = [e for e in reversed(group.elections) if e.who == event.b]
     for election in elections:
@@ -199,7 +199,7 @@ def _asked(group: Group, event: Raft) -> Election | None:
     return elections[0] if elections else None
 
 
-def _refusal(voter: Member, nominee: Member, election: Election) -> str:
+def _refusal_reason(voter: Member, nominee: Member, election: Election) -> str:
     """Return the likely reason why `voter` refused its vote, or "" if it is unknown."""
     voter_last = (voter.log.term(voter.log.last), voter.log.last)
     nominee_last = (nominee.log.term(nominee.log.last), nominee.log.last)
@@ -210,12 +210,12 @@ def _refusal(voter: Member, nominee: Member, election: Election) -> str:
     return "its own log is newer" if voter_last > nominee_last and nominee_last[1] else ""
 
 
-def lead(state: State, group: Group, event: Event, name: str, term: int) -> None:
+def set_leader(state: State, group: Group, event: Event, name: str, term: int) -> None:
     """Record that server `name` leads in `term` (0 if unknown).
 
     A new leader closes the open elections and gets a story line. A stale term updates only that member.
     """
-    leader = member(group, name)
+    leader = ensure_member(group, name)
     if term and (term < group.term or term < leader.term):
         if leader.term <= term:
             leader.role, leader.term = "leader", term
@@ -226,41 +226,41 @@ def lead(state: State, group: Group, event: Event, name: str, term: int) -> None
         return
     group.leader, group.term, group.since = name, term, event.t
     group.known, group.coming = {}, []
-    won = election(group, term, name)
+    won = find_election(group, term, name)
     for attempt in group.elections:
         if attempt.term <= term:
-            close(attempt, event)
+            close_election(attempt, event)
     votes = ""
     if won is not None:
         won.won = True
         votes = f" with {len(won.granted())} of {len(group.peers)} votes" if won.answers else ""
-    story.tell(group, event, f"{name} leads term {term}{votes}", "lead", [name])
+    story.add_line(group, event, f"{name} leads term {term}{votes}", "lead", [name])
 
 
 # --- the log ------------------------------------------------------------------------------------
 
 
-def _know(member: Member, index: int, term: int, t: float) -> None:
+def _set_last_entry(member: Member, index: int, term: int, t: float) -> None:
     """Make (index, term) the last entry of a member's log, at time `t`; do nothing if `term` is 0."""
     if term and (member.log.last, member.log.term(member.log.last)) != (index, term):
         member.log.put(index, term)
         member.moved = t
 
 
-def _append(
+def _handle_append(
     state: State, group: Group, event: Raft, sender: Member, receiver: Member, arrival: float
 ) -> None:
     """Apply an append or catch-up: update the sender as leader and, if it arrives, the receiver."""
-    handed = 0 <= event.t - group.handed < PROMPT and event.term == group.term
+    handed = 0 <= event.t - group.handed < MIN_TIMEOUT and event.term == group.term
     if event.what == "append" and event.term >= sender.term and not handed:
         if sender.role != "leader" or event.term > sender.term or not group.leader:
-            lead(state, group, event, sender.name, event.term)
+            set_leader(state, group, event, sender.name, event.term)
         sender.role, sender.term, sender.heard = "leader", event.term, -1.0
     sender.commit = max(sender.commit, event.commit)
     if event.what == "append":
-        _leads_to(state, group, event, sender)
-    elif not _telling(group, receiver.name, sender.name):
-        story.tell(
+        _update_leader_log(state, group, event, sender)
+    elif not _is_catching_up(group, receiver.name, sender.name):
+        story.add_line(
             group,
             event,
             f"{sender.name} sends {receiver.name} what it missed",
@@ -272,7 +272,7 @@ def _append(
     receiver.heard = max(receiver.heard, arrival)
     if event.what == "append" and event.term >= receiver.term:
         if receiver.role == "leader" and event.term > receiver.term:
-            story.tell(
+            story.add_line(
                 group,
                 event,
                 f"{receiver.name} hears of term {event.term} and follows {sender.name}",
@@ -280,38 +280,38 @@ def _append(
             )
         for election in group.elections:
             if election.who == receiver.name and election.term <= event.term:
-                close(election, event)
+                close_election(election, event)
         if event.term > receiver.term:
             receiver.voted = ""
         receiver.role, receiver.term = "follower", event.term
     receiver.commit = max(receiver.commit, min(event.commit, receiver.log.agrees(sender.log)))
 
 
-def caught_up(group: Group, event: Event, follower: Member, leader: Member) -> None:
+def note_caught_up(group: Group, event: Event, follower: Member, leader: Member) -> None:
     """Add a "has caught up" story line if `follower` was catching up and has reached the leader's log."""
-    if follower.log.last >= leader.log.last and _telling(group, follower.name, leader.name):
-        story.tell(group, event, f"{follower.name} has caught up", "caught", [follower.name, leader.name])
+    if follower.log.last >= leader.log.last and _is_catching_up(group, follower.name, leader.name):
+        story.add_line(group, event, f"{follower.name} has caught up", "caught", [follower.name, leader.name])
 
 
-def _leads_to(state: State, group: Group, event: Raft, leader: Member) -> None:
+def _update_leader_log(state: State, group: Group, event: Raft, leader: Member) -> None:
     """Update the leader's log from an append it sent, and record the new entries in the group."""
     log, index = leader.log, event.index
     new = log.last + 1
     stale_tail = log.term(log.last) != event.term  # the tail is from another term and has been dropped
     if event.last_term and (index > log.last or (index < log.last and stale_tail)):
-        _know(leader, index, event.last_term, event.t)
+        _set_last_entry(leader, index, event.last_term, event.t)
     existing = group.entries.get(f"{index + 1}/{event.term}")
     if event.entries and (index + 1 > log.last or log.term(index + 1) != event.term):
-        _know(leader, index + 1, event.term, event.t)
+        _set_last_entry(leader, index + 1, event.term, event.t)
         # An aggregated event describes only its last append; each had its own index.
-        first = max(new, index + 2 - min(event.count, ENTRIES))
+        first = max(new, index + 2 - min(event.count, MAX_ENTRIES))
         for i in range(min(first, index + 1), index + 2):
-            _entry(state, group, event, i)
+            _add_entry(state, group, event, i)
     elif event.entries and existing is not None and existing.guess:
-        _entry(state, group, event, index + 1, existing)
+        _add_entry(state, group, event, index + 1, existing)
 
 
-def _telling(group: Group, name: str, leader: str) -> bool:
+def _is_catching_up(group: Group, name: str, leader: str) -> bool:
     """Return whether the story shows an unfinished catch-up of server `name` from `leader`."""
     for line in reversed(group.story):
         if line.what in ("catchup", "caught") and line.of == [name, leader]:
@@ -319,12 +319,12 @@ def _telling(group: Group, name: str, leader: str) -> bool:
     return False
 
 
-def _entry(state: State, group: Group, event: Raft, index: int, guess: Entry | None = None) -> None:
+def _add_entry(state: State, group: Group, event: Raft, index: int, guess: Entry | None = None) -> None:
     """Store the entry that an append wrote at `index`, replacing the inferred entry `guess` if given.
 
     Also match waiting publishes to it, and record a leader transfer if it contains one.
     """
-    messages = sum(op in MESSAGES for op in event.ops)
+    messages = sum(op in MESSAGE_OPS for op in event.ops)
     if messages == len(event.ops) and event.entries > messages:
         messages = event.entries  # `ops` lists only the first few
     entry = Entry(
@@ -339,18 +339,18 @@ def _entry(state: State, group: Group, event: Raft, index: int, guess: Entry | N
     if guess is not None:
         entry.asked, entry.seqs, entry.done = min(guess.asked, messages), guess.seqs, guess.done
     group.entries[f"{entry.index}/{entry.term}"] = entry
-    while len(group.entries) > ENTRIES:
+    while len(group.entries) > MAX_ENTRIES:
         del group.entries[next(iter(group.entries))]
-    story.again(group, entry.index, entry.index + max(0, entry.count - 1))
+    story.mark_reused_indexes(group, entry.index, entry.index + max(0, entry.count - 1))
     if "leader transfer" in event.ops:
         group.handed = event.t
-        member(group, event.a).role = "follower"
-        story.tell(group, event, f"{event.a} steps down", "down", [event.a])
+        ensure_member(group, event.a).role = "follower"
+        story.add_line(group, event, f"{event.a} steps down", "down", [event.a])
     if messages:
-        made(state, group)
+        match_publishes(state, group)
 
 
-def _appended(group: Group, event: Raft, follower: Member, leader: Member, arrival: float) -> None:
+def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Member, arrival: float) -> None:
     """Apply an append reply: on success, align the follower's log with the leader's and queue the ack."""
     follower.term = max(follower.term, event.term)
     if not event.ok:
@@ -362,24 +362,24 @@ def _appended(group: Group, event: Raft, follower: Member, leader: Member, arriv
     ):
         common, last = follower.log.agrees(leader.log), follower.log.last
         if common < min(last, event.index):
-            story.dropped(group, event, follower.name, common + 1, last, follower.log.term(last))
+            story.note_drop(group, event, follower.name, common + 1, last, follower.log.term(last))
         if (common, last) != (event.index, event.index):
             follower.moved = event.t
         follower.log.like(leader.log, event.index)
-        caught_up(group, event, follower, leader)
+        note_caught_up(group, event, follower, leader)
     if arrival >= 0 and leader.name == group.leader:
         group.coming.append((arrival, follower.name, event.index))
-        _settled(group, event, leader)
+        _mark_settled(group, event, leader)
 
 
-def _settled(group: Group, event: Raft, leader: Member) -> None:
+def _mark_settled(group: Group, event: Raft, leader: Member) -> None:
     """Mark the election that `leader` won as settled by this event, if it is the first acked append."""
-    won = election(group, leader.term, leader.name)
+    won = find_election(group, leader.term, leader.name)
     if won is not None and won.won and not won.settled:
         won.settled = event.n
 
 
-def arrive(group: Group, now: float) -> None:
+def deliver_acks(group: Group, now: float) -> None:
     """Move the append acks that have reached the leader by `now` from `group.coming` to `group.known`."""
     if not group.coming or group.coming[0][0] > now:
         return

@@ -7,25 +7,31 @@ from typing import Any
 from natslab._util.text import natural_key
 from natslab.tape.event import Snap
 from natslab.views.raft import story
-from natslab.views.raft.protocol import asks, caught_up, close, lead, member
-from natslab.views.raft.publishes import reported
-from natslab.views.raft.state import LAG, LISTED, META, Group, State, Stream
+from natslab.views.raft.protocol import (
+    close_election,
+    ensure_election,
+    ensure_member,
+    note_caught_up,
+    set_leader,
+)
+from natslab.views.raft.publishes import infer_entries
+from natslab.views.raft.state import MAX_GROUPS, META, REPORT_LAG, Group, State, Stream
 
 
-def group(state: State, name: str) -> Group | None:
+def ensure_group(state: State, name: str) -> Group | None:
     """Return the group called `name`, creating it if needed; None if unnamed or over the group limit."""
     entry = state.groups.get(name)
-    if entry is None and name and len(state.groups) < LISTED:
+    if entry is None and name and len(state.groups) < MAX_GROUPS:
         entry = state.groups[name] = Group(name=name)
         if name == META:
             entry.type = "meta"
     return entry
 
 
-def says_what(state: State, event: Snap) -> None:
+def apply_group_report(state: State, event: Snap) -> None:
     """Set a group's type, stream, consumer and peers from a "group" report, or remove it if gone."""
     data = event.data
-    raft = group(state, str(data.get("group", "")))
+    raft = ensure_group(state, str(data.get("group", "")))
     if raft is None:
         return
     if data.get("gone"):
@@ -36,13 +42,13 @@ def says_what(state: State, event: Snap) -> None:
     peers = [str(p) for p in data.get("peers") or []]
     if peers and peers != raft.peers:
         if raft.peers and raft.told >= 0 and raft.type != "meta":
-            _moved(raft, event, peers)
+            _note_peer_changes(raft, event, peers)
         raft.peers = peers
         raft.members = {name: raft.members[name] for name in raft.members if name in peers}
         if raft.leader not in peers:
             raft.leader = ""
     for name in raft.peers:
-        member(raft, name)
+        ensure_member(raft, name)
     # A stream that is recreated under the same name gets a new group.
     for older in list(state.groups.values()):
         if older is not raft and older.type == raft.type and (older.stream, older.consumer) == (
@@ -51,21 +57,21 @@ def says_what(state: State, event: Snap) -> None:
             del state.groups[older.name]
 
 
-def _moved(group: Group, event: Snap, peers: list[str]) -> None:
+def _note_peer_changes(group: Group, event: Snap, peers: list[str]) -> None:
     """Add a story line for each server that `peers` adds to or removes from the group."""
     for name in sorted(set(peers) - set(group.peers)):
-        story.tell(group, event, f"{name} is a replica now", "peers", [name])
+        story.add_line(group, event, f"{name} is a replica now", "peers", [name])
     for name in sorted(set(group.peers) - set(peers)):
-        story.tell(group, event, f"{name} is no replica any more", "peers", [name])
+        story.add_line(group, event, f"{name} is no replica any more", "peers", [name])
 
 
-def says_raft(state: State, event: Snap) -> None:
+def apply_raft_report(state: State, event: Snap) -> None:
     """Update a member's role, term and log, and its group's leader, from that server's raftz report."""
     data, name = event.data, event.place
-    raft = group(state, str(data.get("group", "")))
+    raft = ensure_group(state, str(data.get("group", "")))
     if raft is None or not name:
         return
-    reporter = member(raft, name)
+    reporter = ensure_member(raft, name)
     if data.get("gone"):
         reporter.role = ""  # it is starting, or no longer a member
         return
@@ -80,43 +86,43 @@ def says_raft(state: State, event: Snap) -> None:
         if term > reporter.term:
             reporter.voted = ""
         reporter.voted = str(data.get("voted_for") or reporter.voted)
-        _role(state, raft, event, role, term)
+        _apply_role(state, raft, event, role, term)
         leader = str(data.get("leader") or "")
         if leader and leader != name and term >= raft.term and leader in raft.peers and not raft.leader:
-            lead(state, raft, event, leader, term)
+            set_leader(state, raft, event, leader, term)
     old_last = reporter.log.last
-    _log(raft, event)
+    _apply_log(raft, event)
     if role == "leader" and 0 < old_last < reporter.log.last and int(data.get("pterm") or 0) == term:
-        reported(state, raft, name, old_last + 1, reporter.log.last, event)
+        infer_entries(state, raft, name, old_last + 1, reporter.log.last, event)
     if role == "leader" and name == raft.leader:
         for peer, progress in peers.items():
             if isinstance(progress, dict) and progress.get("known", True):
                 raft.known[peer] = max(raft.known.get(peer, 0), int(progress.get("index") or 0))
 
 
-def _role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
+def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
     """Apply the role and term that a server reports: set the leader, or open or close its election."""
     reporter = group.members[event.place]
     if role == "leader":
-        lead(state, group, event, reporter.name, term)
+        set_leader(state, group, event, reporter.name, term)
     elif role == "candidate":
         if term > group.term or reporter.role == "candidate":
             reporter.role = "candidate"
             reporter.term = term
-            asks(state, group, event, reporter.name, term)
+            ensure_election(state, group, event, reporter.name, term)
     elif role == "follower":
         if reporter.role == "leader" and term > reporter.term:
-            story.tell(
+            story.add_line(
                 group, event, f"{reporter.name} hears of term {term} and follows", "follow", [reporter.name]
             )
         reporter.role = "follower"
         for election in group.elections:
             if election.who == reporter.name:
-                close(election, event)
+                close_election(election, event)
     reporter.term = max(reporter.term, term)
 
 
-def _log(group: Group, event: Snap) -> None:
+def _apply_log(group: Group, event: Snap) -> None:
     """Update the reporting member's log and commit index, with story lines for drops and catch-ups.
 
     A shorter log is accepted only if it is reported twice or the log has not changed recently.
@@ -125,30 +131,30 @@ def _log(group: Group, event: Snap) -> None:
     index, term = int(data.get("pindex") or 0), int(data.get("pterm") or 0)
     log = reporter.log
     log.first = int(data.get("first") or 0)
-    maybe_stale = event.t - reporter.moved < LAG  # the observed messages may be newer than the report
+    maybe_stale = event.t - reporter.moved < REPORT_LAG  # the observed messages may be newer than the report
     if index > log.last:
         log.put(index, term)
     elif index == log.last and term and log.term(index) != term:
         if log.term(index) and reporter.commit < index:
-            story.dropped(group, event, reporter.name, index, index, log.term(index))
+            story.note_drop(group, event, reporter.name, index, index, log.term(index))
         log.put(index, term)
     elif index < log.last:
         if reporter.shorter or not maybe_stale:
             if reporter.commit <= index:
-                story.dropped(group, event, reporter.name, index + 1, log.last, log.term(log.last))
+                story.note_drop(group, event, reporter.name, index + 1, log.last, log.term(log.last))
             log.put(index, term)
         reporter.shorter = not reporter.shorter
     else:
         reporter.shorter = False
     leader = group.members.get(group.leader)
     if leader is not None and leader is not reporter:
-        caught_up(group, event, reporter, leader)
+        note_caught_up(group, event, reporter, leader)
     commit = int(data.get("committed") or 0)
     if commit > reporter.commit or not maybe_stale:
         reporter.commit = commit
 
 
-def says_stream(state: State, event: Snap) -> None:
+def apply_stream_report(state: State, event: Snap) -> None:
     """Store a stream's replica count and subjects, or remove the stream and its groups if it is gone."""
     data = event.data
     name = str(data.get("name", ""))
@@ -158,7 +164,7 @@ def says_stream(state: State, event: Snap) -> None:
             del state.groups[group.name]
         return
     config = data.get("config") or {}
-    if name and (name in state.streams or len(state.streams) < LISTED):
+    if name and (name in state.streams or len(state.streams) < MAX_GROUPS):
         state.streams[name] = Stream(
             name=name,
             replicas=int(config.get("num_replicas") or 1),

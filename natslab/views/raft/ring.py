@@ -11,69 +11,69 @@ from natslab.drawing.scene import WIDTH, Action, Mark
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.text import fit, text_width
 from natslab.views.raft.plan import LEFT, Plan
-from natslab.views.raft.room import Room, short_names
+from natslab.views.raft.room import LabelPlacer, abbreviate_names
 from natslab.views.raft.state import (
-    EARLIEST,
-    LATEST,
     META,
+    TIMEOUT_MAX,
+    TIMEOUT_MIN,
     Election,
     Group,
     Member,
     State,
-    candidate,
+    is_up,
     leader_of,
-    reach,
-    up,
+    open_election,
+    reachable_peers,
 )
-from natslab.views.raft.words import fate, says
+from natslab.views.raft.words import format_role, format_vote
 
 
-def n(value: float) -> str:
+def fmt(value: float) -> str:
     """Return a coordinate as text with at most two decimals and no trailing zeros."""
     text = f"{value:.2f}".rstrip("0").rstrip(".")
     return "0" if text == "-0" else text
 
 
-def arc(x: float, y: float, r: float, start: float, end: float) -> str:
+def arc_path(x: float, y: float, r: float, start: float, end: float) -> str:
     """Return an SVG path for a clockwise arc; `start` and `end` are fractions of a turn from the top."""
     points = []
     for turn in (start, (start + end) / 2, end):
         angle = 2 * math.pi * turn - math.pi / 2
         points.append((x + r * math.cos(angle), y + r * math.sin(angle)))
-    a = f"A{n(r)} {n(r)} 0 0 1"
+    a = f"A{fmt(r)} {fmt(r)} 0 0 1"
     (x0, y0), (x1, y1), (x2, y2) = points
-    return f"M{n(x0)} {n(y0)}{a} {n(x1)} {n(y1)}{a} {n(x2)} {n(y2)}"
+    return f"M{fmt(x0)} {fmt(y0)}{a} {fmt(x1)} {fmt(y1)}{a} {fmt(x2)} {fmt(y2)}"
 
 
-def crossed(x: float, y: float, half: float) -> str:
+def cross_path(x: float, y: float, half: float) -> str:
     """Return an SVG path for an X centred on (x, y) that extends `half` px each way."""
-    a, b, c, d = n(x - half), n(x + half), n(y - half), n(y + half)
+    a, b, c, d = fmt(x - half), fmt(x + half), fmt(y - half), fmt(y + half)
     return f"M{a} {c}L{b} {d}M{b} {c}L{a} {d}"
 
 
 class Ring:
     """Draws the servers of one group, their labels and the votes, reserving their space in `placer`."""
 
-    def __init__(self, state: State, group: Group, plan: Plan, placer: Room) -> None:
+    def __init__(self, state: State, group: Group, plan: Plan, placer: LabelPlacer) -> None:
         self.state = state
         self.group = group
         self.plan = plan
-        self.room = placer
-        self.asking = candidate(group)
+        self.placer = placer
+        self.election = open_election(group)
         # draw the votes in the top left corner
-        self.corner = state.width != WIDTH and len(group.peers) == 3
-        if self.corner and self.asking is not None:
-            placer.take(LEFT, 140, 176, 232)
+        self.votes_in_corner = state.width != WIDTH and len(group.peers) == 3
+        if self.votes_in_corner and self.election is not None:
+            placer.reserve(LEFT, 140, 176, 232)
         for x, y in plan.places.values():
-            placer.take(x - plan.r - 13, y - plan.r - 13, x + plan.r + 13, y + plan.r + 13)
+            placer.reserve(x - plan.r - 13, y - plan.r - 13, x + plan.r + 13, y + plan.r + 13)
 
     # --- servers ---------------------------------------------------------------------------------
 
-    def servers(self) -> list[Mark]:
+    def draw_servers(self) -> list[Mark]:
         """Return one mark for each member of the group."""
-        return [self.server(name) for name in self.group.peers]
+        return [self.draw_server(name) for name in self.group.peers]
 
-    def server(self, name: str) -> Mark:
+    def draw_server(self, name: str) -> Mark:
         """Return one member's mark: its circle with term, role ring, election timer, tooltip and actions."""
         state, group = self.state, self.group
         member = group.members.get(name) or Member(name=name)
@@ -84,7 +84,7 @@ class Ring:
         dimmed = stale or status not in ("up", "lame duck")
         ink, width = ("ink3", 1.0) if dimmed else ("ink", 2.0)
         pen = Pen(key)
-        pen.add(*self.silence(member, x, y))
+        pen.add(*self.draw_timer(member, x, y))
         pen.circle(
             "o",
             x,
@@ -106,27 +106,27 @@ class Ring:
             pen.label("L", bx, by + 4, "L", f"t11 w6 {colour} middle")
         elif member.role == "candidate" and status == "up":
             pen.circle("asks", x, y, r + 6, "edge ink none", 2, dash="5 4.4")
-        pen.add(*self.inside(key, member, status, x, y, "ink2" if dimmed else "ink"))
+        pen.add(*self.draw_centre(key, member, status, x, y, "ink2" if dimmed else "ink"))
         return pen.group(
-            self.title(member, status),
+            self.format_tooltip(member, status),
             classes="menu",
             state={
                 "term": member.term,
-                "role": says(state, group, member),
+                "role": format_role(state, group, member),
                 "log": member.log.last,
                 "committed": member.commit,
-                "reaches": reach(state, group, name),
+                "reaches": reachable_peers(state, group, name),
             },
-            actions=self.actions(member, status),
+            actions=self.build_actions(member, status),
         )
 
-    def inside(self, key: str, member: Member, status: str, x: float, y: float, ink: str) -> list[Mark]:
+    def draw_centre(self, key: str, member: Member, status: str, x: float, y: float, ink: str) -> list[Mark]:
         """Return the marks inside a server's circle: its term, or a symbol if it is frozen or down."""
         if status == "frozen":
-            d = f"M{n(x - 5)} {n(y - 9)}V{n(y + 9)}M{n(x + 5)} {n(y - 9)}V{n(y + 9)}"
+            d = f"M{fmt(x - 5)} {fmt(y - 9)}V{fmt(y + 9)}M{fmt(x + 5)} {fmt(y - 9)}V{fmt(y + 9)}"
             return [path(f"{key}/frozen", d, "edge ink2 none", 3.5)]
         if status in ("down", "removed"):
-            return [path(f"{key}/down", crossed(x, y, 8), "edge ink2 none round", 3.5)]
+            return [path(f"{key}/down", cross_path(x, y, 8), "edge ink2 none round", 3.5)]
         if not member.term:
             return [label(f"{key}/none", x, y + 4, "…", f"t14 {ink} middle")]
         size = "t20" if member.term < 1000 else "t14"
@@ -135,36 +135,45 @@ class Ring:
             label(f"{key}/term", x, y + 13, format_int(member.term), f"{size} w6 {ink} num middle"),
         ]
 
-    def silence(self, member: Member, x: float, y: float) -> list[Mark]:
+    def draw_timer(self, member: Member, x: float, y: float) -> list[Mark]:
         """Return the arc of a follower's time since its last append and the election timeout range, or []."""
-        if member.heard < 0 or member.role in ("leader", "candidate") or not up(self.state, member.name):
+        if member.heard < 0 or member.role in ("leader", "candidate") or not is_up(self.state, member.name):
             return []
         elapsed = max(0.0, self.state.now - member.heard)
         r, key = self.plan.r + 11, f"srv/{member.name}/silence"
-        turn = min(elapsed / LATEST, 0.9999)
+        turn = min(elapsed / TIMEOUT_MAX, 0.9999)
         pen = Pen(key)
-        pen.path("band", arc(x, y, r, EARLIEST / LATEST, 0.9999), "edge ink inferred none", 5, opacity=0.2)
+        pen.path(
+            "band",
+            arc_path(x, y, r, TIMEOUT_MIN / TIMEOUT_MAX, 0.9999),
+            "edge ink inferred none",
+            5,
+            opacity=0.2,
+        )
         if turn > 0.004:
-            pen.path("arc", arc(x, y, r, 0, turn), "edge ink none level", 5)
-        for turn, caption, side in ((EARLIEST / LATEST, f"≈ {EARLIEST:g} s", 0), (0.0, f"≈ {LATEST:g} s", 1)):
+            pen.path("arc", arc_path(x, y, r, 0, turn), "edge ink none level", 5)
+        for turn, caption, side in (
+            (TIMEOUT_MIN / TIMEOUT_MAX, f"≈ {TIMEOUT_MIN:g} s", 0),
+            (0.0, f"≈ {TIMEOUT_MAX:g} s", 1),
+        ):
             angle = 2 * math.pi * turn - math.pi / 2
             cx, cy = math.cos(angle), math.sin(angle)
             a, b = r - 3.5, r + 6
-            d = f"M{n(x + a * cx)} {n(y + a * cy)}L{n(x + b * cx)} {n(y + b * cy)}"
+            d = f"M{fmt(x + a * cx)} {fmt(y + a * cy)}L{fmt(x + b * cx)} {fmt(y + b * cy)}"
             pen.path(f"tick{side}", d, "edge ink none", 1)
             if elapsed >= 3:
                 spot = (x, y - r - 10, "middle") if side else (x + (r + 8) * cx, y + (r + 17) * cy, "")
-                text = self.room.put(f"{key}/tick{side}/words", caption, "t11 ink2", [spot])
+                text = self.placer.place(f"{key}/tick{side}/words", caption, "t11 ink2", [spot])
                 pen.add(*([text] if text is not None else []))
         return pen.marks
 
-    def title(self, member: Member, status: str) -> str:
+    def format_tooltip(self, member: Member, status: str) -> str:
         """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
         state, group, name = self.state, self.group, member.name
         if status not in ("up", "lame duck"):
             log_end = f" Its log ends at {format_int(member.log.last)}." if member.log.last else ""
             return f"{name} is {status}.{log_end}"
-        reachable = reach(state, group, name)
+        reachable = reachable_peers(state, group, name)
         activity = {"leader": "leads", "candidate": "asks for votes", "follower": "follows"}.get(
             member.role, ""
         )
@@ -194,7 +203,7 @@ class Ring:
         )
         return f"{first}{log}{voted} It reaches {len(reachable)} of {len(group.peers)}."
 
-    def actions(self, member: Member, status: str) -> list[Action]:
+    def build_actions(self, member: Member, status: str) -> list[Action]:
         """Return the menu actions that apply to a server: restart, kill, freeze, cut off, step down, ..."""
         name = member.name
         if status in ("down", "starting"):
@@ -217,26 +226,26 @@ class Ring:
             and member.term >= self.group.term
             and len(self.group.peers) > 1
         ):
-            actions.append(Action(step_down(self.group), "Step down", "S", "↓"))
+            actions.append(Action(step_down_command(self.group), "Step down", "S", "↓"))
         return actions
 
     # --- name labels -----------------------------------------------------------------------------
 
-    def names(self) -> list[Mark]:
+    def draw_names(self) -> list[Mark]:
         """Return the name and role labels of all members."""
         marks: list[Mark] = []
         for name in self.group.peers:
-            marks += self.name(name)
+            marks += self.draw_name(name)
         return marks
 
-    def name(self, name: str) -> list[Mark]:
+    def draw_name(self, name: str) -> list[Mark]:
         """Return a member's labels, name and role with any problem below, and reserve their space."""
         state, group = self.state, self.group
         member = group.members.get(name) or Member(name=name)
         x, y = self.plan.places[name]
-        dimmed = not up(state, name)
-        role = says(state, group, member)
-        detail = self.detail(member)
+        dimmed = not is_up(state, name)
+        role = format_role(state, group, member)
+        detail = self.format_problem(member)
         runs = [
             (fit(name, 120, "t15 w6"), f"t15 w6{' ink3' if dimmed else ''}"),
             (f"\u2002{role}", "t12 ink2"),
@@ -253,39 +262,39 @@ class Ring:
             spot = (x, y - r - (39 if detail else 22), "middle")
         else:
             spot = (x, y + r + (46 if len(group.peers) < 6 else 34), "middle")
-        return self.room.lines(f"srv/{name}/name", runs, detail, spot)
+        return self.placer.place_with_detail(f"srv/{name}/name", runs, detail, spot)
 
-    def detail(self, member: Member) -> str:
+    def format_problem(self, member: Member) -> str:
         """Return a running member's problem, e.g. "cut off" or "silent 6.1 s"; "" if there is none."""
         state, group = self.state, self.group
-        if not up(state, member.name):
+        if not is_up(state, member.name):
             return ""
-        reachable = reach(state, group, member.name)
+        reachable = reachable_peers(state, group, member.name)
         parts = []
-        if len(group.peers) > 1 and reachable == [member.name] and self.cut(member.name):
+        if len(group.peers) > 1 and reachable == [member.name] and self.has_blocked_link(member.name):
             parts.append("cut off")
         if member.role == "follower" and member.heard >= 0 and state.now - member.heard >= 3:
             parts.append(f"silent {state.now - member.heard:.1f} s")
         return ", ".join(parts)
 
-    def cut(self, name: str) -> bool:
+    def has_blocked_link(self, name: str) -> bool:
         """Return whether any link of server `name` is cut or held."""
         return any(w.state in ("cut", "held") for w in self.state.wires.values() if name in (w.a, w.b))
 
     # --- votes -----------------------------------------------------------------------------------
 
-    def votes(self) -> list[Mark]:
+    def draw_votes(self) -> list[Mark]:
         """Return the current candidate's vote tally, one dot per member; [] if no election is running."""
-        election = self.asking
+        election = self.election
         if election is None:
             return []
         peers = [election.who, *(p for p in self.group.peers if p != election.who)]
-        if self.state.width != WIDTH and not self.corner:
-            return self.line_of_votes(election, peers)
+        if self.state.width != WIDTH and not self.votes_in_corner:
+            return self.draw_votes_line(election, peers)
         x0, y0 = self.plan.places[election.who]
-        under = len(peers) <= 3 and y0 > self.plan.centre[1] - 20 and not self.corner
-        x, y = (x0, y0 + self.plan.r + 80) if under else (self.plan.centre[0], self.lowest() + 62)
-        if self.corner:
+        under = len(peers) <= 3 and y0 > self.plan.centre[1] - 20 and not self.votes_in_corner
+        x, y = (x0, y0 + self.plan.r + 80) if under else (self.plan.centre[0], self.bottom_y() + 62)
+        if self.votes_in_corner:
             x, y = 98.0, 180.0
         pitch = 44.0 if len(peers) <= 5 else 40.0
         left = min(
@@ -299,15 +308,15 @@ class Ring:
             )
         received = election.knows(self.state.now)
         for i, name in enumerate(peers):
-            pen.add(*self.pip(f"{key}/{name}", election, name, left + pitch * i, y, name in received))
+            pen.add(*self.draw_vote(f"{key}/{name}", election, name, left + pitch * i, y, name in received))
         text = f"knows {pluralize(len(received), 'vote')}, needs {self.group.quorum}"
         middle = left + pitch * (len(peers) - 1) / 2
         pen.label("words", middle, y + 38, text, "t12 ink2 middle")
-        return [self.counted(key, election, pen.marks)]
+        return [self.group_votes(key, election, pen.marks)]
 
-    def line_of_votes(self, election: Election, peers: list[str]) -> list[Mark]:
+    def draw_votes_line(self, election: Election, peers: list[str]) -> list[Mark]:
         """Return an election's vote tally as a single line under the ring, for narrow pictures."""
-        y, key, received = self.lowest() + 34, f"votes/{election.who}", election.knows(self.state.now)
+        y, key, received = self.bottom_y() + 34, f"votes/{election.who}", election.knows(self.state.now)
         text = f"knows {len(received)}, needs {self.group.quorum}"
         head = fit(f"votes for {election.who}", 110, "t12")
         left, right = LEFT + text_width(head, "t12"), self.plan.right - text_width(text, "t12")
@@ -317,17 +326,21 @@ class Ring:
         pitch = min(44.0, (right - left) / len(peers))
         x = (left + right) / 2 - pitch * (len(peers) - 1) / 2
         for i, name in enumerate(peers):
-            pen.add(*self.pip(f"{key}/{name}", election, name, x + pitch * i, y, name in received, pitch - 6))
-        return [self.counted(key, election, pen.marks)]
+            pen.add(
+                *self.draw_vote(
+                    f"{key}/{name}", election, name, x + pitch * i, y, name in received, pitch - 6
+                )
+            )
+        return [self.group_votes(key, election, pen.marks)]
 
-    def counted(self, key: str, one: Election, marks: list[Mark]) -> Mark:
+    def group_votes(self, key: str, election: Election, marks: list[Mark]) -> Mark:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
-        acked, votes = one.knows(self.state.now), one.granted()
-        title = f"{one.who} asks in term {one.term}. {join_names(votes)} voted for it; it knows of {join_names(acked)}."
-        state = {"term": one.term, "knows": acked, "given": votes}
+        acked, votes = election.knows(self.state.now), election.granted()
+        title = f"{election.who} asks in term {election.term}. {join_names(votes)} voted for it; it knows of {join_names(acked)}."
+        state = {"term": election.term, "knows": acked, "given": votes}
         return Marks(key=key, marks=marks, title=title, state=state)
 
-    def pip(
+    def draw_vote(
         self,
         key: str,
         election: Election,
@@ -349,26 +362,26 @@ class Ring:
         else:
             pen.circle("o", x, y, 6, "edge ink base-ground", 1.25)
             if answer is not None and answer.ok is False:
-                d = f"M{n(x - 3)} {n(y)}H{n(x + 3)}"
+                d = f"M{fmt(x - 3)} {fmt(y)}H{fmt(x + 3)}"
                 pen.path("no", d, "edge ink none", 1.5)
             elif answer is not None and (answer.ok or answer.asked >= 0):
-                d = f"M{n(x)} {n(y - 6)}A6 6 0 0 0 {n(x)} {n(y + 6)}Z"
+                d = f"M{fmt(x)} {fmt(y - 6)}A6 6 0 0 0 {fmt(x)} {fmt(y + 6)}Z"
                 pen.path("half", d, "fill ink")
-        shown = short_names(self.group.peers, max_width)[name]
+        shown = abbreviate_names(self.group.peers, max_width)[name]
         pen.label("name", x, y + 20, shown, f"t12 middle {'w6' if received else 'ink2'}")
         status = (
             "has voted for itself"
             if name == election.who
-            else fate(answer.ok if answer else None, answer.asked if answer else -1.0)
+            else format_vote(answer.ok if answer else None, answer.asked if answer else -1.0)
         )
         return [pen.group(f"{name} {status}.")]
 
-    def lowest(self) -> float:
+    def bottom_y(self) -> float:
         """Return the y below the lowest server's name labels."""
         return max(y for _, y in self.plan.places.values()) + self.plan.r + 44
 
 
-def step_down(group: Group) -> str:
+def step_down_command(group: Group) -> str:
     """Return the command line that asks a group's leader to step down."""
     if group.name == META or group.type == "meta":
         return "nats server raft step-down"
@@ -377,7 +390,7 @@ def step_down(group: Group) -> str:
     return command("js stream cluster step-down", group.stream)
 
 
-def edge_points(plan: Plan, a: str, b: str, side: float = 0.0) -> tuple[Point, Point]:
+def link_ends(plan: Plan, a: str, b: str, side: float = 0.0) -> tuple[Point, Point]:
     """Return the ends of the link from `a` to `b`, clear of both circles and shifted `side` px left."""
     (x0, y0), (x1, y1) = plan.places[a], plan.places[b]
     dx, dy = x1 - x0, y1 - y0

@@ -9,18 +9,18 @@ import msgspec
 from natslab.views._contract import ViewState
 
 META = "_meta_"
-GROUPS = 24  # groups tracked in detail when the view has no filter
-LISTED = 400  # groups tracked at all
-ENTRIES = 120  # entries tracked individually per group
-RUNS = 40  # same-term ranges per log
-ELECTIONS = 8  # per group
-STORY = 14  # story lines per group
-STOPS = 60  # story positions kept for stepping backwards
-TWICE = 40  # reused indexes remembered per group
-FLOWN = 40  # messages per group kept for drawing
-ASKS = 40  # publishes that are pending or failed
-EARLIEST, LATEST = 4.0, 9.0  # range of the election timeout in seconds (nats-server 2.15)
-LAG = 1.0  # seconds by which a server's report may trail the observed messages
+MAX_DETAILED = 24  # groups tracked in detail when the view has no filter
+MAX_GROUPS = 400  # groups tracked at all
+MAX_ENTRIES = 120  # entries tracked individually per group
+MAX_RUNS = 40  # same-term ranges per log
+MAX_ELECTIONS = 8  # per group
+MAX_LINES = 14  # story lines per group
+MAX_STOPS = 60  # story positions kept for stepping backwards
+MAX_REUSED = 40  # reused indexes remembered per group
+MAX_FLIGHTS = 40  # messages per group kept for drawing
+MAX_PUBLISHES = 40  # publishes that are pending or failed
+TIMEOUT_MIN, TIMEOUT_MAX = 4.0, 9.0  # range of the election timeout in seconds (nats-server 2.15)
+REPORT_LAG = 1.0  # seconds by which a server's report may trail the observed messages
 
 
 class Wire(msgspec.Struct, omit_defaults=True):
@@ -70,7 +70,7 @@ class Log(msgspec.Struct, omit_defaults=True):
                 self.runs.append((self.last + 1, 0))
             self.runs.append((index, term))
         self.last = index
-        del self.runs[:-RUNS]
+        del self.runs[:-MAX_RUNS]
 
     def cut(self, last: int) -> None:
         """Drop all entries after the index `last`."""
@@ -84,7 +84,7 @@ class Log(msgspec.Struct, omit_defaults=True):
         kept = [run for run in other.runs if run[0] <= last]
         if kept and self.runs and kept[0][0] > self.runs[0][0]:
             kept = [run for run in self.runs if run[0] < kept[0][0]] + kept
-        self.runs, self.last = kept[-RUNS:], last
+        self.runs, self.last = kept[-MAX_RUNS:], last
 
     def agrees(self, other: Log) -> int:
         """Return the last index up to which both logs match; unknown terms count as matching."""
@@ -312,19 +312,19 @@ class State(ViewState, kw_only=True):
         raise KeyError(f"{stream} {consumer}".strip() or META)
 
 
-def pair_of(a: str, b: str) -> str:
+def link_key(a: str, b: str) -> str:
     """Return the key of the link between two servers, e.g. "n1|n2", regardless of their order."""
     return f"{min(a, b)}|{max(a, b)}"
 
 
-def parted(peers: list[str], broken: set[str]) -> list[list[str]]:
+def find_islands(peers: list[str], broken: set[str]) -> list[list[str]]:
     """Return the sets of peers that the `broken` links cut off from the largest set, smallest first."""
     parts: list[list[str]] = []
     remaining = list(peers)
     while remaining:
         part, grown = [remaining.pop(0)], True
         while grown:
-            near = [p for p in remaining if any(pair_of(p, q) not in broken for q in part)]
+            near = [p for p in remaining if any(link_key(p, q) not in broken for q in part)]
             grown = bool(near)
             part += near
             remaining = [p for p in remaining if p not in near]
@@ -341,61 +341,61 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def up(state: State, name: str) -> bool:
+def is_up(state: State, name: str) -> bool:
     """Return whether a server is up or in lame duck mode; unknown servers count as up."""
     return state.servers.get(name, "up") in ("up", "lame duck")
 
 
-def wire(state: State, a: str, b: str) -> Wire | None:
+def find_wire(state: State, a: str, b: str) -> Wire | None:
     """Return the lab's link between two servers, or None if there is none."""
-    return state.wires.get(pair_of(a, b))
+    return state.wires.get(link_key(a, b))
 
 
-def talk(state: State, a: str, b: str) -> bool:
+def can_talk(state: State, a: str, b: str) -> bool:
     """Return whether both servers are up and messages get through between them."""
-    link = wire(state, a, b)
-    return up(state, a) and up(state, b) and (link is None or link.carries)
+    link = find_wire(state, a, b)
+    return is_up(state, a) and is_up(state, b) and (link is None or link.carries)
 
 
-def reach(state: State, group: Group, name: str) -> list[str]:
+def reachable_peers(state: State, group: Group, name: str) -> list[str]:
     """Return the members that server `name` can reach, including itself; [] if it is not up."""
-    if not up(state, name):
+    if not is_up(state, name):
         return []
-    return [p for p in group.peers if p == name or talk(state, name, p)]
+    return [p for p in group.peers if p == name or can_talk(state, name, p)]
 
 
-def leaders(state: State, group: Group) -> list[Member]:
+def claimed_leaders(state: State, group: Group) -> list[Member]:
     """Return the running members that claim to be leader, highest term first."""
-    claimants = [m for m in group.members.values() if m.role == "leader" and up(state, m.name)]
+    claimants = [m for m in group.members.values() if m.role == "leader" and is_up(state, m.name)]
     return sorted(claimants, key=lambda m: -m.term)
 
 
 def leader_of(state: State, group: Group) -> Member | None:
     """Return the running member that leads in the group's newest term, or None."""
-    claimants = leaders(state, group)
+    claimants = claimed_leaders(state, group)
     return claimants[0] if claimants and claimants[0].term >= group.term else None
 
 
-def known_by_leader(group: Group, name: str, now: float) -> int:
+def match_index(group: Group, name: str, now: float) -> int:
     """Return the last index that follower `name` has acked to the leader by `now`; 0 if none."""
     arrived = (index for t, follower, index in group.coming if follower == name and t <= now)
     return max(group.known.get(name, 0), *arrived, 0)
 
 
-def candidate(group: Group) -> Election | None:
+def open_election(group: Group) -> Election | None:
     """Return the election that is in progress, or None."""
     last = group.elections[-1] if group.elections else None
     return last if last is not None and not last.over and last.who in group.peers else None
 
 
-def wanted(state: State, group: Group) -> bool:
+def is_tracked(state: State, group: Group) -> bool:
     """Return whether a group is tracked in detail: it passes the filter, or is meta, or groups are few."""
     if not state.of:
-        return group.type == "meta" or len(state.groups) <= GROUPS
-    return not group.type or matches(state.of, group)
+        return group.type == "meta" or len(state.groups) <= MAX_DETAILED
+    return not group.type or matches_filter(state.of, group)
 
 
-def matches(of: tuple[str, ...], group: Group) -> bool:
+def matches_filter(of: tuple[str, ...], group: Group) -> bool:
     """Return whether the view filter `of` (stream, optional consumer, or "meta") names `group`."""
     if of[:1] == ("meta",) and group.type == "meta":
         return True

@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from natslab._util.text import format_int, join_names, spell_number
 from natslab.tape.event import Event
 from natslab.views.raft import focus
-from natslab.views.raft.state import STOPS, STORY, TWICE, Group, Line, Log, State, parted
+from natslab.views.raft.state import MAX_LINES, MAX_REUSED, MAX_STOPS, Group, Line, Log, State, find_islands
 
-TOGETHER = 0.5  # seconds within which changes to several links share a line
+MERGE_WINDOW = 0.5  # seconds within which changes to several links share a line
 TURNS = frozenset({"server", "wire cut", "wire held", "wire delayed", "wire open", "ask", "lead", "quorum"})
 
 
-def tell(
+def add_line(
     group: Group, event: Event, text: str, kind: str = "", args: Sequence[str] = (), term: int = 0
 ) -> None:
     """Insert a line into the group's story in time order, and add a stop for it.
@@ -25,49 +25,49 @@ def tell(
     line = Line(
         id=group.lines, n=event.n, t=event.t, until=event.t, text=text, what=kind, of=list(args), term=term
     )
-    group.story.insert(_place(group, event.t), line)
-    del group.story[:-STORY]
-    _stop(group, line)
+    group.story.insert(_insertion_index(group, event.t), line)
+    del group.story[:-MAX_LINES]
+    _set_stop(group, line)
 
 
-def _place(group: Group, t: float) -> int:
+def _insertion_index(group: Group, t: float) -> int:
     """Return the position in the story after all lines with a time of `t` or earlier."""
     return bisect.bisect_right(group.story, t, key=lambda line: line.t)
 
 
-def _stop(group: Group, line: Line) -> None:
+def _set_stop(group: Group, line: Line) -> None:
     """Add or move the line's entry in `group.stops`, so that stepping stops at its last event."""
-    group.stops = [stop for stop in group.stops[-STOPS:] if stop[1] != line.id]
+    group.stops = [stop for stop in group.stops[-MAX_STOPS:] if stop[1] != line.id]
     group.stops.append((line.n, line.id, line.what in TURNS))
 
 
-def before(group: Group, event: Event, what: str) -> Line | None:
+def previous_line(group: Group, event: Event, kind: str) -> Line | None:
     """Return the story line just before the event's time if its kind is `what`, else None."""
-    i = _place(group, event.t) - 1
-    return group.story[i] if i >= 0 and group.story[i].what == what else None
+    i = _insertion_index(group, event.t) - 1
+    return group.story[i] if i >= 0 and group.story[i].what == kind else None
 
 
-def tell_with(group: Group, event: Event, kind: str, args: Sequence[str], text: str) -> None:
+def merge_line(group: Group, event: Event, kind: str, args: Sequence[str], text: str) -> None:
     """Replace the text and arguments of the preceding story line if it is of this `kind`, else add one."""
-    last = before(group, event, kind)
+    last = previous_line(group, event, kind)
     if last is None:
-        tell(group, event, text, kind, args)
+        add_line(group, event, text, kind, args)
         return
     last.text, last.of, last.until = text, list(args), max(last.until, event.t)
     if last is group.story[-1]:  # otherwise a later line already holds the stop
         last.n = event.n
-        _stop(group, last)
+        _set_stop(group, last)
 
 
-def wires(state: State, group: Group, event: Event, kind: str, pair: str) -> None:
+def note_link_change(state: State, group: Group, event: Event, kind: str, pair: str) -> None:
     """Add a story line for a link that was cut, held, delayed or healed; merge simultaneous changes."""
-    last = before(group, event, kind)
+    last = previous_line(group, event, kind)
     pairs = [pair]
-    if last is not None and event.t - last.t < TOGETHER:
+    if last is not None and event.t - last.t < MERGE_WINDOW:
         pairs = [*(p for p in last.of if p != pair), pair]
     ends = [set(p.split("|")) for p in pairs]
     common = sorted(set.intersection(*ends))
-    islands = parted(group.peers, set(pairs)) if len(pairs) > 1 and not common else []
+    islands = find_islands(group.peers, set(pairs)) if len(pairs) > 1 and not common else []
     if len(pairs) == 1:
         subject, plural = "the wire between " + join_names(pairs[0].split("|")), False
     elif common:
@@ -88,49 +88,49 @@ def wires(state: State, group: Group, event: Event, kind: str, pair: str) -> Non
         ]
         text = f"{join_names(islands[0])} {phrase} the others"
     if len(pairs) == 1:
-        tell(group, event, text, kind, pairs)
+        add_line(group, event, text, kind, pairs)
     else:
-        tell_with(group, event, kind, pairs, text)
+        merge_line(group, event, kind, pairs, text)
 
 
-def votes(group: Group, event: Event, voter: str, ok: bool, reason: str) -> None:
+def note_vote(group: Group, event: Event, voter: str, ok: bool, reason: str) -> None:
     """Add a story line for a granted or refused vote; consecutive grants share one line."""
     if not ok:
-        tell(group, event, f"{voter} refuses{f': {reason}' if reason else ''}", "refuse", [voter])
+        add_line(group, event, f"{voter} refuses{f': {reason}' if reason else ''}", "refuse", [voter])
         return
-    last = before(group, event, "grant")
+    last = previous_line(group, event, "grant")
     voters = [*(last.of if last else []), voter]
-    tell_with(
+    merge_line(
         group, event, "grant", voters, f"{join_names(voters)} {'grants' if len(voters) == 1 else 'grant'}"
     )
 
 
-def committed(group: Group, event: Event, first: int, last: int, log: Log) -> None:
+def note_commit(group: Group, event: Event, first: int, last: int, log: Log) -> None:
     """Add a story line for the commit of entries `first` to `last`; consecutive commits share one line."""
-    line = before(group, event, "commit")
+    line = previous_line(group, event, "commit")
     if line is not None and line.of[1] == str(first - 1):
         first, first_term = int(line.of[0]), int(line.of[2])
     else:
         line, first_term = None, log.term(first)
     args = [str(first), str(last), str(first_term), str(log.term(last))]
     if line is None:
-        tell(group, event, _committed(group, args), "commit", args)
+        add_line(group, event, _format_commit(group, args), "commit", args)
     else:
-        tell_with(group, event, "commit", args, _committed(group, args))
+        merge_line(group, event, "commit", args, _format_commit(group, args))
 
 
-def _committed(group: Group, args: list[str]) -> str:
+def _format_commit(group: Group, args: list[str]) -> str:
     """Return the text of a commit line; `args` is first index, last index, first term, last term."""
     first, last, first_term, last_term = map(int, args)
     verb = "is" if first == last else "are"
     if first_term == last_term:
-        return f"{named(group, first, last, last_term)} {verb} committed"
+        return f"{format_entries(group, first, last, last_term)} {verb} committed"
     reused = [i for i in group.twice if first <= i <= last]
-    suffix = f", {named(group, reused[0], reused[-1], last_term)}" if reused else ""
-    return f"{entries(first, last)} {verb} committed{suffix}"
+    suffix = f", {format_entries(group, reused[0], reused[-1], last_term)}" if reused else ""
+    return f"{format_range(first, last)} {verb} committed{suffix}"
 
 
-def again(group: Group, first: int, last: int) -> None:
+def mark_reused_indexes(group: Group, first: int, last: int) -> None:
     """Add to `group.twice` the indexes in this range that have two terms, and reword the story lines."""
     logs = [m.log for m in group.members.values()]
     reused = [
@@ -140,34 +140,34 @@ def again(group: Group, first: int, last: int) -> None:
     ]
     if not reused:
         return
-    group.twice = sorted([*group.twice, *reused])[-TWICE:]
+    group.twice = sorted([*group.twice, *reused])[-MAX_REUSED:]
     for line in group.story:  # reword the existing lines
         if line.what == "commit":
-            line.text = _committed(group, line.of)
+            line.text = _format_commit(group, line.of)
         elif line.what == "late":
-            line.text = late(group, line.of, line.term, line.text.endswith(" too"))
+            line.text = format_overdue(group, line.of, line.term, line.text.endswith(" too"))
         elif line.what == "drop":
-            line.text = _dropped(group, line.of, line.term)
+            line.text = _format_drop(group, line.of, line.term)
 
 
-def named(group: Group, first: int, last: int, term: int) -> str:
+def format_entries(group: Group, first: int, last: int, term: int) -> str:
     """Return an index range as text, adding "of term N" if another term also used one of the indexes."""
-    text = entries(first, last)
+    text = format_range(first, last)
     return f"{text} of term {term}" if term and any(first <= i <= last for i in group.twice) else text
 
 
-def late(group: Group, args: list[str], term: int, too: bool) -> str:
+def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
     """Return the story text for an uncommitted entry; `args` is its holders, then its index.
 
     With `too` it is the short form, e.g. "125 too".
     """
-    entry = named(group, int(args[-1]), int(args[-1]), term)
+    entry = format_entries(group, int(args[-1]), int(args[-1]), term)
     return f"{entry} too" if too else f"{entry} is not committed: it is on {join_names(args[:-1])} only"
 
 
 def stops(state: State) -> list[tuple[int, bool]]:
     """Return the story's stepping points as sorted (event number, is a turning point) pairs."""
-    shown = focus.focus(state)
+    shown = focus.focused_group(state)
     groups = list(state.groups.values()) if shown is None else [shown]
     turns: dict[int, bool] = {}
     for group in groups:
@@ -176,30 +176,30 @@ def stops(state: State) -> list[tuple[int, bool]]:
     return sorted(turns.items())
 
 
-def span(first: int, last: int) -> str:
+def format_range_is(first: int, last: int) -> str:
     """Return an index range with its verb, e.g. "124 is", "124 and 125 are" or "124 to 129 are"."""
     if first == last:
         return f"{format_int(first)} is"
     return f"{format_int(first)} {'and' if last == first + 1 else 'to'} {format_int(last)} are"
 
 
-def entries(first: int, last: int) -> str:
+def format_range(first: int, last: int) -> str:
     """Return an index range as text, e.g. "124", "124 and 125" or "124 to 129"."""
-    return span(first, last).rsplit(" ", 1)[0]
+    return format_range_is(first, last).rsplit(" ", 1)[0]
 
 
-def dropped(group: Group, event: Event, name: str, first: int, last: int, term: int) -> None:
+def note_drop(group: Group, event: Event, name: str, first: int, last: int, term: int) -> None:
     """Add a story line for entries that server `name` dropped; adjacent drops share one line."""
-    again(group, first, last)
-    line = before(group, event, "drop")
+    mark_reused_indexes(group, first, last)
+    line = previous_line(group, event, "drop")
     if line is not None and line.of[:2] == [name, str(last + 1)] and line.term == term:
         args = [name, str(first), line.of[2]]
-        tell_with(group, event, "drop", args, _dropped(group, args, term))
+        merge_line(group, event, "drop", args, _format_drop(group, args, term))
         return
     args = [name, str(first), str(last)]
-    tell(group, event, _dropped(group, args, term), "drop", args, term)
+    add_line(group, event, _format_drop(group, args, term), "drop", args, term)
 
 
-def _dropped(group: Group, args: list[str], term: int) -> str:
+def _format_drop(group: Group, args: list[str], term: int) -> str:
     """Return the text of a drop line; `args` is the server, the first index and the last index."""
-    return f"{args[0]} drops {named(group, int(args[1]), int(args[2]), term)}"
+    return f"{args[0]} drops {format_entries(group, int(args[1]), int(args[2]), term)}"

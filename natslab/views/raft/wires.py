@@ -12,14 +12,25 @@ from natslab.drawing.scene import Action, Flight, Mark
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import ago
 from natslab.views.raft.plan import Plan
-from natslab.views.raft.ring import arc, crossed, edge_points, n
-from natslab.views.raft.room import Room, Spot
-from natslab.views.raft.state import Group, Lost, Message, State, Wire, candidate, pair_of, parted, up, wire
+from natslab.views.raft.ring import arc_path, cross_path, fmt, link_ends
+from natslab.views.raft.room import LabelPlacer, Spot
+from natslab.views.raft.state import (
+    Group,
+    Lost,
+    Message,
+    State,
+    Wire,
+    find_islands,
+    find_wire,
+    is_up,
+    link_key,
+    open_election,
+)
 
-SHOWN = 0.5  # seconds for which a message stays in the picture
-APART = 5.0  # px between a message and the centre line of its link
-LONG = 70.0  # px by which a wall extends past the links it crosses
-STOP = 9.0  # px before a wall at which lost messages stop
+VISIBLE_TIME = 0.5  # seconds for which a message stays in the picture
+LANE_OFFSET = 5.0  # px between a message and the centre line of its link
+WALL_OVERHANG = 70.0  # px by which a wall extends past the links it crosses
+WALL_MARGIN = 9.0  # px before a wall at which lost messages stop
 
 
 class Wall:
@@ -32,11 +43,11 @@ class Wall:
         self.wires = wires
         self.names = names  # the servers it cuts off
         self.d = d
-        self.at = crossings
+        self.crossings = crossings
 
-    def cross(self, a: str, b: str) -> Point:
+    def crossing(self, a: str, b: str) -> Point:
         """Return the point where the wall crosses the link between two servers."""
-        return self.at[pair_of(a, b)]
+        return self.crossings[link_key(a, b)]
 
     @property
     def points(self) -> list[Point]:
@@ -47,57 +58,57 @@ class Wall:
 class Wires:
     """Draws the links, walls and messages of one group, reserving their space in `placer`."""
 
-    def __init__(self, state: State, group: Group, plan: Plan, placer: Room) -> None:
+    def __init__(self, state: State, group: Group, plan: Plan, placer: LabelPlacer) -> None:
         self.state = state
         self.group = group
         self.plan = plan
-        self.room = placer
-        self.walls = self._walls()
-        self.across = {pair_of(w.a, w.b): wall for wall in self.walls for w in wall.wires}
+        self.placer = placer
+        self.walls = self._find_walls()
+        self.wall_by_link = {link_key(w.a, w.b): wall for wall in self.walls for w in wall.wires}
 
     # --- wires -----------------------------------------------------------------------------------
 
-    def lines(self) -> list[Mark]:
+    def draw_links(self) -> list[Mark]:
         """Return one link mark for each pair of members."""
-        return [self.line(a, b) for a, b in itertools.combinations(self.group.peers, 2)]
+        return [self.draw_link(a, b) for a, b in itertools.combinations(self.group.peers, 2)]
 
-    def line(self, a: str, b: str) -> Mark:
+    def draw_link(self, a: str, b: str) -> Mark:
         """Return the mark of the link between two members: solid, split at a wall, faint or dotted."""
         state = self.state
-        key, link = f"link/{pair_of(a, b)}", wire(state, a, b)
-        wall = self.across.get(pair_of(a, b))
-        p, q = edge_points(self.plan, a, b)
+        key, link = f"link/{link_key(a, b)}", find_wire(state, a, b)
+        wall = self.wall_by_link.get(link_key(a, b))
+        p, q = link_ends(self.plan, a, b)
         pen = Pen(key)
-        self.keep_clear((p, q))
+        self.reserve_line((p, q))
         if wall is not None:
-            crossing = wall.cross(a, b)
+            crossing = wall.crossing(a, b)
             for i, (end, name, peer) in enumerate(((p, a, b), (q, b, a))):
                 lost = self.group.gone.get(f"{name}>{peer}")
-                stop = before(end, crossing, STOP if lost else 12.0)
-                pen.path(f"{i}", straight(end, stop), "edge ink3 none")
-        elif not (up(state, a) and up(state, b)):
-            pen.path("0", straight(p, q), "edge line none")
+                stop = point_before(end, crossing, WALL_MARGIN if lost else 12.0)
+                pen.path(f"{i}", line_path(end, stop), "edge ink3 none")
+        elif not (is_up(state, a) and is_up(state, b)):
+            pen.path("0", line_path(p, q), "edge line none")
         elif link is not None and link.laid and not link.connected:
-            pen.path("0", straight(p, q), "edge ink3 dots none")
-        elif self.two_ways(a, b):
+            pen.path("0", line_path(p, q), "edge ink3 dots none")
+        elif self.carries_votes(a, b):
             for i, (x, y) in enumerate(((a, b), (b, a))):
-                d = straight(*edge_points(self.plan, x, y, APART + 3))
+                d = line_path(*link_ends(self.plan, x, y, LANE_OFFSET + 3))
                 pen.path(f"way{i}", d, "edge ink3 none", arrow=True)
         else:
-            pen.path("0", straight(p, q), "edge ink3 none")
+            pen.path("0", line_path(p, q), "edge ink3 none")
         return pen.group(
-            self.title(a, b, link),
+            self.format_tooltip(a, b, link),
             classes="menu" if link is not None else "",
             state={"state": link.state} if link is not None else {},
-            actions=self.actions(a, b, link),
+            actions=self.build_actions(a, b, link),
         )
 
-    def two_ways(self, a: str, b: str) -> bool:
+    def carries_votes(self, a: str, b: str) -> bool:
         """Return whether `a` or `b` is the candidate of a running election."""
-        election = candidate(self.group)
+        election = open_election(self.group)
         return election is not None and election.who in (a, b)
 
-    def title(self, a: str, b: str, link: Wire | None) -> str:
+    def format_tooltip(self, a: str, b: str, link: Wire | None) -> str:
         """Return a link's tooltip: its state and the messages lost in each direction."""
         if link is None:
             return f"Between {a} and {b} there is no wire of this lab: it is not looked into."
@@ -110,13 +121,13 @@ class Wires:
         if link.state == "open" and link.laid and not link.connected:
             status = "is whole, and not connected now"
         lost = [
-            f" From {x} to {y} came to nothing: {lost_words(counts)}."
+            f" From {x} to {y} came to nothing: {format_lost(counts)}."
             for x, y in ((a, b), (b, a))
             if (counts := self.group.gone.get(f"{x}>{y}")) is not None
         ]
         return f"The wire between {a} and {b} {status}.{''.join(lost)}"
 
-    def actions(self, a: str, b: str, link: Wire | None) -> list[Action]:
+    def build_actions(self, a: str, b: str, link: Wire | None) -> list[Action]:
         """Return a link's menu actions (cut, hold, delay, heal) for its state; [] if `link` is None."""
         if link is None:
             return []
@@ -131,36 +142,36 @@ class Wires:
 
     # --- walls -----------------------------------------------------------------------------------
 
-    def _walls(self) -> list[Wall]:
+    def _find_walls(self) -> list[Wall]:
         """Return a wall for each part of the ring that is cut off, and one per remaining blocked link."""
         peers, places = self.group.peers, self.plan.places
         broken = {
             key: w
             for a, b in itertools.combinations(peers, 2)
-            if (w := self.state.wires.get(key := pair_of(a, b))) is not None and w.state in ("cut", "held")
+            if (w := self.state.wires.get(key := link_key(a, b))) is not None and w.state in ("cut", "held")
         }
         walls: list[Wall] = []
         done: set[str] = set()
-        for part in parted(peers, set(broken)):
+        for part in find_islands(peers, set(broken)):
             crossing = [w for k, w in broken.items() if (w.a in part) != (w.b in part) and k not in done]
-            wall = self._wall(part, crossing) if crossing else None
+            wall = self._wall_around(part, crossing) if crossing else None
             if wall is not None:
                 walls.append(wall)
-                done.update(wall.at)
+                done.update(wall.crossings)
         for key, link in broken.items():
             if key not in done:
                 p, q = places[link.a], places[link.b]
-                ends = sideways(middle(p, q), (q[0] - p[0], q[1] - p[1]), 18.0)
-                walls.append(Wall(key, [link], [link.a, link.b], straight(*ends), {key: middle(p, q)}))
+                ends = perpendicular(midpoint(p, q), (q[0] - p[0], q[1] - p[1]), 18.0)
+                walls.append(Wall(key, [link], [link.a, link.b], line_path(*ends), {key: midpoint(p, q)}))
         return walls
 
-    def _wall(self, part: list[str], wires: list[Wire]) -> Wall | None:
+    def _wall_around(self, part: list[str], wires: list[Wire]) -> Wall | None:
         """Return a wall between the servers `part` and the rest (a line or an arc), or None if none fits."""
         places, key = self.plan.places, "+".join(part)
-        ends = chord(self.plan, part, wires)
+        ends = find_chord(self.plan, part, wires)
         if ends is not None:
-            crossings = {pair_of(w.a, w.b): cross(places[w.a], places[w.b], *ends) for w in wires}
-            return Wall(key, wires, part, straight(*ends), crossings)
+            crossings = {link_key(w.a, w.b): intersect(places[w.a], places[w.b], *ends) for w in wires}
+            return Wall(key, wires, part, line_path(*ends), crossings)
         if len(part) > 1:
             return None
         (x, y), (cx, cy) = places[part[0]], self.plan.centre
@@ -170,23 +181,23 @@ class Wires:
         for link in wires:
             q = places[link.b if link.a == part[0] else link.a]
             u = r / (math.dist((x, y), q) or 1.0)
-            crossings[pair_of(link.a, link.b)] = (x + (q[0] - x) * u, y + (q[1] - y) * u)
-        return Wall(key, wires, part, arc(x, y, r, turn - 0.24, turn + 0.24), crossings)
+            crossings[link_key(link.a, link.b)] = (x + (q[0] - x) * u, y + (q[1] - y) * u)
+        return Wall(key, wires, part, arc_path(x, y, r, turn - 0.24, turn + 0.24), crossings)
 
-    def barriers(self) -> list[Mark]:
+    def draw_walls(self) -> list[Mark]:
         """Return the marks of all walls, with their lost-message crosses and their ages."""
         marks: list[Mark] = []
         for wall in self.walls:
-            marks += self.barrier(wall)
+            marks += self.draw_wall(wall)
         for wall in self.walls:
-            marks += self.lost(wall)
-            marks += self.since(wall)
+            marks += self.draw_losses(wall)
+            marks += self.draw_wall_label(wall)
         return marks
 
-    def barrier(self, wall: Wall) -> list[Mark]:
+    def draw_wall(self, wall: Wall) -> list[Mark]:
         """Return a wall's line with its Heal action, and reserve its space."""
         for p, q in itertools.pairwise(wall.points):
-            self.keep_clear((p, q))
+            self.reserve_line((p, q))
         held = all(w.state == "held" for w in wall.wires)
         status = "held" if held else "cut"
         pairs = join_names([f"{w.a}–{w.b}" for w in wall.wires])
@@ -205,15 +216,15 @@ class Wires:
             )
         ]
 
-    def keep_clear(self, ends: tuple[Point, Point]) -> None:
+    def reserve_line(self, ends: tuple[Point, Point]) -> None:
         """Reserve the line between two points so that no label is placed on it."""
         (x0, y0), (x1, y1) = ends
         steps = max(1, int(math.hypot(x1 - x0, y1 - y0) / 14))
         for i in range(steps + 1):
             x, y = x0 + (x1 - x0) * i / steps, y0 + (y1 - y0) * i / steps
-            self.room.take(x - 2, y - 2, x + 2, y + 2)
+            self.placer.reserve(x - 2, y - 2, x + 2, y + 2)
 
-    def lost(self, wall: Wall) -> list[Mark]:
+    def draw_losses(self, wall: Wall) -> list[Mark]:
         """Return a cross and a count in front of `wall` for each direction in which messages were lost."""
         marks: list[Mark] = []
         for link in wall.wires:
@@ -221,11 +232,11 @@ class Wires:
                 lost = self.group.gone.get(f"{a}>{b}")
                 if lost is None or not lost.total:
                     continue
-                p, _ = edge_points(self.plan, a, b)
-                x, y = before(p, wall.cross(a, b), STOP)
+                p, _ = link_ends(self.plan, a, b)
+                x, y = point_before(p, wall.crossing(a, b), WALL_MARGIN)
                 key, c = f"lost/{a}>{b}", 4.5
-                d = crossed(x, y, c)
-                summary = lost_words(lost)
+                d = cross_path(x, y, c)
+                summary = format_lost(lost)
                 marks.append(
                     path(
                         key,
@@ -236,17 +247,17 @@ class Wires:
                         title=f"{summary} from {a} did not come to {b}.",
                     )
                 )
-                self.room.take(x - 6, y - 6, x + 6, y + 6)
+                self.placer.reserve(x - 6, y - 6, x + 6, y + 6)
                 spots: list[Spot] = [(x + 11, y + 1, ""), (x - 11, y + 1, "end"), (x, y - 10, "middle")]
                 if x < self.plan.centre[0]:
                     spots = [spots[1], spots[0], spots[2]]
-                text = self.room.put(f"{key}/words", summary, "t12 ink2", spots) or self.room.put(
+                text = self.placer.place(f"{key}/words", summary, "t12 ink2", spots) or self.placer.place(
                     f"{key}/words", str(lost.total), "t12 ink2", spots
                 )
                 marks += [text] if text is not None else []
         return marks
 
-    def since(self, wall: Wall) -> list[Mark]:
+    def draw_wall_label(self, wall: Wall) -> list[Mark]:
         """Return the label "cut" or "held" with the wall's age, at one of its ends; [] if nothing fits."""
         held = all(w.state == "held" for w in wall.wires)
         status = "held" if held else "cut"
@@ -258,16 +269,16 @@ class Wires:
             spots += [(x + dx, y + 4, align), (x + dx, y + 20, align), (x + dx, y - 20, align)]
             spots += [(x, y + 20, "middle"), (x, y - 24, "middle")]
         key = f"wall/{wall.key}"
-        both = self.room.block(key, [(status, "t12 w6"), (age_text, "t12 ink2")], spots)
+        both = self.placer.place_block(key, [(status, "t12 w6"), (age_text, "t12 ink2")], spots)
         if both:
             return both
-        single = self.room.put(f"{key}/0", f"{status} {age_text}", "t12 w6", spots)
-        single = single or self.room.put(f"{key}/0", status, "t12 w6", spots)
+        single = self.placer.place(f"{key}/0", f"{status} {age_text}", "t12 w6", spots)
+        single = single or self.placer.place(f"{key}/0", status, "t12 w6", spots)
         return [single] if single is not None else []
 
     # --- messages --------------------------------------------------------------------------------
 
-    def shown(self) -> list[Message]:
+    def visible_messages(self) -> list[Message]:
         """Return the recent messages to draw, oldest first.
 
         Live: the newest request and reply in each direction. Otherwise: the newest one that is still pending.
@@ -277,39 +288,41 @@ class Wires:
         senders: set[str] = set()  # servers that sent a later message
         for m in reversed(self.group.flown):
             later_senders, senders = senders, senders | {m.a}
-            if self.state.now - max(m.t, m.comes) > SHOWN or m.a not in self.plan.places:
+            if self.state.now - max(m.t, m.comes) > VISIBLE_TIME or m.a not in self.plan.places:
                 continue
             if m.b not in self.plan.places or (m.what == "propose" and not live):
                 continue
             if not live and (m.answered or (not m.asks and m.b in later_senders)):
                 continue  # it arrived, and the receiver has already reacted
-            if not live and m.comes < 0 and pair_of(m.a, m.b) in self.across:
+            if not live and m.comes < 0 and link_key(m.a, m.b) in self.wall_by_link:
                 continue  # drawn as a cross instead
             key = (m.a, m.b, m.asks and live)
             newest.setdefault(key, m)
         return sorted(newest.values(), key=lambda m: m.n)
 
-    def words(self) -> list[Mark]:
+    def draw_labels(self) -> list[Mark]:
         """Return the labels beside the links: their delays and, for up to five peers, the vote messages."""
         marks: list[Mark] = []
         for a, b in itertools.combinations(self.group.peers, 2):
-            link = wire(self.state, a, b)
+            link = find_wire(self.state, a, b)
             if link is not None and link.state == "delayed":
-                p, q = edge_points(self.plan, a, b)
+                p, q = link_ends(self.plan, a, b)
                 text = f"{link.delay:g} s each way"
-                marks += self.beside(f"link/{pair_of(a, b)}/words", text, "t11 ink2", p, q)
+                marks += self.place_beside(f"link/{link_key(a, b)}/words", text, "t11 ink2", p, q)
         if len(self.group.peers) > 5:
             return marks
-        for m in self.shown():
-            if m.what in ("vote", "voted") and pair_of(m.a, m.b) not in self.across:
+        for m in self.visible_messages():
+            if m.what in ("vote", "voted") and link_key(m.a, m.b) not in self.wall_by_link:
                 text = f"vote for {m.a}, term {m.term}?" if m.asks else "granted" if m.ok else "refused"
-                p, q = edge_points(self.plan, m.a, m.b, APART + 3)
-                marks += self.beside(f"says/{m.a}>{m.b}/{m.what}", text, "t12" if m.asks else "t12 w6", p, q)
+                p, q = link_ends(self.plan, m.a, m.b, LANE_OFFSET + 3)
+                marks += self.place_beside(
+                    f"says/{m.a}>{m.b}/{m.what}", text, "t12" if m.asks else "t12 w6", p, q
+                )
         return marks
 
-    def beside(self, key: str, text: str, classes: str, p: Point, q: Point) -> list[Mark]:
+    def place_beside(self, key: str, text: str, classes: str, p: Point, q: Point) -> list[Mark]:
         """Return a label beside the middle of the line p–q, preferably on its left; [] if nothing fits."""
-        (x, y), length = middle(p, q), math.dist(p, q) or 1.0
+        (x, y), length = midpoint(p, q), math.dist(p, q) or 1.0
         nx, ny = (q[1] - p[1]) / length, -(q[0] - p[0]) / length
         spots: list[Spot] = []
         for side in (1, -1):
@@ -317,24 +330,24 @@ class Wires:
                 sx, sy = x + nx * distance * side, y + ny * distance * side
                 align = "middle" if abs(nx) < 0.4 else "" if nx * side > 0 else "end"
                 spots.append((sx, sy + 4 + (3 * side * ny if align == "middle" else 0), align))
-        placed = self.room.put(key, text, classes, spots)
+        placed = self.placer.place(key, text, classes, spots)
         return [placed] if placed is not None else []
 
-    def flights(self) -> list[Flight]:
+    def draw_flights(self) -> list[Flight]:
         """Return a Flight for each visible message."""
-        return [self.flight(m) for m in self.shown()]
+        return [self.draw_flight(m) for m in self.visible_messages()]
 
-    def flight(self, m: Message) -> Flight:
+    def draw_flight(self, m: Message) -> Flight:
         """Return the Flight for one message: a filled dot for a request, hollow with + or − for a reply."""
         live = self.state.mode != "paused"  # animate it all the way
-        voting = self.two_ways(m.a, m.b)
-        wall = self.across.get(pair_of(m.a, m.b))
-        side = 0.0 if wall is not None else APART + (3 if voting else 0)
-        p, q = edge_points(self.plan, m.a, m.b, side)
+        voting = self.carries_votes(m.a, m.b)
+        wall = self.wall_by_link.get(link_key(m.a, m.b))
+        side = 0.0 if wall is not None else LANE_OFFSET + (3 if voting else 0)
+        p, q = link_ends(self.plan, m.a, m.b, side)
         slow = m.comes > m.t + 0.05
         stop = 1.0
         if wall is not None and m.comes < 0:
-            end = before(p, wall.cross(m.a, m.b), STOP)
+            end = point_before(p, wall.crossing(m.a, m.b), WALL_MARGIN)
             stop = math.dist(p, end) / (math.dist(p, q) or 1.0)
         progress = 1.0 if live else 0.62 if m.asks else 0.5
         if m.comes < 0:
@@ -359,7 +372,7 @@ class Wires:
             classes, sign = "flight edge base-ground", "?"
         return Flight(
             key=f"rpc/{self.group.name}/{m.n}",
-            d=straight(p, q),
+            d=line_path(p, q),
             x=round(x, 2),
             y=round(y, 2),
             t0=round(m.t, 4),
@@ -368,7 +381,7 @@ class Wires:
             stop=round(stop, 3),
             r=r,
             classes=classes + (" inferred" if m.guess else ""),
-            title=message_words(m),
+            title=describe_message(m),
             sign=sign,
             delay=0.0 if m.asks else 1.0,
             group=f"rpc/{self.group.name}/{m.to or m.n}",
@@ -376,12 +389,12 @@ class Wires:
         )
 
 
-def message_words(m: Message) -> str:
+def describe_message(m: Message) -> str:
     """Return a message's tooltip, with the count if it stands for several messages."""
-    return words_of(m) + (f" It is the last of {m.count} like it." if m.count > 1 else "")
+    return describe_single(m) + (f" It is the last of {m.count} like it." if m.count > 1 else "")
 
 
-def words_of(m: Message) -> str:
+def describe_single(m: Message) -> str:
     """Return a sentence that describes one RAFT message, ignoring its count."""
     if m.what == "vote":
         return f"{m.a} asks {m.b} for its vote in term {m.term}."
@@ -399,7 +412,7 @@ def words_of(m: Message) -> str:
     return f"{m.a} hands {m.b} a proposal."
 
 
-def lost_words(lost: Lost) -> str:
+def format_lost(lost: Lost) -> str:
     """Return the lost messages as a count: "3 heartbeats" if of one kind, otherwise "5 messages"."""
     parts = [
         pluralize(count, noun)
@@ -418,12 +431,12 @@ def lost_words(lost: Lost) -> str:
 # --- geometry -----------------------------------------------------------------------------------
 
 
-def straight(p: Point, q: Point) -> str:
+def line_path(p: Point, q: Point) -> str:
     """Return an SVG path for the straight line from `p` to `q`."""
-    return f"M{n(p[0])} {n(p[1])}L{n(q[0])} {n(q[1])}"
+    return f"M{fmt(p[0])} {fmt(p[1])}L{fmt(q[0])} {fmt(q[1])}"
 
 
-def chord(plan: Plan, part: list[str], wires: list[Wire]) -> tuple[Point, Point] | None:
+def find_chord(plan: Plan, part: list[str], wires: list[Wire]) -> tuple[Point, Point] | None:
     """Return the ends of a straight wall between the servers `part` and the rest, or None if none fits."""
     places, (cx, cy) = plan.places, plan.centre
     mx = sum(places[p][0] for p in part) / len(part) - cx
@@ -448,7 +461,7 @@ def chord(plan: Plan, part: list[str], wires: list[Wire]) -> tuple[Point, Point]
     for link in wires:
         (pa, sa), (pb, sb) = projected[link.a], projected[link.b]
         crossings.append(sa + (sb - sa) * (offset - pa) / (pb - pa) if abs(pb - pa) > 1 else (sa + sb) / 2)
-    low, high = min(crossings) - LONG, max(crossings) + LONG
+    low, high = min(crossings) - WALL_OVERHANG, max(crossings) + WALL_OVERHANG
     first, last = min(crossings), max(crossings)
     for along, side in projected.values():
         if abs(along - offset) < plan.r + 16:
@@ -457,10 +470,10 @@ def chord(plan: Plan, part: list[str], wires: list[Wire]) -> tuple[Point, Point]
             low, high = (
                 (low, min(high, side - plan.r - 16)) if side > last else (max(low, side + plan.r + 16), high)
             )
-    return inside(point_at(low), point_at(high), 40.0, plan.right - 70)
+    return clip_line(point_at(low), point_at(high), 40.0, plan.right - 70)
 
 
-def inside(p: Point, q: Point, left: float, right: float) -> tuple[Point, Point]:
+def clip_line(p: Point, q: Point, left: float, right: float) -> tuple[Point, Point]:
     """Return the ends of the line p–q, clipped to the x range from `left` to `right`."""
     ends = []
     for (x, y), (ox, oy) in ((p, q), (q, p)):
@@ -472,12 +485,12 @@ def inside(p: Point, q: Point, left: float, right: float) -> tuple[Point, Point]
     return ends[0], ends[1]
 
 
-def middle(p: Point, q: Point) -> Point:
+def midpoint(p: Point, q: Point) -> Point:
     """Return the point halfway between `p` and `q`."""
     return (p[0] + q[0]) / 2, (p[1] + q[1]) / 2
 
 
-def sideways(centre: Point, direction: Point, half: float) -> tuple[Point, Point]:
+def perpendicular(centre: Point, direction: Point, half: float) -> tuple[Point, Point]:
     """Return the ends of a line through `centre`, perpendicular to `direction`, `half` px each way."""
     length = math.hypot(*direction) or 1.0
     ux, uy = -direction[1] / length * half, direction[0] / length * half
@@ -487,19 +500,19 @@ def sideways(centre: Point, direction: Point, half: float) -> tuple[Point, Point
     )
 
 
-def cross(p: Point, q: Point, a: Point, b: Point) -> Point:
+def intersect(p: Point, q: Point, a: Point, b: Point) -> Point:
     """Return where the line p–q meets a–b, clamped to 5–95 % of p–q; its midpoint if they are parallel."""
     rx, ry = q[0] - p[0], q[1] - p[1]
     sx, sy = b[0] - a[0], b[1] - a[1]
     det = rx * sy - ry * sx
     if abs(det) < 1e-6:
-        return middle(p, q)
+        return midpoint(p, q)
     u = ((a[0] - p[0]) * sy - (a[1] - p[1]) * sx) / det
     u = min(0.95, max(0.05, u))
     return p[0] + rx * u, p[1] + ry * u
 
 
-def before(p: Point, at: Point, by: float) -> Point:
+def point_before(p: Point, at: Point, by: float) -> Point:
     """Return the point `by` px before `at` on the line from `p`, but not beyond `p`."""
     length = math.dist(p, at) or 1.0
     u = max(0.0, (length - by) / length)

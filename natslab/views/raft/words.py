@@ -6,53 +6,61 @@ from collections.abc import Sequence
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import first_fitting, short_name, text_width
-from natslab.views._contract import Table, new_stream, unheard
+from natslab.views._contract import Table, describe_outage, stream_add_command
 from natslab.views.raft import focus
-from natslab.views.raft.plan import visible
+from natslab.views.raft.plan import visible_uncommitted
 from natslab.views.raft.state import (
-    EARLIEST,
-    LATEST,
+    TIMEOUT_MAX,
+    TIMEOUT_MIN,
     Election,
     Group,
     Member,
     State,
-    candidate,
-    known_by_leader,
+    claimed_leaders,
+    is_up,
     leader_of,
-    leaders,
-    matches,
-    reach,
-    up,
+    match_index,
+    matches_filter,
+    open_election,
+    reachable_peers,
 )
-from natslab.views.raft.story import entries, named
+from natslab.views.raft.story import format_entries, format_range
 
-Words = tuple[str, str]
+Summary = tuple[str, str]
 
 
-def describe(state: State) -> Words:
+def describe(state: State) -> Summary:
     """Return the headline and note for the most urgent condition, without timings."""
-    return _words(state, timed=False)
+    return _summarize(state, timed=False)
 
 
-def timed(state: State) -> Words:
+def describe_timed(state: State) -> Summary:
     """Return the headline and note for the picture, including timings."""
-    return _words(state, timed=True)
+    return _summarize(state, timed=True)
 
 
-def _words(state: State, *, timed: bool) -> Words:
+def _summarize(state: State, *, timed: bool) -> Summary:
     """Return the headline and note for the shown group or the group list; `timed` includes timings."""
-    group = focus.focus(state)
+    group = focus.focused_group(state)
     if group is None:
-        return _list(state)
-    if offline := unheard(state):
-        return offline, f"This is what was said last. {_up_to(group)}"
-    checks = (_votes, _two, _lost, _silence, _alone, _apart, _lag)
+        return _describe_list(state)
+    if offline := describe_outage(state):
+        return offline, f"This is what was said last. {_describe_commit(group)}"
+    checks = (
+        _describe_election,
+        _describe_stale_leader,
+        _describe_no_quorum,
+        _describe_leaderless,
+        _describe_isolated_leader,
+        _describe_unreachable,
+        _describe_lag,
+    )
     summary = next((result for check in checks if (result := check(state, group, timed))), None)
-    sentence, note = summary or _calm(state, group)
-    return sentence, _beside(note, _elsewhere(state, group))
+    sentence, note = summary or _describe_healthy(state, group)
+    return sentence, _join_notes(note, _describe_other_groups(state, group))
 
 
-def _beside(note: str, extra: str) -> str:
+def _join_notes(note: str, extra: str) -> str:
     """Return `note` followed by `extra`; if they do not fit on one line, shorten or drop `note`."""
     variants = (f"{note} {extra}", f"{note.split('. ')[0].removesuffix('.')}. {extra}")
     return (
@@ -60,36 +68,36 @@ def _beside(note: str, extra: str) -> str:
     )
 
 
-def _elsewhere(state: State, group: Group) -> str:
+def _describe_other_groups(state: State, group: Group) -> str:
     """Return a sentence about the other groups that cannot commit and why; "" if there are none."""
-    blocked = troubled(state, group)
+    blocked = find_blocked_groups(state, group)
     parts = []
     for reason in sorted({blocker for _, blocker in blocked}):
-        names = [name_of(g) for g, blocker in blocked if blocker == reason]
+        names = [format_group(g) for g, blocker in blocked if blocker == reason]
         shown = names if len(names) < 3 else [*names[:2], "others"]
-        parts.append(f"{join_names(shown)} {verb(shown, 'has', 'have')} {reason}")
+        parts.append(f"{join_names(shown)} {inflect(shown, 'has', 'have')} {reason}")
     text = "; ".join(parts)
     return f"{text[:1].upper()}{text[1:]}." if text else ""
 
 
-def troubled(state: State, group: Group) -> list[tuple[Group, str]]:
+def find_blocked_groups(state: State, group: Group) -> list[tuple[Group, str]]:
     """Return (group, reason) for each group listed below the ring that cannot commit."""
-    below = focus.chosen(state, focus.others(state, group), focus.BELOW)
-    return [(g, reason) for g in below if (reason := focus.lack(state, g))]
+    below = focus.limit_groups(state, focus.other_groups(state, group), focus.MAX_ROWS_BELOW)
+    return [(g, reason) for g in below if (reason := focus.commit_blocker(state, g))]
 
 
-def _up_to(group: Group) -> str:
+def _describe_commit(group: Group) -> str:
     """Return a sentence that states the group's commit index, or that nothing is committed."""
     last = group.commit
     return f"Everything up to {format_int(last)} is committed." if last else "Nothing is committed yet."
 
 
-def name_of(group: Group) -> str:
+def format_group(group: Group) -> str:
     """Return a group's name for use in a sentence: "the meta group" or its shortened title."""
     return "the meta group" if group.type == "meta" else short_name(group.title, 30)
 
 
-def verb(names: Sequence[object], singular: str, plural: str) -> str:
+def inflect(names: Sequence[object], singular: str, plural: str) -> str:
     """Return `singular` if `names` has exactly one element, otherwise `plural`."""
     return singular if len(names) == 1 else plural
 
@@ -97,52 +105,54 @@ def verb(names: Sequence[object], singular: str, plural: str) -> str:
 # --- sentences, the most urgent first -----------------------------------------------------------
 
 
-def _votes(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_election(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note for a running election, or None if there is none."""
-    election = candidate(group)
+    election = open_election(group)
     if election is None:
         return None
     received = [v for v in election.knows(state.now) if v in group.peers]
     in_flight = [v for v in election.granted() if v not in received]
     refused = [v for v, a in election.answers.items() if a.ok is False]
-    reachable = reach(state, group, election.who)
+    reachable = reachable_peers(state, group, election.who)
     need, total = group.quorum, len(group.peers)
     request = f"{election.who} asks for votes in term {election.term}"
     leader = leader_of(state, group)
-    if leader is not None and len(reachable) < need <= len(reach(state, group, leader.name)):
+    if leader is not None and len(reachable) < need <= len(reachable_peers(state, group, leader.name)):
         sentence = f"{leader.name} leads in term {leader.term}; {election.who} asks for votes in vain."
         reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
         return sentence, f"{request}, but reaches {reached}: {leader.name} has the majority and goes on."
     if in_flight:
-        has, vote = verb(in_flight, "has", "have"), verb(in_flight, "its vote", "their votes")
+        has, vote = inflect(in_flight, "has", "have"), inflect(in_flight, "its vote", "their votes")
         sentence = f"{join_names(in_flight)} {has} granted {vote}, and {election.who} does not know it yet."
     elif refused:
-        sentence = f"{join_names(refused)} {verb(refused, 'refuses', 'refuse')} to vote for {election.who}."
+        sentence = (
+            f"{join_names(refused)} {inflect(refused, 'refuses', 'refuse')} to vote for {election.who}."
+        )
     elif len(reachable) < need:
         reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
         sentence = f"{request}, but reaches {reached}: it cannot win."
     else:
         sentence = f"{request}: it needs {need} of {total}."
     note = f"{election.who} knows of {pluralize(len(received), 'vote')}, its own included, and needs {need}."
-    stale = [m for m in leaders(state, group) if m.term < election.term]
+    stale = [m for m in claimed_leaders(state, group) if m.term < election.term]
     if timed and election.silence >= 1:
         silence = f"It heard nothing for {election.silence:.1f} s."
         after = f"{request} after {election.silence:.1f} s of silence."
         note = after if in_flight or refused else silence if stale else f"{silence} {note}"
     if stale:
-        note += f" {_still(state, group, stale[0])}."
+        note += f" {_describe_claim(state, group, stale[0])}."
     return sentence, note
 
 
-def _still(state: State, group: Group, old: Member) -> str:
+def _describe_claim(state: State, group: Group, old: Member) -> str:
     """Return a clause saying that `old` still claims to lead, and whether it is unable to commit."""
-    quorate = len(reach(state, group, old.name)) >= group.quorum
+    quorate = len(reachable_peers(state, group, old.name)) >= group.quorum
     return f"{old.name} still says leader in term {old.term}{'' if quorate else ', and can commit nothing'}"
 
 
-def _two(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if a member claims to lead in an outdated term, else None."""
-    stale = focus.old_leaders(state, group)
+    stale = focus.stale_leaders(state, group)
     if not stale:
         return None
     leader, name = leader_of(state, group), stale[0].name
@@ -151,18 +161,18 @@ def _two(state: State, group: Group, timed: bool) -> Words | None:
             f"{name} says leader, but term {group.term} has begun without it.",
             f"What {name} stores now is never acknowledged.",
         )
-    n = len(reach(state, group, leader.name))
+    n = len(reachable_peers(state, group, leader.name))
     ability = "can commit" if n >= group.quorum else "cannot commit"
     count = spell_number(len(stale) + 1).capitalize()
     sentence = (
         f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher, "
         f"and {n} of {len(group.peers)} {ability}."
     )
-    first, last = focus.doomed(state, group, stale[0])
+    first, last = focus.divergent_range(state, group, stale[0])
     if first:
         indexes = range(first, last + 1)
-        were, go = verb(indexes, "was", "were"), verb(indexes, "It goes", "They go")
-        doomed = named(group, first, last, stale[0].log.term(last))
+        were, go = inflect(indexes, "was", "were"), inflect(indexes, "It goes", "They go")
+        doomed = format_entries(group, first, last, stale[0].log.term(last))
         note = f"{doomed} on {name} {were} never committed. "
         note += f"{go} when {name} hears of term {leader.term}."
     else:
@@ -171,80 +181,86 @@ def _two(state: State, group: Group, timed: bool) -> Words | None:
     return first_fitting(sentence, short), note
 
 
-def _lost(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if no partition of a replicated group has a quorum, else None."""
-    sides = focus.sides(state, group)
+    sides = focus.find_partitions(state, group)
     if len(group.peers) < 2 or any(s.enough for s in sides):
         return None
     largest = max((len(s.names) for s in sides), default=0)
     need = f"{group.quorum} of {len(group.peers)} are needed"
     reached = f"{largest} reach each other" if largest > 1 else "nobody reaches another"
-    claimants = leaders(state, group)
+    claimants = claimed_leaders(state, group)
     note = (
-        f"{_still(state, group, claimants[0])}"
+        f"{_describe_claim(state, group, claimants[0])}"
         if claimants
         else "Nothing can be committed, and nobody can be elected"
     )
-    pending = len(focus.open_entries(state, group))
+    pending = len(focus.uncommitted_entries(state, group))
     waits = f"; {pluralize(pending, 'entry waits', 'entries wait')}." if pending else "."
     return f"No majority: {reached}, {need}.", note + waits
 
 
-def _silence(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if the last leader is gone and none has replaced it, else None."""
     if leader_of(state, group) is not None or not group.leader or len(group.peers) < 2:
         return None
     former = group.leader
     phrases = {"down": "is dead", "frozen": "is frozen", "removed": "is gone"}
     status = phrases.get(state.servers.get(former, ""), "")
-    waiting = [p for p in group.peers if p != former and up(state, p)]
+    waiting = [p for p in group.peers if p != former and is_up(state, p)]
     if 0 <= state.now - group.handed < 2:
         note = f"It handed over: one of {join_names(waiting)} asks for votes at once." if waiting else ""
-        return f"{former} has stepped down: nobody leads {name_of(group)} for a moment.", note
+        return f"{former} has stepped down: nobody leads {format_group(group)} for a moment.", note
     if not status:
         note = f"One of {join_names(waiting)} asks for votes soon." if len(waiting) > 1 else ""
-        return f"Nobody leads {name_of(group)}.", note
-    when = f" {EARLIEST:g} to {LATEST:g} s after the last heartbeat; nobody is told when" if timed else ""
+        return f"Nobody leads {format_group(group)}.", note
+    when = (
+        f" {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat; nobody is told when"
+        if timed
+        else ""
+    )
     note = f"The first of them whose patience ends asks for votes{when}."
     return first_fitting(
-        f"{former}, the leader, {status}. {_hear(waiting)}.", f"{former}, the leader, {status}."
+        f"{former}, the leader, {status}. {_describe_unreached(waiting)}.", f"{former}, the leader, {status}."
     ), note
 
 
-def _hear(names: list[str]) -> str:
+def _describe_unreached(names: list[str]) -> str:
     """Return the clause "<names> hear nothing any more", for followers that get no heartbeats."""
-    return f"{join_names(names)} {verb(names, 'hears', 'hear')} nothing any more"
+    return f"{join_names(names)} {inflect(names, 'hears', 'hear')} nothing any more"
 
 
-def _alone(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if the leader cannot reach a quorum, else None."""
     leader = leader_of(state, group)
     if leader is None or len(group.peers) < 2:
         return None
-    reachable = reach(state, group, leader.name)
+    reachable = reachable_peers(state, group, leader.name)
     if len(reachable) >= group.quorum:
         return None
-    first, last = focus.tail(group, leader)
+    first, last = focus.uncommitted_range(group, leader)
     sentence = (
         f"{leader.name} says leader, but reaches {len(reachable)} of {len(group.peers)}: "
         "it can commit nothing."
     )
-    others = [p for p in group.peers if p not in reachable and up(state, p)]
+    others = [p for p in group.peers if p not in reachable and is_up(state, p)]
     parts = []
     if first:
-        parts.append(f"{entries(first, last)} {verb(range(first, last + 1), 'is', 'are')} not committed.")
+        parts.append(
+            f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')} not committed."
+        )
     if len(others) >= group.quorum:
-        when = f" {EARLIEST:g} to {LATEST:g} s after the last heartbeat" if timed else ""
-        parts.append(f"{_hear(others)}; one of them asks for votes{when}.")
+        when = f" {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat" if timed else ""
+        parts.append(f"{_describe_unreached(others)}; one of them asks for votes{when}.")
     return sentence, " ".join(parts)
 
 
-def _apart(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_unreachable(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if the leader cannot reach some members, else None."""
     leader = leader_of(state, group)
     if leader is None:
         return None
-    reachable = reach(state, group, leader.name)
+    reachable = reachable_peers(state, group, leader.name)
     unreachable = [p for p in group.peers if p not in reachable]
     if not unreachable:
         return None
@@ -253,11 +269,13 @@ def _apart(state: State, group: Group, timed: bool) -> Words | None:
     frozen = [p for p in unreachable if statuses[p] == "frozen"]
     starting = [p for p in unreachable if statuses[p] == "starting"]
     isolated = [
-        p for p in unreachable if statuses[p] in ("up", "lame duck") and reach(state, group, p) == [p]
+        p
+        for p in unreachable
+        if statuses[p] in ("up", "lame duck") and reachable_peers(state, group, p) == [p]
     ]
     cut = [p for p in unreachable if p not in (*down, *frozen, *starting, *isolated)]
     parts = [
-        f"{join_names(names)} {verb(names, 'is', 'are')} {status}"
+        f"{join_names(names)} {inflect(names, 'is', 'are')} {status}"
         for names, status in (
             (down, "down"),
             (frozen, "frozen"),
@@ -271,14 +289,14 @@ def _apart(state: State, group: Group, timed: bool) -> Words | None:
     margin = f", and {spell_number(spare)} more may fail" if spare else "; none of them may fail now"
     note = f"{n} of {len(group.peers)} are enough to commit{margin}."
     if cut:
-        ask_verb, its = verb(cut, "asks", "ask"), verb(cut, "its", "their")
-        note = f"{_hear(cut)}, and {ask_verb} for votes when {its} patience ends."
+        ask_verb, its = inflect(cut, "asks", "ask"), inflect(cut, "its", "their")
+        note = f"{_describe_unreached(cut)}, and {ask_verb} for votes when {its} patience ends."
     return f"{leader.name} leads in term {leader.term}; {join_names(parts)}.", note
 
 
-def _lag(state: State, group: Group, timed: bool) -> Words | None:
+def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if a follower is at least three entries behind, else None."""
-    lags = focus.behind(state, group)
+    lags = focus.follower_lags(state, group)
     leader = leader_of(state, group)
     if leader is None or not lags:
         return None
@@ -291,10 +309,10 @@ def _lag(state: State, group: Group, timed: bool) -> Words | None:
     )
 
 
-def _calm(state: State, group: Group) -> Words:
+def _describe_healthy(state: State, group: Group) -> Summary:
     """Return the headline and note for a group without problems: its leader and its fault tolerance."""
     leader = leader_of(state, group)
-    title, total = name_of(group), len(group.peers)
+    title, total = format_group(group), len(group.peers)
     if total == 1:
         server = leader.name if leader else group.peers[0]
         return (
@@ -309,12 +327,12 @@ def _calm(state: State, group: Group) -> Words:
         if spare
         else f"{group.quorum} of {total} are needed: none may fail."
     )
-    first, last = focus.tail(group, leader)
+    first, last = focus.uncommitted_range(group, leader)
     if first:
-        pending = f"{entries(first, last)} {verb(range(first, last + 1), 'is', 'are')}"
+        pending = f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')}"
         return f"{leader.name} leads in term {leader.term}; {pending} on the way.", note
     leads = f"{leader.name} leads {title} in term {leader.term}"
-    if focus.behind(state, group) or not leader.log.last:
+    if focus.follower_lags(state, group) or not leader.log.last:
         return f"{leads}.", note
     return first_fitting(
         f"{leads}: all {total} have everything up to {format_int(leader.log.last)}.", f"{leads}."
@@ -324,13 +342,13 @@ def _calm(state: State, group: Group) -> Words:
 # --- without a ring -----------------------------------------------------------------------------
 
 
-def _list(state: State) -> Words:
+def _describe_list(state: State) -> Summary:
     """Return the headline and note when no ring is shown: leaderless groups, or why there is no group."""
-    groups = focus.listed(state)
-    if state.of and not any(matches(state.of, g) for g in groups):
-        return _missing(state)
+    groups = focus.list_groups(state)
+    if state.of and not any(matches_filter(state.of, g) for g in groups):
+        return _describe_missing(state)
     if not groups:
-        return _nothing(state)
+        return _describe_no_groups(state)
     leaderless = [short_name(g.title, 24) for g in groups if leader_of(state, g) is None]
     if leaderless:
         names = (
@@ -338,7 +356,7 @@ def _list(state: State) -> Words:
             if len(leaderless) < 4
             else f"{', '.join(leaderless[:3])} and {len(leaderless) - 3} more"
         )
-        sentence = f"{names} {verb(leaderless, 'has', 'have')} no leader."
+        sentence = f"{names} {inflect(leaderless, 'has', 'have')} no leader."
     elif len(groups) == 1:
         sentence = "One RAFT group, and it has a leader."
     else:
@@ -347,9 +365,9 @@ def _list(state: State) -> Words:
     return sentence, f"{note} To sort them, open the table: T." if len(groups) > 1 else note
 
 
-def _nothing(state: State) -> Words:
+def _describe_no_groups(state: State) -> Summary:
     """Return a headline that explains why no RAFT group is known, and a hint or ""."""
-    if offline := unheard(state):
+    if offline := describe_outage(state):
         return offline, ""
     if not state.servers:
         return "No server has said anything yet.", "Start some: %natslab up --servers N"
@@ -358,18 +376,18 @@ def _nothing(state: State) -> Words:
     return "No RAFT group is known yet.", "The servers find each other first."
 
 
-def _missing(state: State) -> Words:
+def _describe_missing(state: State) -> Summary:
     """Return a headline that explains why the group named by `state.of` is missing, and a hint or ""."""
     name = short_name(state.of[0], 30)
     stream = state.streams.get(state.of[0])
-    if state.of[0] == "meta" or unheard(state):
-        return _nothing(state)
+    if state.of[0] == "meta" or describe_outage(state):
+        return _describe_no_groups(state)
     if len(state.of) > 1:
         return f"No RAFT group of a consumer {short_name(state.of[1], 30)} of {name} is known.", ""
     if stream is None:
         # Suggest the usual three replicas, or fewer if the cluster is smaller.
         replicas = min(3, max((len(group.peers) for group in state.groups.values()), default=1))
-        return f"There is no stream {name}.", f"Make one: {new_stream(state.of[0], replicas)}"
+        return f"There is no stream {name}.", f"Make one: {stream_add_command(state.of[0], replicas)}"
     if stream.replicas == 1:
         note = f"Give it more: {command('%js stream edit', name, flags='--replicas N')}"
         return f"{name} has one replica: nothing to agree on, and nobody to take over.", note
@@ -396,25 +414,25 @@ def table(state: State) -> Table:
 
     Rows: members, other servers, uncommitted entries, the quorum, a running election, blocked groups.
     """
-    group = focus.focus(state)
+    group = focus.focused_group(state)
     if group is None:
-        return _groups(state)
+        return _groups_table(state)
     rows, keys = [], []
     leader = leader_of(state, group)
-    lags = focus.behind(state, group)
+    lags = focus.follower_lags(state, group)
     for name in group.peers:
         member = group.members.get(name) or Member(name=name)
-        first, end = focus.doomed(state, group, member)
-        first, end = (first, end) if first else focus.tail(group, member)
-        reachable = reach(state, group, name)
-        matched = known_by_leader(group, name, state.now)
+        first, end = focus.divergent_range(state, group, member)
+        first, end = (first, end) if first else focus.uncommitted_range(group, member)
+        reachable = reachable_peers(state, group, name)
+        matched = match_index(group, name, state.now)
         rows.append([
             name,
-            says(state, group, member),
+            format_role(state, group, member),
             format_int(member.term) if member.term else "-",
             format_int(member.log.last),
             format_int(member.commit),
-            entries(first, end) if first else "-",
+            format_range(first, end) if first else "-",
             format_int(lags.get(name, 0)) if leader is not None else "-",
             format_int(matched) if leader is not None and leader.name != name and matched else "-",
             f"{len(reachable)} of {len(group.peers)}" if reachable else "-",
@@ -423,11 +441,13 @@ def table(state: State) -> Table:
     for name in sorted((s for s in state.servers if s not in group.peers), key=natural_key):
         rows.append([name, f"{state.servers[name]}, no replica", *["-"] * 7])
         keys.append("group/title")
-    for entry in visible(state, group):
-        holders = focus.holders(group, entry.index, entry.term)
+    for entry in visible_uncommitted(state, group):
+        holders = focus.find_holders(group, entry.index, entry.term)
         holder = group.members[holders[0]]
         status = (
-            "will go" if focus.cell(state, group, holder, entry.index) == "divergent" else "not committed"
+            "will go"
+            if focus.entry_status(state, group, holder, entry.index) == "divergent"
+            else "not committed"
         )
         rows.append([
             f"entry {entry.index}", f"{status}, on {join_names(holders)}", format_int(entry.term), "", "", "", "", "",
@@ -435,19 +455,29 @@ def table(state: State) -> Table:
         ])  # fmt: skip
         keys.append(f"entry/{entry.index}/{entry.term}")
     total = len(group.peers)
-    if total > 1 or focus.old_leaders(state, group):
+    if total > 1 or focus.stale_leaders(state, group):
         term, last, commit = format_int(group.term), format_int(group.last), format_int(group.commit)
         rows.append(
-            ["quorum", _quorum(state, group), term, last, commit, "", "", "", f"{group.quorum} of {total}"]
+            [
+                "quorum",
+                _format_quorum(state, group),
+                term,
+                last,
+                commit,
+                "",
+                "",
+                "",
+                f"{group.quorum} of {total}",
+            ]
         )
         keys.append("quorum" if total > 1 else "group/title")
-    election = candidate(group)
+    election = open_election(group)
     if election is not None:
         received = len(election.knows(state.now))
         rows.append(
             [
                 "votes",
-                _fates(election),
+                _format_votes(election),
                 format_int(election.term),
                 "",
                 "",
@@ -458,34 +488,34 @@ def table(state: State) -> Table:
             ]
         )
         keys.append(f"votes/{election.who}")
-    for blocked, reason in troubled(state, group):
+    for blocked, reason in find_blocked_groups(state, group):
         term, last, commit = format_int(blocked.term), format_int(blocked.last), format_int(blocked.commit)
         rows.append([blocked.title, reason, term, last, commit, "", "", "", ""])
-        keys.append(focus.key_of(blocked))
+        keys.append(focus.group_key(blocked))
     return Table(COLUMNS, rows, keys)
 
 
-def _quorum(state: State, group: Group) -> str:
+def _format_quorum(state: State, group: Group) -> str:
     """Return "in reach" if some partition of the group has a quorum, otherwise "out of reach"."""
-    return "in reach" if any(s.enough for s in focus.sides(state, group)) else "out of reach"
+    return "in reach" if any(s.enough for s in focus.find_partitions(state, group)) else "out of reach"
 
 
-def _fates(election: Election) -> str:
+def _format_votes(election: Election) -> str:
     """Return an election's candidate and each voter's answer, e.g. "n1 asks, n2 grants"."""
     parts = [f"{election.who} asks"]
     for name, answer in election.answers.items():
-        parts.append(f"{name} {fate(answer.ok, answer.asked)}")
+        parts.append(f"{name} {format_vote(answer.ok, answer.asked)}")
     return ", ".join(parts)
 
 
-def fate(ok: bool | None, asked: float) -> str:
+def format_vote(ok: bool | None, asked: float) -> str:
     """Return a vote's status, e.g. "grants"; `asked` is the request's arrival time, -1 if it was lost."""
     if ok is not None:
         return "grants" if ok else "refuses"
     return "has not answered" if asked >= 0 else "never hears of it"
 
 
-def says(state: State, group: Group, member: Member) -> str:
+def format_role(state: State, group: Group, member: Member) -> str:
     """Return a member's role or its server's state as a short label, e.g. "says leader, old term"."""
     status = state.servers.get(member.name, "up")
     if status == "frozen":
@@ -497,33 +527,33 @@ def says(state: State, group: Group, member: Member) -> str:
     if (
         member.role == "leader"
         and len(group.peers) > 1
-        and len(reach(state, group, member.name)) < group.quorum
+        and len(reachable_peers(state, group, member.name)) < group.quorum
     ):
         return "says leader"
     return member.role or "not heard of"
 
 
-def _groups(state: State) -> Table:
+def _groups_table(state: State) -> Table:
     """Return a table with a row per listed group and a total; of the servers if there are no groups."""
     rows, keys = [], []
-    if not focus.listed(state):
+    if not focus.list_groups(state):
         servers = sorted(state.servers, key=natural_key)[:9]
         return Table(
             ["Server", "Is"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
         )
-    for group in focus.chosen(state, focus.listed(state)):
+    for group in focus.limit_groups(state, focus.list_groups(state)):
         leader = leader_of(state, group)
-        lags = focus.behind(state, group)
+        lags = focus.follower_lags(state, group)
         worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
         rows.append([
             group.title, group.type, leader.name if leader else "nobody", format_int(group.term),
             format_int(group.commit), f"{len(group.peers)}", format_int(worst[1]) if leader else "-", worst[0] or "-",
         ])  # fmt: skip
-        keys.append(focus.key_of(group))
+        keys.append(focus.group_key(group))
     if rows:
-        rows.append([f"{len(focus.listed(state))} groups", *[""] * 7])
+        rows.append([f"{len(focus.list_groups(state))} groups", *[""] * 7])
         keys.append("list/total")
-    pinned = [*(focus.key_of(g) for g in focus.listed(state) if g.type == "meta"), "list/total"]
+    pinned = [*(focus.group_key(g) for g in focus.list_groups(state) if g.type == "meta"), "list/total"]
     return Table(
         ["Group", "Of a", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, pinned
     )

@@ -8,9 +8,9 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.requests.lifelines import Lifelines
 from natslab.views.requests.plan import Band
-from natslab.views.requests.signs import bar, sign_of, stroke
+from natslab.views.requests.signs import draw_bar, draw_line, draw_outcome
 from natslab.views.requests.state import Request
-from natslab.views.requests.words import lasted, time_of
+from natslab.views.requests.words import format_latency, latency_of
 
 
 class Arrows:
@@ -21,7 +21,7 @@ class Arrows:
         self.x = lines.x
         self.taken: list[Box] = []  # boxes of the labels beside lifelines
         self.labels: list[Box] = []  # boxes of the labels on arrows and deadlines
-        self.ways: list[tuple[Point, Point]] = []  # arrows of the request being drawn
+        self.segments: list[tuple[Point, Point]] = []  # arrows of the request being drawn
 
     def hop_key(self, band: Band, a: str, b: str) -> str:
         """Return the mark key of the arrow from node `a` to `b`: "hop/…" into the server, "msg/…@client" out
@@ -37,7 +37,7 @@ class Arrows:
             return f"hop/{name}"
         return f"msg/{name}@{r.requester if line == 'requester' else line}"
 
-    def band(self, band: Band) -> list[Mark]:
+    def draw_request(self, band: Band) -> list[Mark]:
         """Return all marks of one request: its bars, deadline, arrows, icons and labels."""
         r, nodes = band.request, band.nodes
         key = f"req/{r.id}"
@@ -51,30 +51,35 @@ class Arrows:
         ]
         end = last.y if last else max(done, default=0.0)
         end = end or max(node.y for node in nodes.values())
-        wait_title = f"{short_name(r.requester)} waits" + (f" {time_of(lasted(r))}." if r.ended else ".")
-        under.add(bar(f"{key}/wait", x0, nodes["ask"].y, end, title=wait_title))
+        wait_title = f"{short_name(r.requester)} waits" + (
+            f" {format_latency(latency_of(r))}." if r.ended else "."
+        )
+        under.add(draw_bar(f"{key}/wait", x0, nodes["ask"].y, end, title=wait_title))
         if r.outcome == "timeout":
             y = nodes["end"].y + 0.5
-            title, right = f"The deadline, {time_of(r.deadline)} after the request.", self.lines.at.end - 24
-            over.add(stroke(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
+            title, right = (
+                f"The deadline, {format_latency(r.deadline)} after the request.",
+                self.lines.at.end - 24,
+            )
+            over.add(draw_line(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
             text = f"deadline: {fit(r.requester, 100, 't12')} gives up"
             texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, text, "t12 ink2 halo")
             self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(text, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
-        self.ways = [((self.x(r, p.line), p.y), (self.x(r, q.line), q.y)) for p, q in ends]
-        under.add(*self.work(band, texts))
+        self.segments = [((self.x(r, p.line), p.y), (self.x(r, q.line), q.y)) for p, q in ends]
+        under.add(*self.draw_work_bars(band, texts))
         for a, b in band.hops:
-            over.add(*self.hop(band, a, b, texts))
+            over.add(*self.draw_arrow(band, a, b, texts))
         for name, node in nodes.items():
             if node.line == "server":
                 traced = r.server if name == "in" else r.replies[int(name.split()[1])].server
                 guess = "" if traced else " inferred"
                 title = "" if traced else "≈ The server did not tell when: some time between."
                 over.circle(f"{key}/{name}", xs, node.y, 3.5, f"fill ink2{guess}", title=title)
-        over.add(*self.ends(band, texts))
+        over.add(*self.draw_outcomes(band, texts))
         return [*under.marks, *over.marks, *texts.marks]
 
-    def work(self, band: Band, texts: Pen) -> list[Mark]:
+    def draw_work_bars(self, band: Band, texts: Pen) -> list[Mark]:
         """Return a bar per responder, from receiving the request to replying; add their labels to `texts`."""
         r, nodes = band.request, band.nodes
         marks: list[Mark] = []
@@ -89,21 +94,23 @@ class Arrows:
                 b, title = nodes["end"], f"{short_name(responder)} works on it."
             elif sent:
                 b = nodes[f"rep {sent[0][0]}"]
-                title = f"{short_name(responder)} works {time_of(max(0.0, b.t - a.t))}."
+                title = f"{short_name(responder)} works {format_latency(max(0.0, b.t - a.t))}."
             else:
                 if with_labels:
-                    texts.add(*self.beside(f"req/{r.id}/busy/{responder}/words", x, a.y + 4, "no reply"))
+                    texts.add(
+                        *self.place_side_label(f"req/{r.id}/busy/{responder}/words", x, a.y + 4, "no reply")
+                    )
                 continue
             key = f"req/{r.id}/busy/{responder}"
-            marks.append(bar(key, x, a.y, max(a.y + 5, b.y), title=title))
+            marks.append(draw_bar(key, x, a.y, max(a.y + 5, b.y), title=title))
             if sent and with_labels:
-                text = f"works {time_of(max(0.0, b.t - a.t))}"
+                text = f"works {format_latency(max(0.0, b.t - a.t))}"
                 broken = any(a.y < y < b.y for y, _ in band.breaks)
                 y = b.y - 6 if broken else (a.y + b.y) / 2 + 4
-                texts.add(*self.beside(f"{key}/words", x, y, text))
+                texts.add(*self.place_side_label(f"{key}/words", x, y, text))
         return marks
 
-    def beside(self, key: str, x: float, y: float, text: str) -> list[Mark]:
+    def place_side_label(self, key: str, x: float, y: float, text: str) -> list[Mark]:
         """Return a label beside the lifeline at `x`, preferably right of it, and reserve its box; [] if none
         fits.
         """
@@ -111,14 +118,14 @@ class Arrows:
         for dy in (0, 14, -14, 21):
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
                 box = (left, y + dy - 9, left + size, y + dy + 3)
-                struck = any(crosses(a, b, box) for a, b in self.ways)
+                struck = any(crosses(a, b, box) for a, b in self.segments)
                 if not struck and not overlaps_any(box, self.taken) and box[2] <= self.lines.at.end - 20:
                     self.taken.append(box)
                     at = left + size if anchor else left
                     return [label(key, at, y + dy, text, f"t11 ink2{anchor} halo")]
         return []
 
-    def hop(self, band: Band, a: str, b: str, texts: Pen) -> list[Mark]:
+    def draw_arrow(self, band: Band, a: str, b: str, texts: Pen) -> list[Mark]:
         """Return the arrow from node `a` to node `b`, and add its label to `texts`.
 
         Of the arrows to responders without a lifeline, only the first is drawn; the others return [].
@@ -138,12 +145,12 @@ class Arrows:
         key = self.hop_key(band, a, b)
         names = {"requester": r.requester, "server": self.lines.server}
         sender, receiver = (short_name(names.get(line, line)) for line in (p.line, q.line))
-        title = f"{sender} to {receiver}, {time_of(max(0.0, q.t - p.t))}."
+        title = f"{sender} to {receiver}, {format_latency(max(0.0, q.t - p.t))}."
         nearest = max(line_x for (role, _), line_x in self.lines.places.items() if role == "requester")
         middle = (nearest + self.x(r, "server")) / 2
         if a == "ask":
             text = fit(r.subject, self.x(r, "server") - nearest - 22, "mono t11")
-            baseline = self.above((x, y), (to, q.y), middle - text_width(text, "mono t11") / 2)
+            baseline = self.baseline_above((x, y), (to, q.y), middle - text_width(text, "mono t11") / 2)
             texts.add(*self.arrow_label(key, middle, (baseline, baseline + 24), text, "mono t11"))
         elif b == "refused":
             texts.label(f"{key}/words", middle, q.y + 15, "503 No Responders", "t11 ink2 middle")
@@ -152,10 +159,10 @@ class Arrows:
             texts.label(f"{key}/so", right, y + 13, f"so {sender} itself answers", "t12 ink2 halo")
         elif a.startswith("back "):
             text = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
-            baseline = self.above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
+            baseline = self.baseline_above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
             # Where replies overtake each other, the sign at the arrow's head still shows the outcome.
             texts.add(*self.arrow_label(key, middle, (baseline,), text, "t11"))
-        return [stroke(key, (x, y), tip, f"edge {colour} round", width=2.5, arrow=True, title=title)]
+        return [draw_line(key, (x, y), tip, f"edge {colour} round", width=2.5, arrow=True, title=title)]
 
     def arrow_label(
         self, key: str, middle: float, baselines: tuple[float, ...], text: str, font: str
@@ -172,17 +179,17 @@ class Arrows:
         return []
 
     @staticmethod
-    def above(a: Point, b: Point, x: float) -> float:
+    def baseline_above(a: Point, b: Point, x: float) -> float:
         """Return the baseline y that puts a label just above the line from `a` to `b`, measured at `x`."""
         return round(a[1] + (b[1] - a[1]) * (x - a[0]) / (b[0] - a[0]) - 5, 2)
 
-    def ends(self, band: Band, texts: Pen) -> list[Mark]:
+    def draw_outcomes(self, band: Band, texts: Pen) -> list[Mark]:
         """Return the start dot and outcome icons on the requester's lifeline; add their times to `texts`."""
         r, nodes = band.request, band.nodes
         x = self.x(r, "requester")
         pen = Pen(f"req/{r.id}")
         pen.circle("ask", x, nodes["ask"].y, 6, "flight fill halo")
-        took = time_of(lasted(r))
+        took = format_latency(latency_of(r))
         for name, node in nodes.items():
             if node.line != "requester":
                 continue
@@ -190,18 +197,18 @@ class Arrows:
             if name.startswith("came "):
                 fate = band.fates[int(name.split()[1])]
                 sign = "ignored" if fate != "answer" else "error" if r.outcome == "error" else "answered"
-                pen.add(*sign_of(f"{pen.key}/{name}", sign, x, node.y))
+                pen.add(*draw_outcome(f"{pen.key}/{name}", sign, x, node.y))
             elif name == "refused":
-                pen.add(*sign_of(f"{pen.key}/{name}", "no responders", x, node.y))
+                pen.add(*draw_outcome(f"{pen.key}/{name}", "no responders", x, node.y))
             elif strong and r.outcome != "waiting":
-                pen.add(*sign_of(f"{pen.key}/{name}", r.outcome, x, node.y))
+                pen.add(*draw_outcome(f"{pen.key}/{name}", r.outcome, x, node.y))
             if node.label:
-                text = "0" if name == "ask" else took if name == "end" else time_of(node.t - r.t)
+                text = "0" if name == "ask" else took if name == "end" else format_latency(node.t - r.t)
                 ink = "w6" if strong else "ink3"
                 texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, text, f"t11 {ink} end halo")
         return pen.marks
 
-    def gap(self, key: str, y: float, seconds: float, request: Request) -> list[Mark]:
+    def draw_gap(self, key: str, y: float, seconds: float, request: Request) -> list[Mark]:
         """Return the marks of a time gap at `y`: a badge on the requester's lifeline, zigzags on the others.
 
         Negative `seconds` means that requests overlap, which draws only a "meanwhile" badge.
@@ -210,7 +217,7 @@ class Arrows:
         if seconds < 0:
             text, title = "meanwhile", "This request was asked before the one above was over."
         else:
-            text = time_of(seconds)
+            text = format_latency(seconds)
             title = f"{text} in which nothing was sent, not drawn to scale."
             for (role, name), x in self.lines.places.items():
                 if x == x0:

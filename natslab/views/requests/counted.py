@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from natslab._util.text import pluralize
 from natslab.tape.event import INBOXES, SENT
-from natslab.views._traffic.chart import Chart, Section, rows_of, where
+from natslab.views._traffic.chart import Chart, Section, format_location, group_rows
 from natslab.views.requests.state import State
 
 
-def chart_of(state: State) -> Chart:
+def build_chart(state: State) -> Chart:
     """Return the chart of clients that got replies and of senders that got none; filters name clients."""
     requesters = [
         client
@@ -19,8 +19,14 @@ def chart_of(state: State) -> Chart:
     unanswered = [(c, c.meters[SENT]) for c in requesters if SENT in c.meters and not c.meters[INBOXES].total]
     got, none = pluralize(len(answered), "client"), pluralize(len(unanswered), "client")
     sections = [
-        Section(f"Came to the inboxes of {got}", rows_of(answered, lambda c, _: c.name, where), 12),
-        Section(f"Sent by {none} with an empty inbox", rows_of(unanswered, lambda c, _: c.name, where), 6),
+        Section(
+            f"Came to the inboxes of {got}", group_rows(answered, lambda c, _: c.name, format_location), 12
+        ),
+        Section(
+            f"Sent by {none} with an empty inbox",
+            group_rows(unanswered, lambda c, _: c.name, format_location),
+            6,
+        ),
     ]
     clauses = [f"{got} got answers"] * bool(answered) + [f"for {none} no answer was counted"] * bool(
         unanswered

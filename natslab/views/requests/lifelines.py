@@ -10,23 +10,23 @@ from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.text import fit, isolate, sanitize_text, short_name, text_width
 from natslab.views.requests.state import Request, State
 
-LINES = 6  # responders with a lifeline of their own
+MAX_LINES = 6  # responders with a lifeline of their own
 REST = "\n"  # stands for the responders without a lifeline of their own
 
 
-class Places(NamedTuple):
+class Coords(NamedTuple):
     """The positions and spacing available to lifelines, in pixels."""
 
     first: float  # x of the first requester
     step: float  # from one requester to the next
     server: tuple[float, float]  # from the last requester to the server, for one and for several
-    asker: float  # maximum width of a requester's name
-    away: dict[int, tuple[float, float]]  # responder count -> (server to first, x of the last)
+    name_width: float  # maximum width of a requester's name
+    spread: dict[int, tuple[float, float]]  # responder count -> (server to first, x of the last)
     last: float  # largest x of a responder
     end: int  # width of the scene
 
 
-WIDE = Places(
+WIDE = Coords(
     308.0,
     78.0,
     (172.0, 115.0),
@@ -35,7 +35,7 @@ WIDE = Places(
     840.0,
     WIDTH,
 )
-SLIM = Places(
+SLIM = Coords(
     84.0, 66.0, (132.0, 100.0), 112.0, {1: (150.0, 370.0), 2: (110.0, 410.0), 3: (90.0, 420.0)}, 420.0, NARROW
 )
 
@@ -70,7 +70,7 @@ class Lifelines:
             return self.places["server", self.server]
         return self.places["responder", REST if line in self.hidden else line]
 
-    def heads(self, y: float) -> tuple[list[Mark], float]:
+    def draw_heads(self, y: float) -> tuple[list[Mark], float]:
         """Position all lifelines in `places`; return their heading marks and the y of their ports."""
         requesters = list(dict.fromkeys(r.requester for r in self.shown))
         at = self.at
@@ -79,26 +79,26 @@ class Lifelines:
             self.places["requester", client] = at.first + i * step
         server = at.first + (len(requesters) - 1) * step + at.server[len(requesters) > 1]
         self.places["server", self.server] = server
-        responders = self.responders(
-            min(LINES, max(1, int((at.last - server - (110 if at is WIDE else 70)) / 48) + 1))
+        responders = self.choose_responders(
+            min(MAX_LINES, max(1, int((at.last - server - (110 if at is WIDE else 70)) / 48) + 1))
         )
         n = len(responders)
-        offset, right = at.away.get(n, (110.0 if at is WIDE else 70.0, at.last))
+        offset, right = at.spread.get(n, (110.0 if at is WIDE else 70.0, at.last))
         left = min(server + offset, right)
         gap = (right - left) / (n - 1) if n > 1 else 2 * (right - server) - 80
         for i, client in enumerate(responders):
             self.places["responder", client] = round(left + i * gap if n > 1 else right, 2)
         longest = max((text_width(short_name(client, 40), "t14 w6") for client in responders), default=0.0)
         stagger = n > 1 and longest > gap - 8
-        brackets = self.brackets(responders)
+        brackets = self.queue_runs(responders)
         base = y + 18 + (16 if stagger and brackets else 0)
         total = f"{self.total} request{'s' if self.total > 1 else ''}"
         low = 16 if at is WIDE else -18  # in a narrow scene the names need this space
         marks: list[Mark] = [label("requests", 24, base + low, total, "t11 ink3")]
         for client in requesters:
-            max_width = at.asker if len(requesters) == 1 else step - 8
-            marks += self.name("requester", client, fit(client, max_width, "t14 w6"), "requester", base)
-        marks += self.name(
+            max_width = at.name_width if len(requesters) == 1 else step - 8
+            marks += self.draw_name("requester", client, fit(client, max_width, "t14 w6"), "requester", base)
+        marks += self.draw_name(
             "server", self.server, fit(self.server, 120 if at is WIDE else 90, "t14 w6"), "server", base
         )
         for i, client in enumerate(responders):
@@ -107,14 +107,14 @@ class Lifelines:
             max_width = min((2 if stagger else 1) * gap - 8, 2 * (at.end - 8 - x), 2 * (x - server - 46))
             max_width -= 0 if isolate(client) == client else 20
             up = 16 if stagger and i % 2 == 0 else 0
-            marks += self.name("responder", client, fit(text, max_width, "t14 w6"), "", base + 16 - up)
+            marks += self.draw_name("responder", client, fit(text, max_width, "t14 w6"), "", base + 16 - up)
         for i, (queue, group) in enumerate(brackets):
             a, b = (self.places["responder", client] for client in (group[0], group[-1]))
             over = base - (18 if stagger else 5)
-            marks += self.bracket(f"queue/{queue}/{i}", queue, a, b, min(gap / 2 - 4, 60), over)
+            marks += self.draw_bracket(f"queue/{queue}/{i}", queue, a, b, min(gap / 2 - 4, 60), over)
         return marks, base + 30
 
-    def name(self, role: str, client: str, text: str, caption: str, y: float) -> list[Mark]:
+    def draw_name(self, role: str, client: str, text: str, caption: str, y: float) -> list[Mark]:
         """Return the label `text` above a client's lifeline, with `caption` under it if not empty."""
         x = self.places[role, client]
         pen = Pen()
@@ -123,7 +123,7 @@ class Lifelines:
             pen.label(f"role/{role}/{client}", x, y + 16, caption, "t11 ink3 middle")
         return pen.marks
 
-    def responders(self, limit: int) -> list[str]:
+    def choose_responders(self, limit: int) -> list[str]:
         """Return up to `limit` responders to give lifelines, left to right; fill in `queues` and `hidden`.
 
         They are the clients that got a request or replied, and their fellow queue members. If there are too
@@ -153,7 +153,7 @@ class Lifelines:
             order = [client for client in order if client in keep] + [REST]
         return order
 
-    def brackets(self, responders: list[str]) -> list[tuple[str, list[str]]]:
+    def queue_runs(self, responders: list[str]) -> list[tuple[str, list[str]]]:
         """Return (queue name, members) per run of adjacent responders with the same queue and subject."""
         runs: list[tuple[str, list[str]]] = []
         for client in responders:
@@ -167,7 +167,7 @@ class Lifelines:
                 runs.append((queue, [client]))
         return [(queue.partition("\n")[0], group) for queue, group in runs if queue]
 
-    def bracket(self, key: str, queue: str, a: float, b: float, reach: float, y: float) -> list[Mark]:
+    def draw_bracket(self, key: str, queue: str, a: float, b: float, reach: float, y: float) -> list[Mark]:
         """Return a named bracket over a queue group's lifelines from x = `a` to `b`; [] if no name fits."""
         size = text_width(f"queue group {sanitize_text(queue)}", "t11")
         overhang = min(max(30.0, (size + 34 - (b - a)) / 2), reach)

@@ -10,30 +10,30 @@ from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.requests.arrows import Arrows
-from natslab.views.requests.counted import chart_of
+from natslab.views.requests.counted import build_chart
 from natslab.views.requests.lifelines import SLIM, Lifelines
-from natslab.views.requests.plan import SILENCE, Band, band_of, place, shown_of
-from natslab.views.requests.signs import sign_of, stroke
+from natslab.views.requests.plan import SILENCE, Band, build_band, layout_band, split_requests
+from natslab.views.requests.signs import draw_line, draw_outcome
 from natslab.views.requests.state import OUTCOMES, Request, State
-from natslab.views.requests.words import describe, headline_of, verdict_of
+from natslab.views.requests.words import describe, describe_outcome, timed_headline
 
 TITLE = "Requests"
 SOURCES = "seen by this lab's clients and the server's trace"
-REASON = 188.0  # pixels for the text on the left
+REASON_WIDTH = 188.0  # pixels for the text on the left
 
 
 def draw(state: State) -> Scene:
     """Return the sequence diagram of recent requests; for an attached NATS, a chart of inbox counters."""
     if state.foreign:
-        return chart_of(state).scene(state, "requests", TITLE)
-    scene = blank(state, "requests", TITLE, SOURCES, headline_of(state), describe(state)[1])
+        return build_chart(state).to_scene(state, "requests", TITLE)
+    scene = blank_scene(state, "requests", TITLE, SOURCES, timed_headline(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)
     if state.total:
         canvas = _Canvas(state)
         scene.width = canvas.lines.at.end
-        scene.marks, scene.height = canvas.everything(), canvas.bottom
+        scene.marks, scene.height = canvas.draw(), canvas.bottom
         scene.flights, scene.legend = canvas.flights(), canvas.legend()
     return scene
 
@@ -63,17 +63,17 @@ class _Canvas:
 
     def __init__(self, state: State) -> None:
         self.state = state
-        self.shown, self.older = shown_of(state)
-        self.bands = [band_of(r, state.now) for r in self.shown]
+        self.shown, self.older = split_requests(state)
+        self.bands = [build_band(r, state.now) for r in self.shown]
         self.lines = Lifelines(state, self.shown)
         self.arrows = Arrows(self.lines)
         self.x = self.lines.x
         self.bottom = 0.0
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Lay out the shown requests and return all marks in drawing order; set `bottom`."""
-        marks, y = self.earlier(132.0)
-        heads, floor = self.lines.heads(y)
+        marks, y = self.draw_older(132.0)
+        heads, floor = self.lines.draw_heads(y)
         y = floor + 22
         inside: list[Mark] = []
         previous: Band | None = None
@@ -88,9 +88,9 @@ class _Canvas:
                     y += 38
                 else:
                     y += 12
-            verdict, under = self.verdict(band, y)
-            place(band, y + under)
-            drawn = self.arrows.band(band)
+            verdict, under = self.draw_verdict(band, y)
+            layout_band(band, y + under)
+            drawn = self.arrows.draw_request(band)
             # Hovering over any part highlights the whole request.
             verdict.light = [mark.key for mark in drawn]
             for mark in drawn:
@@ -107,11 +107,11 @@ class _Canvas:
         self.bottom = y + 12
         marks += heads
         for (role, name), x in self.lines.places.items():
-            marks.append(stroke(f"line/{role}/{name}", (x, floor + 2), (x, self.bottom - 6), "edge line"))
+            marks.append(draw_line(f"line/{role}/{name}", (x, floor + 2), (x, self.bottom - 6), "edge line"))
             marks.append(port(f"port/{role}/{name}", x, floor))
-        return [*marks, *inside, *(m for gap in gaps for m in self.arrows.gap(*gap))]
+        return [*marks, *inside, *(m for gap in gaps for m in self.arrows.draw_gap(*gap))]
 
-    def earlier(self, y: float) -> tuple[list[Mark], float]:
+    def draw_older(self, y: float) -> tuple[list[Mark], float]:
         """Return marks that count the older requests by outcome and subject, and the y below them."""
         if not self.older:
             return [], y
@@ -124,25 +124,25 @@ class _Canvas:
             if x > 82 and x + size > self.lines.at.end - 24:
                 x, y = 82.0, y + 22
             pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject, 80)}" if subject else ""
-            pen.add(*sign_of(pen.key, outcome, x + 7.5, y - 4.5))
+            pen.add(*draw_outcome(pen.key, outcome, x + 7.5, y - 4.5))
             pen.label("words", x + 20, y, [(f"{n} {text}  ", "t12 ink2"), (name, "mono t11 ink3")])
             marks.add(pen.group(f"{n} older requests{to}: {OUTCOMES[outcome]}.", state={"count": n}))
             x += size
         return marks.marks, y + 26
 
-    def verdict(self, band: Band, y: float) -> tuple[Group, float]:
+    def draw_verdict(self, band: Band, y: float) -> tuple[Group, float]:
         """Return the mark that states a request's outcome, and the height that it takes above the arrows.
 
         That height is 0 in a wide scene, where the text is beside the arrows.
         """
         r, narrow, height = band.request, self.lines.at is SLIM, 0.0
         pen = Pen(f"req/{r.id}")
-        headline, reason = verdict_of(r)
+        headline, reason = describe_outcome(r)
         right = self.lines.at.end - 24
-        lines = _wrap(reason, right - 50 if narrow else REASON, "t12") if reason else []
+        lines = _wrap(reason, right - 50 if narrow else REASON_WIDTH, "t12") if reason else []
         if narrow:
             pen.rect("floor", 24, y - 13, right - 24, 26 + 17 * len(lines), "fill ground")
-        pen.add(*sign_of(pen.key, r.outcome, 32, y - 0.5))
+        pen.add(*draw_outcome(pen.key, r.outcome, 32, y - 0.5))
         shown = fit(headline, 240 if narrow else 224, "t14 w6")
         pen.label("word", 50, y + 4.5, shown, "t14 w6")
         if narrow:
@@ -150,7 +150,7 @@ class _Canvas:
             pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", room=max_width)
             height = 30 + 17.0 * len(lines)
         else:
-            pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", room=REASON)
+            pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", room=REASON_WIDTH)
         for i, line in enumerate(lines):
             pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
         title = f"{short_name(r.requester)} asked {short_name(r.subject, 80)}: {headline}"

@@ -8,35 +8,35 @@ import msgspec
 
 from natslab.views.requests.state import Request, State
 
-DRAWN = 4  # requests drawn in full
-OLDER = 4  # (outcome, subject) pairs of older requests listed separately
-MS = 46.0
-HOP = 12.0  # minimum height of an arrow in pixels
+MAX_DRAWN = 4  # requests drawn in full
+MAX_OLDER = 4  # (outcome, subject) pairs of older requests listed separately
+PX_PER_MS = 46.0
+MIN_HOP = 12.0  # minimum height of an arrow in pixels
 IDLE = 0.002  # seconds; longer pauses are not drawn to scale
 BREAK = 54.0  # height of such a pause in pixels
-APART = 24.0  # between two labels on the requester's lifeline
+LABEL_GAP = 24.0  # between two labels on the requester's lifeline
 SILENCE = 0.005  # seconds between two requests above which a gap is drawn
 
 
-def shown_of(state: State) -> tuple[list[Request], list[tuple[str, str, int]]]:
+def split_requests(state: State) -> tuple[list[Request], list[tuple[str, str, int]]]:
     """Return the newest requests, which are drawn, and (outcome, subject, count) for the older ones.
 
     Beyond MAX_OLDER entries, older requests are counted per outcome under the subject "".
     """
     requests = state.requests
     counts = Counter(state.past)
-    counts.update(f"{r.outcome}\n{r.subject}" for r in requests[:-DRAWN])
+    counts.update(f"{r.outcome}\n{r.subject}" for r in requests[:-MAX_DRAWN])
     kinds = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
     older: list[tuple[str, str, int]] = []
     rest: Counter[str] = Counter()
     for kind, n in kinds:
         outcome, _, subject = kind.partition("\n")
-        if subject and len(older) < OLDER:
+        if subject and len(older) < MAX_OLDER:
             older.append((outcome, subject, n))
         else:
             rest[outcome] += n
     older += [(outcome, "", n) for outcome, n in sorted(rest.items())]
-    return requests[-DRAWN:], older
+    return requests[-MAX_DRAWN:], older
 
 
 class Node(msgspec.Struct):
@@ -60,7 +60,7 @@ class Band(msgspec.Struct):
     bottom: float = 0.0
 
 
-def band_of(request: Request, now: float) -> Band:
+def build_band(request: Request, now: float) -> Band:
     """Return a request's Band, with nodes in causal order and unobserved times estimated; y is unset."""
     r = request
     band = Band(request=r, fates=r.fates, nodes={}, hops=[])
@@ -105,7 +105,7 @@ def band_of(request: Request, now: float) -> Band:
     return band
 
 
-def place(band: Band, top: float) -> None:
+def layout_band(band: Band, top: float) -> None:
     """Set the y of each node from `top` down, and the band's top, bottom and breaks.
 
     Activity is drawn to scale; long waits are collapsed into breaks.
@@ -122,14 +122,14 @@ def place(band: Band, top: float) -> None:
         if previous is not None:
             gap = node.t - previous.t
             flying = any(a in placed and b not in placed for a, b in band.hops)
-            y = previous.y + min(gap * 1000 * MS, 44 if flying else MS * 2)
+            y = previous.y + min(gap * 1000 * PX_PER_MS, 44 if flying else PX_PER_MS * 2)
             if gap > IDLE and not flying:
                 band.breaks.append((previous.y + 24, gap))
                 y = previous.y + BREAK
         for cause in causes.get(name, ()):
-            y = max(y, band.nodes[cause].y + HOP)
+            y = max(y, band.nodes[cause].y + MIN_HOP)
         if node.label:
-            y = max(y, lowest.get(node.line, top - APART) + APART)
+            y = max(y, lowest.get(node.line, top - LABEL_GAP) + LABEL_GAP)
             lowest[node.line] = y
         node.y = round(y, 2)
         placed.add(name)

@@ -10,17 +10,17 @@ from natslab.drawing.scene import Mark, Path, Rect
 from natslab.drawing.shapes import translate_path
 
 
-def stroke(key: str, a: Point, b: Point, classes: str, **attrs: Any) -> Path:
+def draw_line(key: str, a: Point, b: Point, classes: str, **attrs: Any) -> Path:
     """Return a straight path mark from `a` to `b`."""
     return path(key, f"M{a[0]:.2f} {a[1]:.2f}L{b[0]:.2f} {b[1]:.2f}", classes, **attrs)
 
 
-def bar(key: str, x: float, y: float, end: float, **attrs: Any) -> Rect:
+def draw_bar(key: str, x: float, y: float, end: float, **attrs: Any) -> Rect:
     """Return a thin activity bar along the lifeline at `x`, from `y` down to `end`."""
     return rect(key, x - 2.5, y, 5, end - y, "flight fill", 2.5, **attrs)
 
 
-def sign_of(key: str, outcome: str, x: float, y: float) -> list[Mark]:
+def draw_outcome(key: str, outcome: str, x: float, y: float) -> list[Mark]:
     """Return the marks of an outcome's icon centred on (x, y): a tick, cross, ring or question mark."""
     pen, symbol_classes = Pen(key), "edge ground round none"
     if outcome == "answered":

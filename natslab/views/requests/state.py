@@ -11,13 +11,13 @@ from natslab.tape.subject import matches
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
 
-KEPT = 50  # requests stored individually
-REPLIES = 50  # replies stored individually per request
-SUBS = 1_000  # open subscriptions tracked
-KINDS = 60  # (outcome, subject) pairs of older requests counted separately
+MAX_REQUESTS = 50  # requests stored individually
+MAX_REPLIES = 50  # replies stored individually per request
+MAX_SUBS = 1_000  # open subscriptions tracked
+MAX_KINDS = 60  # (outcome, subject) pairs of older requests counted separately
 
 #: Prefixes of internal subjects, shown only if the view's filters name them.
-PLUMBING = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$NRG.")
+INTERNAL_PREFIXES = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$NRG.")
 
 
 class Leg(msgspec.Struct, omit_defaults=True):
@@ -146,15 +146,15 @@ def fold(state: State, event: Event) -> None:
     if state.foreign:
         state.traffic.fold(event)
     elif isinstance(event, Pub):
-        _pub(state, event)
+        _on_pub(state, event)
     elif isinstance(event, Recv):
-        _recv(state, event)
+        _on_recv(state, event)
     elif isinstance(event, Hop):
-        _hop(state, event)
+        _on_hop(state, event)
     elif isinstance(event, End):
-        _end(state, event)
+        _on_end(state, event)
     elif isinstance(event, Sub):
-        _sub(state, event)
+        _on_sub(state, event)
     elif isinstance(event, Conn) and event.state == "open":
         state.strangers = state.strangers or not event.no
     elif isinstance(event, Conn) and event.state == "closed":
@@ -165,33 +165,33 @@ def fold(state: State, event: Event) -> None:
                 request.outcome, request.ended = "abandoned", event.t
 
 
-def _sub(state: State, event: Sub) -> None:
+def _on_sub(state: State, event: Sub) -> None:
     """Add an opened non-inbox subscription to `state.subs`, or remove a closed one."""
     key = f"{event.client}/{event.sid}"
     if event.state == "closed":
         state.subs.pop(key, None)
-    elif len(state.subs) < SUBS and not event.subject.startswith(("_INBOX.", "_NATSLAB.")):
+    elif len(state.subs) < MAX_SUBS and not event.subject.startswith(("_INBOX.", "_NATSLAB.")):
         state.subs[key] = (event.client, event.subject, event.queue)
 
 
-def _wanted(state: State, event: Pub) -> bool:
+def _is_wanted(state: State, event: Pub) -> bool:
     """Return whether a publish matches the filters; without filters, whether its subject is not internal."""
     if state.of:
         return any(o == event.client or matches(o, event.subject) for o in state.of)
-    return not event.subject.startswith(PLUMBING)
+    return not event.subject.startswith(INTERNAL_PREFIXES)
 
 
-def _pub(state: State, event: Pub) -> None:
+def _on_pub(state: State, event: Pub) -> None:
     """Record a publish as a reply to a known request, or as a new request if it has an inbox and timeout."""
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
-        if len(request.replies) < REPLIES:
+        if len(request.replies) < MAX_REPLIES:
             request.replies.append(Reply(id=event.id, by=event.client, sent=event.t))
             state.of_inbox[event.id] = request.id
         else:
             request.more += 1
         return
-    if event.timeout <= 0 or not event.reply or event.dry or not _wanted(state, event):
+    if event.timeout <= 0 or not event.reply or event.dry or not _is_wanted(state, event):
         return
     among = {
         client: queue for client, pattern, queue in state.subs.values() if matches(pattern, event.subject)
@@ -208,22 +208,22 @@ def _pub(state: State, event: Pub) -> None:
         among=among,
     )
     state.of_inbox[event.reply] = event.id
-    if len(state.asked) > KEPT:
-        _forget(state, next(iter(state.asked.values())))
+    if len(state.asked) > MAX_REQUESTS:
+        _evict(state, next(iter(state.asked.values())))
 
 
-def _forget(state: State, request: Request) -> None:
+def _evict(state: State, request: Request) -> None:
     """Remove a request from the state, keeping only a count of its outcome and subject in `past`."""
     del state.asked[request.id]
     for name in [request.inbox, *(reply.id for reply in request.replies)]:
         state.of_inbox.pop(name, None)
     kind = f"{request.outcome}\n{request.subject}"
-    if kind not in state.past and len(state.past) >= KINDS:
+    if kind not in state.past and len(state.past) >= MAX_KINDS:
         kind = f"{request.outcome}\n"
     state.past[kind] = state.past.get(kind, 0) + 1
 
 
-def _recv(state: State, event: Recv) -> None:
+def _on_recv(state: State, event: Recv) -> None:
     """Record when a responder received a request, or when the requester received a reply or a 503."""
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is None:
@@ -241,7 +241,7 @@ def _recv(state: State, event: Recv) -> None:
     # An external responder may echo the request's own headers.
     id = event.id if event.id != request.id else ""
     reply = next((r for r in request.replies if r.id == id), None) if id else None
-    if reply is None and len(request.replies) < REPLIES:
+    if reply is None and len(request.replies) < MAX_REPLIES:
         # An external reply: if exactly one receiver has not replied yet, attribute it to that one.
         silent = [leg.who for leg in request.legs.values() if leg.who not in {r.by for r in request.replies}]
         reply = Reply(id=id, by=silent[0] if len(silent) == 1 else "")
@@ -250,7 +250,7 @@ def _recv(state: State, event: Recv) -> None:
         reply.came = reply.came or event.t
 
 
-def _hop(state: State, event: Hop) -> None:
+def _on_hop(state: State, event: Hop) -> None:
     """Record from a trace step when a request or reply passed the server, and who got the request."""
     request = state.asked.get(event.id)
     if request is None:
@@ -260,7 +260,7 @@ def _hop(state: State, event: Hop) -> None:
                 if reply.id == event.id:
                     reply.server = reply.server or event.t
     elif event.step == "in" and event.via == "client" and event.subject != request.subject:
-        _passed_on(request, event)
+        _on_forwarded(request, event)
     elif event.step == "in" and not request.server:
         request.server, request.place = event.t, event.place
     elif event.step == "egress" and event.via == "client" and not event.error:
@@ -271,12 +271,12 @@ def _hop(state: State, event: Hop) -> None:
         leg.out, leg.queue = leg.out or event.t, event.queue or leg.queue
 
 
-def _passed_on(request: Request, event: Hop) -> None:
+def _on_forwarded(request: Request, event: Hop) -> None:
     """Record a message in which an external receiver reused the request's trace header.
 
     Its subject is added to `request.others`; if it is a reply, that reply's sender and server time are set.
     """
-    if event.subject not in request.others and len(request.others) < REPLIES:
+    if event.subject not in request.others and len(request.others) < MAX_REPLIES:
         request.others.append(event.subject)
     if event.subject == request.inbox:
         reply = next(
@@ -286,7 +286,7 @@ def _passed_on(request: Request, event: Hop) -> None:
             reply.by, reply.server = event.client, event.t
 
 
-def _end(state: State, event: End) -> None:
+def _on_end(state: State, event: End) -> None:
     """Set a request's outcome, error, reply count and duration from its End event."""
     request = state.asked.get(event.id)
     if request is not None and event.of == "request":

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from natslab._util.text import join_names, spell_number
 from natslab.drawing.text import SENTENCE, short_name
-from natslab.views._contract import Table, unheard
-from natslab.views.requests.counted import chart_of
-from natslab.views.requests.plan import shown_of
+from natslab.views._contract import Table, describe_outage
+from natslab.views.requests.counted import build_chart
+from natslab.views.requests.plan import split_requests
 from natslab.views.requests.state import OUTCOMES, Request, State
 
 
-def time_of(seconds: float) -> str:
+def format_latency(seconds: float) -> str:
     """Return a duration as text with suitable precision: "0.05 ms", "1.2 ms", "34 ms" or "2.0 s"."""
     ms = 1000 * seconds
     if ms < 0.095:
@@ -20,10 +20,10 @@ def time_of(seconds: float) -> str:
     return f"{ms:.0f} ms" if ms < 999.5 else f"{seconds:.1f} s"
 
 
-def _empty(state: State) -> tuple[str, str]:
+def _describe_empty(state: State) -> tuple[str, str]:
     """Return the headline and the note for when no request has been seen."""
-    if unheard(state):
-        return unheard(state), "Requests appear here when one is up."
+    if describe_outage(state):
+        return describe_outage(state), "Requests appear here when one is up."
     start = "No client of this lab sent a request yet" if state.strangers else "No request yet"
     if state.of:
         return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
@@ -36,16 +36,16 @@ def _empty(state: State) -> tuple[str, str]:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (request counts by outcome, without times) and an explanatory note."""
     if state.foreign:
-        return chart_of(state).words
+        return build_chart(state).summary
     if not state.total:
-        return _empty(state)
+        return _describe_empty(state)
     parts = [f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items()]
     if state.total == 1:
         return f"1 request: {parts[0][2:]}.", _note(state)
     return f"{state.total} requests: {', '.join(parts)}.", _note(state)
 
 
-def lasted(r: Request) -> float:
+def latency_of(r: Request) -> float:
     """Return the seconds from a request to its 503 or last accepted reply; otherwise its whole duration.
 
     Unlike `took`, the former excludes the requester's own processing time.
@@ -60,16 +60,16 @@ def lasted(r: Request) -> float:
     return r.took or max(0.0, r.ended - r.t)
 
 
-def headline_of(state: State) -> str:
+def timed_headline(state: State) -> str:
     """Return the scene's headline: request counts by outcome, with the answers' latency if that fits."""
     if not state.total:
         return describe(state)[0]
     parts = []
     for outcome, n in state.outcomes.items():
         text = {"no responders": "refused at once"}.get(outcome, OUTCOMES[outcome])
-        latencies = [lasted(r) for r in state.asked.values() if r.outcome == outcome]
+        latencies = [latency_of(r) for r in state.asked.values() if r.outcome == outcome]
         if outcome == "answered" and len(latencies) == n:
-            low, high = time_of(min(latencies)), time_of(max(latencies))
+            low, high = format_latency(min(latencies)), format_latency(max(latencies))
             if low == high:
                 text += f" in {low}"
             elif low[-3:] == high[-3:]:
@@ -114,7 +114,7 @@ def _note(state: State) -> str:
 def table(state: State) -> Table:
     """Return the table: a totals row, rows that count older requests, then one per drawn request."""
     if state.foreign:
-        return chart_of(state).table()
+        return build_chart(state).table()
     result = Table(
         columns=["request", "subject", "from", "outcome", "responders", "answers", "ignored"],
         rows=[],
@@ -122,7 +122,7 @@ def table(state: State) -> Table:
     )
     if not state.total:
         return result
-    shown, older = shown_of(state)
+    shown, older = split_requests(state)
 
     def add_row(key: str, *cells: str) -> None:
         result.rows.append(list(cells))
@@ -132,23 +132,23 @@ def table(state: State) -> Table:
     requests = state.requests
     late, discarded = sum(r.late for r in requests), sum(r.discarded for r in requests)
     add_row("requests", f"{state.total} in all", "", "", outcomes, "", str(sum(r.answers for r in requests)),
-        _ignored(late, discarded))  # fmt: skip
+        _format_ignored(late, discarded))  # fmt: skip
     for outcome, subject, n in older:
         add_row(f"old/{outcome}/{subject}", f"{n} older", subject, "", OUTCOMES[outcome], "", "", "")
     for r in shown:
-        counts = str(len(r.legs)), str(r.answers), _ignored(r.late, r.discarded)
+        counts = str(len(r.legs)), str(r.answers), _format_ignored(r.late, r.discarded)
         add_row(f"req/{r.id}", str(r.n), r.subject, r.requester, OUTCOMES[r.outcome], *counts)
     return result
 
 
-def _ignored(late: int, discarded: int) -> str:
+def _format_ignored(late: int, discarded: int) -> str:
     """Return counts of ignored replies, e.g. "1 late, 2 discarded"; "" if there are none."""
     return ", ".join(f"{n} {word}" for n, word in ((late, "late"), (discarded, "discarded")) if n)
 
 
-def verdict_of(r: Request) -> tuple[str, str]:
+def describe_outcome(r: Request) -> tuple[str, str]:
     """Return a request's outcome and its explanation, e.g. ("answered in 1.2 ms", "by w1")."""
-    took = time_of(lasted(r))
+    took = format_latency(latency_of(r))
     by = short_name(r.by, 14)
     if r.outcome == "answered" and r.answers > 1:
         return f"{r.answers} answers in {took}", f"the first from {by}" if by else ""

@@ -6,23 +6,23 @@ from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import SENT
 from natslab.tape.subject import example
-from natslab.views._traffic.chart import Chart, Members, Section, rows_of, where, who
+from natslab.views._traffic.chart import Chart, Members, Section, format_clients, format_location, group_rows
 from natslab.views.routing.state import State
 
 
-def chart_of(state: State) -> Chart:
+def build_chart(state: State) -> Chart:
     """Return the chart of subscriptions by subject and senders by name; shorter below a traced message."""
     traffic = state.traffic
     subs = [
         (c, m) for c, m in traffic.subscriptions if not state.hides(m.subject) and state.concerns(m.subject)
     ]
-    rows = rows_of(subs, lambda _, meter: meter.subject, _subscribers)
+    rows = group_rows(subs, lambda _, meter: meter.subject, _describe_subscribers)
     subjects = pluralize(len({row.name for row in rows}), "subject")
     title = f"{pluralize(len(subs), 'subscription')} to {subjects}"
     sections = [Section(title, rows, 5 if state.messages else 12, subjects=True)]
     if not state.of:  # no counter records which subject a client sends to
         sent = [(client, client.meters[SENT]) for client in traffic.clients.values() if SENT in client.meters]
-        senders = rows_of(sent, lambda client, _: client.name, where)
+        senders = group_rows(sent, lambda client, _: client.name, format_location)
         heading = f"Sent by {pluralize(len(sent), 'client')}, to any subject"
         sections.append(Section(heading, senders, 3 if state.messages else 6))
     top = max(rows, key=lambda row: (row.rate, row.total), default=None)
@@ -39,7 +39,7 @@ def chart_of(state: State) -> Chart:
     return Chart(traffic, sentence, f"Single messages are seen only when traced: {line}", sections)
 
 
-def _subscribers(members: Members) -> str:
+def _describe_subscribers(members: Members) -> str:
     """Return a row's subtitle: its clients' names, and their queue group if they have one."""
     queue = members[0][1].queue
-    return f"{who(members)}, queue {queue}" if queue else who(members)
+    return f"{format_clients(members)}, queue {queue}" if queue else format_clients(members)

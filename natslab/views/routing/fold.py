@@ -11,7 +11,7 @@ from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.routing.state import (
     GAP,
-    RECENT,
+    MAX_MESSAGES,
     Burst,
     Message,
     Publisher,
@@ -19,13 +19,13 @@ from natslab.views.routing.state import (
     State,
     Stream,
     Subscription,
-    branch_of,
+    find_branch,
     is_delivery,
 )
 
-PENDING = 200  # messages with an incomplete trace; also limits publishers and mapping counts
-PATIENCE = 2.0  # seconds after which an incomplete trace is given up
-ENDED = 100  # closed subscriptions kept because a retained message may have matched them
+MAX_PENDING = 200  # messages with an incomplete trace; also limits publishers and mapping counts
+TRACE_TIMEOUT = 2.0  # seconds after which an incomplete trace is given up
+MAX_ENDED = 100  # closed subscriptions kept because a retained message may have matched them
 
 
 def fold(state: State, event: Event) -> None:
@@ -34,39 +34,39 @@ def fold(state: State, event: Event) -> None:
     if state.foreign:
         state.traffic.fold(event)
     if state.pending:
-        _overdue(state, event.t)
+        _expire_pending(state, event.t)
     if isinstance(event, Recv):
-        _recv(state, event)
+        _on_recv(state, event)
     elif isinstance(event, Hop):
-        _hop(state, event)
+        _on_hop(state, event)
     elif isinstance(event, Pub):
-        _pub(state, event)
+        _on_pub(state, event)
     elif isinstance(event, End):
         if event.of == "trace":
-            _end(state, event)
+            _on_trace_end(state, event)
     elif isinstance(event, Many):
-        _many(state, event)
+        _on_many(state, event)
     elif isinstance(event, Sub):
-        _sub(state, event)
+        _on_sub(state, event)
     elif isinstance(event, Conn):
-        _conn(state, event)
+        _on_conn(state, event)
     elif isinstance(event, Store):
-        _store(state, event)
+        _on_store(state, event)
     elif isinstance(event, Snap):
-        _snap(state, event)
+        _on_snapshot(state, event)
     elif isinstance(event, Server):
         state.clusters[event.name] = event.cluster
 
 
-def _sub(state: State, event: Sub) -> None:
+def _on_sub(state: State, event: Sub) -> None:
     """Add, update or close a subscription; a new one replaces its placeholder from a trace, if any."""
     key = f"sub/{event.client}/{event.sid}"
     existing = state.subs.get(key)
     if event.state == "closed":
         if existing is not None:
             _close(existing, event.n)
-            if len(state.subs) > 2 * ENDED:
-                _forget(state)
+            if len(state.subs) > 2 * MAX_ENDED:
+                _prune_subs(state)
         return
     if not state.hides(event.subject):
         state.received.setdefault(event.client, 0)
@@ -74,15 +74,15 @@ def _sub(state: State, event: Sub) -> None:
         existing.limit = event.limit
         return
     if existing is not None:
-        _drop(state, existing)
+        _remove_sub(state, existing)
         existing.was = existing.spans[-1][1]
         if existing.key in state.subs:
-            _drop(state, state.subs[existing.key])
-        _keep(state, existing)
-    placeholder = state.subs.get(f"sub/{event.client}/{_unknown(event.subject, event.queue)}")
+            _remove_sub(state, state.subs[existing.key])
+        _add_sub(state, existing)
+    placeholder = state.subs.get(f"sub/{event.client}/{_placeholder_sid(event.subject, event.queue)}")
     if placeholder is not None:
-        _drop(state, placeholder)
-    _keep(
+        _remove_sub(state, placeholder)
+    _add_sub(
         state,
         Subscription(
             client=event.client,
@@ -98,13 +98,13 @@ def _sub(state: State, event: Sub) -> None:
     )
 
 
-def _keep(state: State, sub: Subscription) -> None:
+def _add_sub(state: State, sub: Subscription) -> None:
     """Add a subscription to `state.subs` and to the `state.asked` index."""
     state.subs[sub.key] = sub
     state.asked.setdefault(f"{sub.client} {sub.subject} {sub.queue}", []).append(sub.key)
 
 
-def _drop(state: State, sub: Subscription) -> None:
+def _remove_sub(state: State, sub: Subscription) -> None:
     """Remove a subscription from `state.subs` and from the `state.asked` index."""
     del state.subs[sub.key]
     index_key = f"{sub.client} {sub.subject} {sub.queue}"
@@ -119,7 +119,7 @@ def _close(sub: Subscription, n: int) -> None:
         sub.spans[-1] = (sub.spans[-1][0], n)
 
 
-def _conn(state: State, event: Conn) -> None:
+def _on_conn(state: State, event: Conn) -> None:
     """Record a client's account and server, and suspend, restore or close its subscriptions with it."""
     if event.account:
         state.accounts[event.client] = event.account
@@ -148,9 +148,9 @@ def _conn(state: State, event: Conn) -> None:
             state.mqtt = [client for client in state.mqtt if client != event.client]
 
 
-def _publisher(state: State, client: str, subject: str, count: int) -> Publisher:
+def _count_published(state: State, client: str, subject: str, count: int) -> Publisher:
     """Add `count` messages to the client's Publisher and the total; return the (possibly new) Publisher."""
-    if client not in state.publishers and len(state.publishers) >= PENDING:
+    if client not in state.publishers and len(state.publishers) >= MAX_PENDING:
         del state.publishers[next(iter(state.publishers))]
     publisher = state.publishers.setdefault(client, Publisher())
     publisher.count += count
@@ -159,35 +159,35 @@ def _publisher(state: State, client: str, subject: str, count: int) -> Publisher
     return publisher
 
 
-def _pub(state: State, event: Pub) -> None:
+def _on_pub(state: State, event: Pub) -> None:
     """Count a publish; start or fill in its Message if it is traced, else add it to the current burst."""
     if state.hides(event.subject):
         return
     if not event.dry:
-        _publisher(state, event.client, event.subject, 1)
+        _count_published(state, event.client, event.subject, 1)
     if not event.traced:
         if state.wants(event.subject):
-            _burst(state, event)
-            _add(state.burst, event.client, event.subject, 1)
+            _extend_burst(state, event)
+            _add_to_burst(state.burst, event.client, event.subject, 1)
         return
     message = state.pending.get(event.id)
     if message is None:
         message = next((m for m in state.messages if m.id == event.id), None)
     if message is None:
-        message = _pend(state, Message(id=event.id, n=event.n, t=event.t))
+        message = _add_pending(state, Message(id=event.id, n=event.n, t=event.t))
     message.publisher, message.published_as = event.client, event.subject
     message.reply, message.size, message.dry = event.reply, event.size, event.dry
 
 
-def _pend(state: State, message: Message) -> Message:
+def _add_pending(state: State, message: Message) -> Message:
     """Add `message` to those awaiting their trace, evicting the oldest if too many; return it."""
     state.pending[message.id] = message
-    if len(state.pending) > PENDING:
+    if len(state.pending) > MAX_PENDING:
         del state.pending[next(iter(state.pending))]
     return message
 
 
-def _hop(state: State, event: Hop) -> None:
+def _on_hop(state: State, event: Hop) -> None:
     """Append a trace step to its message, and count the delivery or stream copy that it reports.
 
     A delivery to an unknown subscription adds a placeholder subscription.
@@ -198,7 +198,7 @@ def _hop(state: State, event: Hop) -> None:
     if message is None:
         if state.hides(event.subject):
             return
-        message = _pend(state, Message(id=event.id, n=event.n, t=event.t))
+        message = _add_pending(state, Message(id=event.id, n=event.n, t=event.t))
     if event.step == "in" and event.via == "client":
         # An external client may copy the trace header into replies and forwarded messages.
         message.passed_on = any(h.step == "in" and h.via == "client" for h in message.hops)
@@ -226,18 +226,18 @@ def _hop(state: State, event: Hop) -> None:
             # An external client, known only from the trace.
             placeholder = Subscription(
                 client=event.client,
-                sid=_unknown(event.sub, event.queue),
+                sid=_placeholder_sid(event.sub, event.queue),
                 subject=event.sub,
                 queue=event.queue,
                 foreign=True,
                 spans=[(message.n, 0)],
             )
-            _keep(state, placeholder)
+            _add_sub(state, placeholder)
             keys = [placeholder.key]
         active = [key for key in keys if state.subs[key].there(message.n)] or keys
         if len(active) == 1 and not message.dry:
             # The trace cannot distinguish identical subscriptions, so count only a unique match.
-            _count(state, event.client, state.subs[active[0]], told=1)
+            _count_received(state, event.client, state.subs[active[0]], traced=1)
 
 
 def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
@@ -259,7 +259,7 @@ def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
     return msgspec.structs.replace(hop, sub=min(patterns, key=served.count, default=hop.sub))
 
 
-def _unknown(subject: str, queue: str) -> int:
+def _placeholder_sid(subject: str, queue: str) -> int:
     """Return a negative, reproducible sid for a subscription whose real sid is unknown."""
     digest = 7
     for c in f"{subject} {queue}":
@@ -267,7 +267,7 @@ def _unknown(subject: str, queue: str) -> int:
     return -digest - 1
 
 
-def _end(state: State, event: End) -> None:
+def _on_trace_end(state: State, event: End) -> None:
     """Complete a pending message with its trace's outcome and duration; ignore unknown ids."""
     message = state.pending.pop(event.id, None)
     if message is None:
@@ -276,10 +276,10 @@ def _end(state: State, event: End) -> None:
     _finish(state, message)
 
 
-def _overdue(state: State, t: float) -> None:
+def _expire_pending(state: State, t: float) -> None:
     """Give up on the oldest pending trace if it timed out by time `t`; keep any hops, flagged as torn."""
     message = next(iter(state.pending.values()))
-    if t - message.t > PATIENCE:
+    if t - message.t > TRACE_TIMEOUT:
         del state.pending[message.id]
         if message.hops:
             message.torn = True
@@ -291,60 +291,60 @@ def _finish(state: State, message: Message) -> None:
     publisher = state.publishers.get(message.publisher)
     if publisher is not None:
         publisher.mapped = bool(message.mapped_to) or message.lost
-    _branch(state, message)
+    _count_branch(state, message)
     if not state.wants(message.published_as, message.subject):
         return
     state.messages.append(message)
-    del state.messages[:-RECENT]
-    _forget(state)
+    del state.messages[:-MAX_MESSAGES]
+    _prune_subs(state)
 
 
-def _forget(state: State) -> None:
+def _prune_subs(state: State) -> None:
     """Drop closed subscriptions that no retained message could have matched, and any beyond MAX_ENDED."""
     ended = [s for s in state.subs.values() if not s.open and s.limit >= 0]
     oldest = min((m.n for m in (*state.messages, *state.pending.values())), default=0)
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
-        if sub.spans[-1][1] < oldest or i >= ENDED:
-            _drop(state, sub)
+        if sub.spans[-1][1] < oldest or i >= MAX_ENDED:
+            _remove_sub(state, sub)
             if not sub.foreign:
-                state.forgotten = [*state.forgotten[-ENDED:], f"{sub.client} {sub.subject} {sub.queue}"]
+                state.forgotten = [*state.forgotten[-MAX_ENDED:], f"{sub.client} {sub.subject} {sub.queue}"]
 
 
-def _branch(state: State, message: Message) -> None:
+def _count_branch(state: State, message: Message) -> None:
     """Count the mapping destination that a message took in `state.branches`; ignore dry runs."""
     step = message.mapping
     if step is None or message.dry:
         return
-    source, name = branch_of(state, step)
+    source, name = find_branch(state, step)
     if destinations := state.rules_at.get(step.place, {}).get(source):
         for account, rules in state.rules.items():
             if rules.get(source) != destinations:
-                _rules(state, account, {**rules, source: destinations})
-    if source not in state.branches and len(state.branches) >= PENDING:
+                _set_rules(state, account, {**rules, source: destinations})
+    if source not in state.branches and len(state.branches) >= MAX_PENDING:
         return
     state.mapped[source] = step
     taken = state.branches.setdefault(source, {})
-    if name in taken or len(taken) < PENDING:
+    if name in taken or len(taken) < MAX_PENDING:
         taken[name] = taken.get(name, 0) + 1
 
 
-def _recv(state: State, event: Recv) -> None:
+def _on_recv(state: State, event: Recv) -> None:
     """Count one received message for its subscription and client, unless it is a status or hidden."""
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
     if event.id:
-        _count(state, event.client, sub, got=1)
+        _count_received(state, event.client, sub, got=1)
     else:
-        _count(state, event.client, sub, bulk=1, t=event.t)
+        _count_received(state, event.client, sub, bulk=1, t=event.t)
 
 
-def _count(
+def _count_received(
     state: State,
     client: str,
     sub: Subscription | None,
     *,
-    told: int = 0,
+    traced: int = 0,
     got: int = 0,
     bulk: int = 0,
     t: float = 0.0,
@@ -357,7 +357,7 @@ def _count(
     after = got + bulk
     if sub is not None:
         before = sub.received
-        sub.told += told
+        sub.told += traced
         sub.got += got
         sub.bulk += bulk
         sub.burst += bulk
@@ -368,27 +368,27 @@ def _count(
     state.received[client] = state.received.get(client, 0) + after - before
 
 
-def _many(state: State, event: Many) -> None:
+def _on_many(state: State, event: Many) -> None:
     """Count a batch of untraced published or received messages, as part of the current burst."""
     if event.way == "recv":
         sub = state.subs.get(f"sub/{event.client}/{event.sid}")
         if state.hides(sub.subject if sub else event.subject):
             return
         if event.t - state.burst.t > GAP:
-            _burst(state, event)
+            _extend_burst(state, event)
         state.rush = event.t
-        _count(state, event.client, sub, bulk=event.count, t=event.t)
+        _count_received(state, event.client, sub, bulk=event.count, t=event.t)
         return
     if state.hides(event.subject):
         return
-    _publisher(state, event.client, event.subject, event.count)
+    _count_published(state, event.client, event.subject, event.count)
     if state.wants(event.subject):
-        _burst(state, event)
+        _extend_burst(state, event)
         state.burst.bulk = True
-        _add(state.burst, event.client, event.subject, event.count)
+        _add_to_burst(state.burst, event.client, event.subject, event.count)
 
 
-def _burst(state: State, event: Base) -> None:
+def _extend_burst(state: State, event: Base) -> None:
     """Extend `state.burst` to this event, first starting a new burst if more than GAP has passed."""
     if event.t - state.burst.t > GAP:
         state.burst = Burst()
@@ -398,27 +398,27 @@ def _burst(state: State, event: Base) -> None:
     state.burst.n, state.burst.t = event.n, max(event.t, state.burst.t)
 
 
-def _add(burst: Burst, client: str, subject: str, count: int) -> None:
+def _add_to_burst(burst: Burst, client: str, subject: str, count: int) -> None:
     """Add `count` messages to a burst's total and to its counts by subject and publisher."""
     burst.count += count
     for counts, name in ((burst.subjects, subject), (burst.publishers, client)):
-        if name in counts or len(counts) < RECENT:
+        if name in counts or len(counts) < MAX_MESSAGES:
             counts[name] = counts.get(name, 0) + count
 
 
-def _snap(state: State, event: Snap) -> None:
+def _on_snapshot(state: State, event: Snap) -> None:
     """Apply a monitoring report: mappings (accountz), streams (jsz), or clients (traffic, connz)."""
     if event.what == "accountz":
         detail = event.data.get("account_detail") or event.data
         if isinstance(detail, dict):
             cluster = state.clusters.get(event.place, "")
-            local = state.rules_at[event.place] = _weights(detail.get("mappings") or {}, cluster)
+            local = state.rules_at[event.place] = _parse_mappings(detail.get("mappings") or {}, cluster)
             merged = {source: to for rules in state.rules_at.values() for source, to in rules.items()}
-            _rules(state, str(detail.get("account_name", "")), merged | local)
+            _set_rules(state, str(detail.get("account_name", "")), merged | local)
     elif event.what == "jsz":
-        _streams(state, event.place, event.data.get("streams") or [])
+        _update_streams(state, event.place, event.data.get("streams") or [])
     elif event.what == "traffic":
-        _reported(state, event)
+        _on_traffic(state, event)
     elif event.what == "connz" and not state.foreign:
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
@@ -428,23 +428,23 @@ def _snap(state: State, event: Snap) -> None:
             if client in state.strangers:
                 if conn.get("type") == "mqtt" and client not in state.mqtt:
                     state.mqtt.append(client)
-                if conn.get("in_msgs") and (client in state.sent or len(state.sent) < PENDING):
+                if conn.get("in_msgs") and (client in state.sent or len(state.sent) < MAX_PENDING):
                     state.sent[client] = int(conn["in_msgs"])
-                _told(state, client, conn.get("subscriptions") or [])
+                _adopt_server_counts(state, client, conn.get("subscriptions") or [])
 
 
-def _reported(state: State, event: Snap) -> None:
+def _on_traffic(state: State, event: Snap) -> None:
     """Adopt an attached NATS's subscription counts, and close placeholders known only from traces."""
     for sub in state.subs.values():
         client = state.traffic.clients.get(sub.client)
         if sub.sid < 0:
             _close(sub, event.n)
         elif client and client.place == event.place and sub.open and (meter := client.meters.get(sub.sid)):
-            _count(state, sub.client, sub, got=meter.total - sub.got)
-    _forget(state)
+            _count_received(state, sub.client, sub, got=meter.total - sub.got)
+    _prune_subs(state)
 
 
-def _rules(state: State, account: str, rules: Rules) -> None:
+def _set_rules(state: State, account: str, rules: Rules) -> None:
     """Replace an account's subject mappings, and reset the counts of those that changed."""
     for source, before in state.rules.get(account, {}).items():
         if rules.get(source) != before:
@@ -454,7 +454,7 @@ def _rules(state: State, account: str, rules: Rules) -> None:
         state.rules[account] = rules
 
 
-def _streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
+def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
     """Update the streams hosted on `server` from its report, preferring the leader's counts.
 
     New sequences on subjects of the current burst are attributed to that burst.
@@ -480,10 +480,10 @@ def _streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
         if stream.last > before and any(
             matches(p, subject) for p in stream.subjects for subject in state.burst.subjects
         ):
-            _kept(state.burst, name, before, stream.last)
+            _add_stored_range(state.burst, name, before, stream.last)
 
 
-def _store(state: State, event: Store) -> None:
+def _on_store(state: State, event: Store) -> None:
     """Record on the current burst that a stream stored or rejected its messages; ignore unrelated events."""
     # An event read from the stream itself may concern any client, another time or a copied message.
     stream = state.streams.get(event.stream, Stream())
@@ -493,11 +493,11 @@ def _store(state: State, event: Store) -> None:
     if event.error or event.duplicate:
         state.burst.refused[event.stream] = event.error or "it has one with that Nats-Msg-Id"
     elif state.burst.count:
-        _kept(state.burst, event.stream, event.seq - event.count, event.seq)
+        _add_stored_range(state.burst, event.stream, event.seq - event.count, event.seq)
         stream.last = max(stream.last, event.seq)
 
 
-def _kept(burst: Burst, stream: str, before: int, last: int) -> None:
+def _add_stored_range(burst: Burst, stream: str, before: int, last: int) -> None:
     """Record that `stream` stored the burst's sequences after `before` up to `last`.
 
     Ranges are merged, because several sources report the same messages.
@@ -506,15 +506,15 @@ def _kept(burst: Burst, stream: str, before: int, last: int) -> None:
     burst.streams[stream] = min(first, before), max(newest, last)
 
 
-def _told(state: State, client: str, subs: list[dict[str, Any]]) -> None:
+def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) -> None:
     """Set an external client's subscription counts from connz, since it reports nothing itself."""
     for report in subs:
         sub = state.subs.get(f"sub/{client}/{report.get('sid')}")
         if sub is not None and not state.hides(sub.subject):
-            _count(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
+            _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
 
 
-def _weights(mappings: dict[str, Any], cluster: str) -> Rules:
+def _parse_mappings(mappings: dict[str, Any], cluster: str) -> Rules:
     """Return {source: [(destination, percent)]} from accountz mappings, heaviest destination first.
 
     Destinations scoped to `cluster` are used if there are any, else the unscoped ones. The server reports

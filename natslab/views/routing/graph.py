@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
-from natslab.views.routing.picture import active_of
-from natslab.views.routing.plan import plan_of, walk
+from natslab.views.routing.picture import active_publishers
+from natslab.views.routing.plan import build_plan, walk
 from natslab.views.routing.state import State
-from natslab.views.routing.verdicts import shown_of
+from natslab.views.routing.verdicts import select_shown
 
 
 def dot(state: State) -> str:
     """Return a DOT graph of publishers, subject tree and subscriptions, with the taken paths in bold."""
-    shown = shown_of(state)
-    plan = plan_of(state, shown)
-    active = set(active_of(shown))
+    shown = select_shown(state)
+    plan = build_plan(state, shown)
+    active = set(active_publishers(shown))
     graph = Graph("routing", "rankdir=LR; node [shape=box, style=rounded, fontsize=11]")
 
     def add_edge(a: str, b: str, on: bool) -> None:
@@ -29,7 +29,7 @@ def dot(state: State) -> str:
             graph.node(child.key, child.text, **{"style": '"rounded,dashed"'} if child.kind == "star" else {})
             add_edge(parent, child.key, child.taken)
         for leaf in node.leaves:
-            for v in (*leaf.verdicts, *leaf.more):
+            for v in (*leaf.verdicts, *leaf.hidden):
                 graph.node(
                     v.sub.key, v.sub.client + (f" ({leaf.queue})" if leaf.queue else ""), shape="plain"
                 )

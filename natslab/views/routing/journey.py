@@ -10,16 +10,16 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.tape.event import Hop
 from natslab.views.routing.state import LINKS, Message, is_delivery
-from natslab.views.routing.steps import Step, draw_step, step_of
+from natslab.views.routing.steps import Step, draw_step, make_step
 
 LINE, FIRST = 58.0, 30.0  # from one server's line to the next; x of the first step
-WIDE, NARROW = 148.0, 92.0  # step to step
-LINES = 6  # servers drawn
-HOW = {"route": "by route", "gateway": "by gateway", "leafnode": "by leafnode"}
+MAX_PITCH, MIN_PITCH = 148.0, 92.0  # step to step
+MAX_LINES = 6  # servers drawn
+VIA_LABELS = {"route": "by route", "gateway": "by gateway", "leafnode": "by leafnode"}
 
 
 @dataclass
-class Part:
+class Visit:
     """One server's part of a message trace, and its position in the strip."""
 
     place: str
@@ -27,44 +27,44 @@ class Part:
     via: str
     hops: list[tuple[int, Hop]] = field(default_factory=list)
     steps: list[Step] = field(default_factory=list)
-    ways: dict[int, str] = field(default_factory=dict)  # step index -> id of the hop that leaves there
+    exits: dict[int, str] = field(default_factory=dict)  # step index -> id of the hop that leaves there
     column: int = 0
     row: int = 0
-    parent: tuple[Part, int] | None = None
+    parent: tuple[Visit, int] | None = None
 
 
-def parts_of(message: Message) -> list[Part]:
+def split_by_server(message: Message) -> list[Visit]:
     """Return the message's hops as one Visit per server, in the order in which they were reported."""
-    visits: list[Part] = []
+    visits: list[Visit] = []
     for i, hop in enumerate(message.hops):
         if hop.step == "in" or not visits:
-            visits.append(Part(hop.place, hop.hop if hop.step == "in" else "", hop.via))
+            visits.append(Visit(hop.place, hop.hop if hop.step == "in" else "", hop.via))
         visit = next((v for v in reversed(visits) if v.place == hop.place), visits[-1])
         visit.hops.append((i, hop))
     return visits
 
 
-def journey_of(message: Message, y: float, right: float) -> tuple[list[Mark], float]:
+def draw_journey(message: Message, y: float, right: float) -> tuple[list[Mark], float]:
     """Return the marks of a multi-server trace drawn from `y` within x = `right`, and its last line's y."""
-    visits = parts_of(message)
+    visits = split_by_server(message)
     for visit in visits:
-        _steps(message, visit, False)
+        _build_steps(message, visit, False)
     _arrange(visits)
     columns = max(v.column + len(v.steps) for v in visits)
-    if FIRST + columns * NARROW > right:
+    if FIRST + columns * MIN_PITCH > right:
         for visit in visits:
-            _steps(message, visit, True)
+            _build_steps(message, visit, True)
         _arrange(visits)
         columns = max(v.column + len(v.steps) for v in visits)
-    pitch = min(WIDE, max(NARROW, (right - FIRST + 20) / columns))
+    pitch = min(MAX_PITCH, max(MIN_PITCH, (right - FIRST + 20) / columns))
     max_columns = max(1, int((right - FIRST + 20) / pitch))
-    shown = [v for v in visits if v.row < LINES and v.column < max_columns]
+    shown = [v for v in visits if v.row < MAX_LINES and v.column < max_columns]
     for visit in shown:
         _shorten(visit, pitch)
     first = message.hops[0].t
     marks: list[Mark] = []
     for visit in shown:
-        marks += _line(message, visit, y, pitch, max_columns)
+        marks += _draw_line(message, visit, y, pitch, max_columns)
     for visit in shown:
         for i, step in enumerate(visit.steps[: max_columns - visit.column]):
             x = FIRST + pitch * (visit.column + i)
@@ -77,9 +77,9 @@ def journey_of(message: Message, y: float, right: float) -> tuple[list[Mark], fl
     return marks, low
 
 
-def _steps(message: Message, visit: Part, compact: bool) -> None:
+def _build_steps(message: Message, visit: Visit, compact: bool) -> None:
     """Rebuild a visit's `steps` and `exits`; `compact` merges three or more deliveries into one step."""
-    visit.steps, visit.ways = [], {}
+    visit.steps, visit.exits = [], {}
     clients = [(i, hop) for i, hop in visit.hops if is_delivery(hop)]
     for i, hop in visit.hops:
         if compact and len(clients) > 2 and is_delivery(hop):
@@ -90,28 +90,28 @@ def _steps(message: Message, visit: Part, compact: bool) -> None:
                     Step(f"hop/{message.id}/{i}", "flight", text, "", hop.t, True, f"To {names}.")
                 )
             continue
-        step = step_of(message, i, hop)
+        step = make_step(message, i, hop)
         if hop.step == "in" and not hop.error:
             step.word = sanitize_text(visit.place)
             if visit.link or hop.via in LINKS:
-                step.detail = HOW.get(hop.via, "")
+                step.detail = VIA_LABELS.get(hop.via, "")
             step.title = f"{sanitize_text(visit.place)} has it, {step.detail}."
         if hop.step == "egress" and hop.via in LINKS and not hop.error:
-            visit.ways[len(visit.steps)] = hop.hop
+            visit.exits[len(visit.steps)] = hop.hop
         visit.steps.append(step)
 
 
-def _shorten(visit: Part, pitch: float) -> None:
+def _shorten(visit: Visit, pitch: float) -> None:
     """Drop the "by route" detail from a visit's first step if it does not fit; the line shows it too."""
     step = visit.steps[0]
     if (
-        step.look == "flight"
+        step.style == "flight"
         and text_width(step.word, "t12 w6") + text_width(f" {step.detail}", "t12") > pitch - 12
     ):
         step.detail = ""
 
 
-def _arrange(visits: list[Part]) -> None:
+def _arrange(visits: list[Visit]) -> None:
     """Set each visit's row, column and parent, so that it starts under the step that led to it.
 
     Visits that start further right are placed higher.
@@ -126,7 +126,7 @@ def _arrange(visits: list[Part]) -> None:
         visit.row = rows
         rows += 1
         children = []
-        for i, link in visit.ways.items():
+        for i, link in visit.exits.items():
             child = next((v for v in unplaced if v.link == link and link), None)
             if child is not None:
                 unplaced.remove(child)
@@ -138,7 +138,7 @@ def _arrange(visits: list[Part]) -> None:
         rows += 1
 
 
-def _line(message: Message, visit: Part, y: float, pitch: float, max_columns: int) -> list[Mark]:
+def _draw_line(message: Message, visit: Visit, y: float, pitch: float, max_columns: int) -> list[Mark]:
     """Return the line through one server's steps, and the connector from the previous server."""
     key, low = f"trace/line{visit.row}", y + LINE * visit.row
     x0 = FIRST + pitch * visit.column

@@ -6,32 +6,34 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, isolate, runs_width, sanitize_text, text_width
 from natslab.tape.subject import tokens
-from natslab.views.routing.state import State, branch_of
+from natslab.views.routing.state import State, find_branch
 from natslab.views.routing.verdicts import Run, Shown
 
 CARD_X, CARD_R, CARD_H = 164.5, 354.5, 73.0
 
 
-def card(state: State, shown: Shown, centre: float) -> list[Mark]:
+def draw_card(state: State, shown: Shown, centre: float) -> list[Mark]:
     """Return the card with the subject before and after mapping, centred on y = `centre`; [] if unmapped."""
     step = shown.message.mapping if shown.message is not None else None
     if step is None:
         return []
-    source = branch_of(state, step)[0]
+    source = find_branch(state, step)[0]
     x, max_width = 11.0, CARD_R - CARD_X - 22
     pen = Pen(f"map/{source}")
     pen.rect("box", 0, 0, CARD_R - CARD_X, CARD_H, "edge line base-ground", 8)
     pen.label("word", x, 20, "mapping", "t11 ink3")
-    runs = changed(step.subject, step.to, max_width - 20, "t11 mono ink2", "strike")
+    runs = highlight_diff(step.subject, step.to, max_width - 20, "t11 mono ink2", "strike")
     pen.label("from", x, 39, runs)
     pen.label("arrow", x + runs_width(runs) + 6, 39, "⇒", "t12 ink3")
     lost = [("nowhere: lost", "t11 w6")]
-    pen.label("to", x, 57, changed(step.to, step.subject, max_width, "t11 mono", "w6") if step.to else lost)
+    pen.label(
+        "to", x, 57, highlight_diff(step.to, step.subject, max_width, "t11 mono", "w6") if step.to else lost
+    )
     title = f"The mapping of {sanitize_text(source)} made {sanitize_text(step.subject)} into {sanitize_text(step.to) or 'nothing'}."
     return [pen.group(title, x=CARD_X, y=centre - CARD_H / 2, state={"from": source, "to": step.to})]
 
 
-def changed(subject: str, reference: str, max_width: float, classes: str, highlight: str) -> list[Run]:
+def highlight_diff(subject: str, reference: str, max_width: float, classes: str, highlight: str) -> list[Run]:
     """Return `subject` as text runs in which tokens missing from `reference` get the class `highlight`.
 
     A subject that is too wide or unprintable is returned as one shortened run.

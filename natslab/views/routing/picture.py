@@ -14,22 +14,22 @@ from natslab.drawing.scene import NARROW, WIDTH, Action, Flight, Group, Legend, 
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.subject import tokens
-from natslab.views._contract import blank
-from natslab.views.routing.counted import chart_of
-from natslab.views.routing.mapping import CARD_R, card
-from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, half_gap, plan_of, walk
-from natslab.views.routing.rows import Layers, beside, rows_of
-from natslab.views.routing.rules import rules_of
+from natslab.views._contract import blank_scene
+from natslab.views.routing.counted import build_chart
+from natslab.views.routing.mapping import CARD_R, draw_card
+from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, build_plan, trunk_offset, walk
+from natslab.views.routing.rows import Layers, draw_rows, join_runs
+from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
-from natslab.views.routing.strip import strip_of
-from natslab.views.routing.switches import switches_of
-from natslab.views.routing.verdicts import Shown, shown_of
-from natslab.views.routing.words import note_of, sentence_of
+from natslab.views.routing.strip import draw_strip
+from natslab.views.routing.switches import draw_mappings
+from natslab.views.routing.verdicts import Shown, select_shown
+from natslab.views.routing.words import build_headline, build_note
 
 TITLE = "Routing"
 UP = ("up", "starting", "lame duck")
 #: The line style of each kind of server link in the trace strip.
-WAYS: dict[str, Literal["line", "twin", "dashed"]] = {
+LINK_GLYPHS: dict[str, Literal["line", "twin", "dashed"]] = {
     "route": "line",
     "gateway": "twin",
     "leafnode": "dashed",
@@ -40,63 +40,67 @@ SOURCES = "seen by the server's message trace"
 def draw(state: State) -> Scene:
     """Return the scene for the selected or latest message; for an attached NATS, with its counter chart."""
     if state.foreign and not state.messages:
-        return chart_of(state).scene(state, "routing", TITLE)
-    shown = shown_of(state)
-    plan = plan_of(state, shown)
-    pubs = _pub_rows(state, shown, plan)
+        return build_chart(state).to_scene(state, "routing", TITLE)
+    shown = select_shown(state)
+    plan = build_plan(state, shown)
+    pubs = _place_publishers(state, shown, plan)
     low = max([plan.bottom] + [y + 30 for _, y in pubs])
-    streams = _stream_rows(state, shown)
+    streams = _shown_streams(state, shown)
     band = low + 8
     bottom = band + 50 * len(streams) + (8 if streams else 4)
 
     for name, y in pubs:
-        if _on(shown, pubs, name):
-            plan.gate = _into(state, shown, plan, name, y)[-2][1]
+        if _is_active(shown, pubs, name):
+            plan.gate = _entry_points(state, shown, plan, name, y)[-2][1]
             break
     for leaf in plan.leaves:
         leaf.lights.append(shown.key)
-        leaf.lights += [f"{prefix}/{name}" for name in active_of(shown) for prefix in ("pub", "way/in")]
+        leaf.lights += [
+            f"{prefix}/{name}" for name in active_publishers(shown) for prefix in ("pub", "way/in")
+        ]
 
-    cards = card(state, shown, plan.root.y) if plan.card else []
+    cards = draw_card(state, shown, plan.root.y) if plan.card else []
     for leaf in plan.leaves:
         leaf.lights += [mark.key for mark in cards]
     layers = Layers()
-    _tree(plan, shown, layers)
-    rows_of(plan, shown, layers)
-    _publishers(state, shown, plan, pubs, layers)
-    _streams(state, shown, plan, streams, band, layers)
-    layers.things += cards
-    up = state.servers.get(_server(state, shown), "up") in UP
+    _draw_tree(plan, shown, layers)
+    draw_rows(plan, shown, layers)
+    _draw_publishers(state, shown, plan, pubs, layers)
+    _draw_streams(state, shown, plan, streams, band, layers)
+    layers.foreground += cards
+    up = state.servers.get(_entry_server(state, shown), "up") in UP
     width, classes = (
         plan.at.box_r - plan.at.box,
         "edge hair base-floor" if up else "edge ink3 base-floor dash",
     )
     box = rect("srv/box", plan.at.box, TOP, width, bottom - TOP, classes, 12)
-    heads = _heads(state, shown, plan, pubs)
-    rules = rules_of(state, shown.message)
-    switches, bottom = switches_of(state, rules, bottom)
-    strip, height = strip_of(state, shown, bottom, plan.at.right)
+    heads = _draw_headings(state, shown, plan, pubs)
+    rules = shown_rules(state, shown.message)
+    switches, bottom = draw_mappings(state, rules, bottom)
+    strip, height = draw_strip(state, shown, bottom, plan.at.right)
     sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
-    scene = blank(state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients")
+    scene = blank_scene(
+        state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients"
+    )
     scene.height = round(height, 2)
     scene.width = NARROW if plan.at is SLIM else WIDTH
-    scene.sentence, scene.note = sentence_of(state, shown), note_of(state, shown)
-    scene.marks = [box, *heads, *layers.thin, *layers.thick, *layers.things, *switches, *strip]
+    scene.sentence, scene.note = build_headline(state, shown), build_note(state, shown)
+    scene.marks = [box, *heads, *layers.thin, *layers.thick, *layers.foreground, *switches, *strip]
     scene.flights, scene.legend = _flights(state, shown, plan, pubs), _legend(shown)
     if any(rule.weighted and rule.total for rule in rules):
         scene.legend.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
     scene.controls = [
         Action(command("nats pub", rule.last.subject, flags=f"--count {n}"), f"Publish {n}")
         for rule in rules
-        if rule.met and rule.weighted and rule.last is not None
+        if rule.applied and rule.weighted and rule.last is not None
         for n in (10, 100)
     ]
     if state.foreign:
-        chart_of(state).draw(scene, scene.height - 8)
+        build_chart(state).draw(scene, scene.height - 8)
     return scene
 
 
-def _server(state: State, shown: Shown) -> str:
+def _entry_server(state: State, shown: Shown) -> str:
     """Return the only server, or else the one where the shown message entered; "" if unknown."""
     if len(state.servers) == 1:
         return next(iter(state.servers))
@@ -104,9 +108,9 @@ def _server(state: State, shown: Shown) -> str:
     return hops[0].place if hops else ""
 
 
-def _box_words(state: State, shown: Shown) -> str:
+def _box_title(state: State, shown: Shown) -> str:
     """Return the title of the server box, e.g. "nats-server n1", "in at n2" or "3 servers"."""
-    server = _server(state, shown)
+    server = _entry_server(state, shown)
     if not state.servers:
         return "no server"
     if len(state.servers) == 1:
@@ -116,18 +120,18 @@ def _box_words(state: State, shown: Shown) -> str:
     return f"in at {server}" if server else pluralize(len(state.servers), "server")
 
 
-def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
+def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
     """Return the column headings, and the field that shows the message's subject above the tree."""
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
-    n = len(_names(state, shown))
+    n = len(_publisher_names(state, shown))
     pubs_title = pluralize(n, "publisher") if n else "no publisher yet"
     subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
     if state.foreign:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
     marks.label("head/pubs", 24, y, pubs_title, "t11 ink3", room=at.box - 24 if at is SLIM else 0)
-    marks.label("srv/name", at.box + 13.5, y, _box_words(state, shown), "t11 ink3", room=max_width)
+    marks.label("srv/name", at.box + 13.5, y, _box_title(state, shown), "t11 ink3", room=max_width)
     marks.label("head/subs", at.text, y, subs_title, "t11 ink3", room=at.right - at.text)
     if shown.hidden:
         verb = "is" if shown.hidden == 1 else "are"
@@ -154,7 +158,7 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
     if named:
         pen.label("label", left + 14, base - 1, "subject", "t11 ink3")
     if parts:
-        _subject_tokens(plan, parts, base, pen)
+        _draw_subject(plan, parts, base, pen)
     else:
         pen.label("none", (first + right) / 2 - 5, base - 1, "none yet", "t12 ink3 middle")
     title = (
@@ -165,7 +169,7 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
     return marks.marks
 
 
-def _subject_tokens(plan: Plan, parts: list[str], base: float, pen: Pen) -> None:
+def _draw_subject(plan: Plan, parts: list[str], base: float, pen: Pen) -> None:
     """Draw the subject's tokens with `pen` above the tree's columns, in the largest font that fits."""
     texts = [".".join(parts[a:b]) for a, b in plan.groups if parts[a:b]]
     if len(plan.groups) and len(parts) > plan.groups[-1][1]:
@@ -186,28 +190,32 @@ def _subject_tokens(plan: Plan, parts: list[str], base: float, pen: Pen) -> None
             pen.label(f"dot{i}", dot, base, ".", f"{size} mono w6 ink3 middle")
 
 
-def _tree(plan: Plan, shown: Shown, layers: Layers) -> None:
+def _draw_tree(plan: Plan, shown: Shown, layers: Layers) -> None:
     """Add the subject tree's paths and token pills to `layers`."""
     has_message = bool(shown.message or shown.burst)
     for node in walk(plan.root):
         x0 = plan.entry if node.kind == "root" else node.right
-        trunk = plan.entry if node.kind == "root" else node.right + half_gap(plan, node)
+        trunk = plan.entry if node.kind == "root" else node.right + trunk_offset(plan, node)
         below = node.all_leaves()
         for child in node.sorted_nodes():
             points = [(x0, node.y), (trunk, node.y), (trunk, child.y)]
             if node.kind == "root":
-                points = plan.into(child.y, child.taken)
-            lights = _lit(child.all_leaves())
-            layers.way(f"way/{child.key}", [*points, (child.left, child.y)], child.taken, light=lights)
+                points = plan.entry_points(child.y, child.taken)
+            lights = _linked_keys(child.all_leaves())
+            layers.add_path(f"way/{child.key}", [*points, (child.left, child.y)], child.taken, light=lights)
         for leaf in node.leaves:
             points = [(x0, node.y), (trunk, node.y), (trunk, leaf.y)]
             end = plan.at.port if leaf.queue or leaf.lines == 1 else plan.at.fan
-            layers.way(f"way/{leaf.key}", [*points, (end, leaf.y)], leaf.taken, light=_lit([leaf]))
+            layers.add_path(
+                f"way/{leaf.key}", [*points, (end, leaf.y)], leaf.taken, light=_linked_keys([leaf])
+            )
         if node.kind != "root":
-            layers.things.append(_pill(node, has_message, sum(leaf.size for leaf in below), _lit(below)))
+            layers.foreground.append(
+                _draw_pill(node, has_message, sum(leaf.size for leaf in below), _linked_keys(below))
+            )
 
 
-def _lit(leaves: list[Leaf]) -> list[str]:
+def _linked_keys(leaves: list[Leaf]) -> list[str]:
     """Return the keys of all marks on the paths to these leaves, and of their subscriptions."""
     keys: dict[str, None] = {}
     for leaf in leaves:
@@ -216,12 +224,12 @@ def _lit(leaves: list[Leaf]) -> list[str]:
     return list(keys)
 
 
-def _pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> Group:
+def _draw_pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> Group:
     """Return the mark of a tree node, styled by whether the message took it, matched it or missed it."""
     w = round(node.right - node.left, 2)
     if node.taken:
         classes, ink, width = "edge flight base-ground", "t12 mono w6", 2.0
-    elif node.walked and has_message:
+    elif node.matched and has_message:
         classes, ink, width = "edge ink3 base-ground", "t12 mono ink2", 1.0
     else:
         classes, ink, width = (
@@ -250,48 +258,48 @@ def _pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> G
     )
 
 
-PUBS = 5  # publishers drawn individually
+MAX_PUBLISHERS = 5  # publishers drawn individually
 
 
-def active_of(shown: Shown) -> list[str]:
+def active_publishers(shown: Shown) -> list[str]:
     """Return the publishers of the shown message or burst; [] if nothing is shown."""
     if shown.message is not None:
         return [shown.message.publisher]
     return list(shown.burst.publishers) if shown.burst is not None else []
 
 
-def _names(state: State, shown: Shown) -> list[str]:
+def _publisher_names(state: State, shown: Shown) -> list[str]:
     """Return the publishers relevant to the view, including that of the shown message."""
     names = state.speakers
-    return [*names, *(n for n in active_of(shown) if n not in names and shown.message is not None)]
+    return [*names, *(n for n in active_publishers(shown) if n not in names and shown.message is not None)]
 
 
-def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]:
+def _place_publishers(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]:
     """Return (name, y) for each publisher to draw; the name "" stands for all that do not fit."""
-    names = _names(state, shown)
-    if len(names) > PUBS:
-        active = active_of(shown)
+    names = _publisher_names(state, shown)
+    if len(names) > MAX_PUBLISHERS:
+        active = active_publishers(shown)
         ranked = sorted(names, key=lambda n: (n not in active, -state.publishers.get(n, Publisher()).count))
-        kept = set(ranked[: PUBS - 1])
+        kept = set(ranked[: MAX_PUBLISHERS - 1])
         names = [*[n for n in names if n in kept], ""]
     if plan.card and len(names) > 1:
         # Put a mapped publisher level with the card; the others pass around it.
         mapped = [n for n in names if n in state.publishers and state.publishers[n].mapped]
         middle = (len(names) - 1) // 2
-        for name in sorted(mapped, key=lambda n: n in active_of(shown))[-1:]:
+        for name in sorted(mapped, key=lambda n: n in active_publishers(shown))[-1:]:
             at = names.index(name)
             names[at], names[middle] = names[middle], names[at]
     top = 208.0 if plan.low else 196.0
     return list(zip(names, stack_around(len(names), plan.root.y, 56.0, top, plan.bottom + 400), strict=True))
 
 
-def _on(shown: Shown, pubs: list[tuple[str, float]], name: str) -> bool:
+def _is_active(shown: Shown, pubs: list[tuple[str, float]], name: str) -> bool:
     """Return whether publisher `name` sent what is shown; "" stands for any publisher not drawn."""
-    active, drawn = active_of(shown), {n for n, _ in pubs}
+    active, drawn = active_publishers(shown), {n for n, _ in pubs}
     return name in active if name else any(a not in drawn for a in active)
 
 
-def _into(state: State, shown: Shown, plan: Plan, name: str, y: float) -> list[Point]:
+def _entry_points(state: State, shown: Shown, plan: Plan, name: str, y: float) -> list[Point]:
     """Return the points from a publisher's port at `y` to the tree's entry, via the card if it is mapped."""
     root = plan.root.y
     message = shown.message
@@ -305,7 +313,7 @@ def _into(state: State, shown: Shown, plan: Plan, name: str, y: float) -> list[P
     return [start, (plan.entry, y), (plan.entry, root)]
 
 
-def _publishers(
+def _draw_publishers(
     state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]], layers: Layers
 ) -> None:
     """Add each publisher's mark and its path into the tree to `layers`."""
@@ -315,20 +323,22 @@ def _publishers(
     for name, y in pubs:
         pen = Pen(f"pub/{name}" if name else "pub/more")
         publisher = state.publishers.get(name, Publisher())
-        active = _on(shown, pubs, name)
-        points = _into(state, shown, plan, name, y)
-        if message is not None and active and _stop(plan, shown, message) is not None:
+        active = _is_active(shown, pubs, name)
+        points = _entry_points(state, shown, plan, name, y)
+        if message is not None and active and _dead_end_x(plan, shown, message) is not None:
             if plan.leaves:
-                layers.way(f"way/in/{name}", [*points, (plan.entry + 10, plan.root.y)], False)
-            layers.way(f"way/in/{name}/part", _cut(points, _stop(plan, shown, message) or 0), True)
+                layers.add_path(f"way/in/{name}", [*points, (plan.entry + 10, plan.root.y)], False)
+            layers.add_path(
+                f"way/in/{name}/part", _truncate(points, _dead_end_x(plan, shown, message) or 0), True
+            )
         elif active:
             entry_y = points[-2][1]
             before = [p for p in points if p[0] < plan.entry]
             join = [(plan.entry, entry_y), (plan.entry, plan.gate)] if entry_y != plan.gate else []
-            layers.way(f"way/in/{name}", [*before, (plan.entry - 10, entry_y), *join], True)
+            layers.add_path(f"way/in/{name}", [*before, (plan.entry - 10, entry_y), *join], True)
         else:
             tail = [(plan.entry + 10, plan.root.y)] if plan.leaves else []
-            layers.way(f"way/in/{name}", [*points, *tail], False)
+            layers.add_path(f"way/in/{name}", [*points, *tail], False)
         if name:
             subject = message.published_as if message is not None and active else publisher.subject
             title, second = sanitize_text(name), fit(subject, plan.at.pub - 33, "t11 mono")
@@ -349,10 +359,10 @@ def _publishers(
         pen.label("name", 0, -4, title, "t14 w6" if active or not has_message else "t14 ink3")
         pen.label("subject", 0, 13, second, "t11 mono ink2" if active else "t11 mono ink3")
         details, light = {"client": name, "published": publisher.count}, [f"way/in/{name}"]
-        layers.things.append(pen.group(tooltip, x=24, y=y, state=details, light=light))
+        layers.foreground.append(pen.group(tooltip, x=24, y=y, state=details, light=light))
 
 
-def _stop(plan: Plan, shown: Shown, message: Message) -> float | None:
+def _dead_end_x(plan: Plan, shown: Shown, message: Message) -> float | None:
     """Return the x at which an undelivered message's path ends; None if it may have reached anything."""
     if message.outcome == "refused":
         return plan.at.box
@@ -363,7 +373,7 @@ def _stop(plan: Plan, shown: Shown, message: Message) -> float | None:
     return plan.entry - 6 if plan.card else max(plan.entry - 34, plan.at.box + 16)
 
 
-def _cut(points: list[Point], x: float) -> list[Point]:
+def _truncate(points: list[Point], x: float) -> list[Point]:
     """Return the leading part of a path, ending where it first reaches `x`."""
     kept = [points[0]]
     for p in points[1:]:
@@ -373,7 +383,7 @@ def _cut(points: list[Point], x: float) -> list[Point]:
     return kept
 
 
-def _stream_rows(state: State, shown: Shown) -> list[str]:
+def _shown_streams(state: State, shown: Shown) -> list[str]:
     """Return up to three sorted names of streams that captured a retained message or the shown burst.
 
     Streams that captured the shown message take priority.
@@ -386,10 +396,12 @@ def _stream_rows(state: State, shown: Shown) -> list[str]:
     return sorted(kept)
 
 
-SLOT, SLOTS, FEW = 22, 12, 3  # pitch of a stream's messages; how many are drawn, wide and narrow
+SLOT, SLOTS, NARROW_SLOTS = 22, 12, 3  # pitch of a stream's messages; how many are drawn, wide and narrow
 
 
-def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: float, layers: Layers) -> None:
+def _draw_streams(
+    state: State, shown: Shown, plan: Plan, names: list[str], top: float, layers: Layers
+) -> None:
     """Add a row for each named stream to `layers`, from y = `top` down, with its path and latest messages."""
     captured = shown.message.captured if shown.message is not None else []
     if shown.burst is not None:
@@ -400,18 +412,18 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
         max_width -= plan.entry + 8 - left
         left = plan.entry + 8
     narrow = plan.at is SLIM
-    max_slots = FEW if narrow else SLOTS
+    max_slots = NARROW_SLOTS if narrow else SLOTS
     for i, name in enumerate(names):
         stream = state.streams.get(name, Stream())
         y = top + 32 + 50 * i
         got = name in captured
         turn = newest - SLOT * max_slots - 6 if i else newest
-        points = plan.into(top + 6, got)
+        points = plan.entry_points(top + 6, got)
         if i:
-            points = [*plan.into(y - 15, got), (newest, y - 15), (newest, y - 9)]
+            points = [*plan.entry_points(y - 15, got), (newest, y - 15), (newest, y - 9)]
         else:
             points += [(turn, top + 6), (turn, y - 9)]
-        layers.way(f"way/store/{name}", points, got)
+        layers.add_path(f"way/store/{name}", points, got)
         count = max(stream.messages, 1)
         slots = min(max_slots, count)
         pen = Pen()
@@ -425,7 +437,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
         tally = pluralize(stream.messages, "message")
         title = fit(name, 100 if narrow else max_width - text_width(tally, "t11"), "t14 w6")
         runs = [(title, "t14 w6" if got else "t14 ink3")]
-        runs = runs if narrow else beside(runs, [(tally, "t11 ink3")])
+        runs = runs if narrow else join_runs(runs, [(tally, "t11 ink3")])
         pen.label(f"stream/{name}/name", left, 1, runs)
         if narrow:
             pen.label(f"stream/{name}/what", left, 17, tally, "t11 ink3", room=110)
@@ -433,7 +445,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: floa
             subjects = fit(patterns, max_width - 56, "t11 mono")
             runs = [("stream of ", "t11 ink3"), (subjects, "t11 mono ink3")]
             pen.label(f"stream/{name}/what", left, 17, runs)
-        layers.things.append(
+        layers.foreground.append(
             Group(
                 key=f"stream/{name}",
                 y=round(y, 2),
@@ -457,12 +469,12 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     places = dict(pubs)
     y = places.get(message.publisher, places.get("", plan.root.y))
     group = f"msg/{message.id}"
-    entry = _into(state, shown, plan, message.publisher, y)
+    entry = _entry_points(state, shown, plan, message.publisher, y)
     t0, t1 = message.t, message.t + message.took
-    companions = _followed(state, message)
-    end = _stop(plan, shown, message)
+    companions = _companions(state, message)
+    end = _dead_end_x(plan, shown, message)
     if end is not None:
-        entry = simplify_polyline(_cut(entry, end))
+        entry = simplify_polyline(_truncate(entry, end))
         outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
         return [
             Flight(
@@ -511,21 +523,21 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     return sorted(flights, key=lambda f: (f.t0, f.key))
 
 
-def _followed(state: State, message: Message) -> list[Message]:
+def _companions(state: State, message: Message) -> list[Message]:
     """Return the messages sent just before `message` with the same publisher, mapping and receivers.
 
     A static image shows them underneath it.
     """
-    receivers = _ends(message)
+    receivers = _receivers(message)
     return [
         m
         for m in state.messages[-8:]
         if m is not message and 0 <= message.t - m.t < 0.5 and state.now - m.t < 1
-        if (m.publisher, m.mapped_to) == (message.publisher, message.mapped_to) and _ends(m) == receivers
+        if (m.publisher, m.mapped_to) == (message.publisher, message.mapped_to) and _receivers(m) == receivers
     ]
 
 
-def _ends(message: Message) -> set[tuple[str, str, str]]:
+def _receivers(message: Message) -> set[tuple[str, str, str]]:
     """Return the (client, pattern, queue) of each delivery of a message."""
     return {(h.client, h.sub, h.queue) for h in message.hops if is_delivery(h)}
 
@@ -542,7 +554,7 @@ def _legend(shown: Shown) -> list[Legend]:
     missed = sum(1 for v in shown.verdicts if not v.got and not v.unknown)
     if shown.burst is not None:
         entries.append(Legend("flight edge", "line", "a way with counted messages"))
-    for via, glyph in WAYS.items():
+    for via, glyph in LINK_GLYPHS.items():
         crossings = (
             sum(h.step == "egress" and h.via == via and not h.error for h in message.hops) if message else 0
         )

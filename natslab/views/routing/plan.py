@@ -12,17 +12,17 @@ from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.tape.subject import tokens
 from natslab.views.routing.mapping import CARD_H, CARD_R
-from natslab.views.routing.state import State, by_name
+from natslab.views.routing.state import State, sub_sort_key
 from natslab.views.routing.verdicts import Shown, Verdict
 
-ROWS = 14  # subscriptions drawn individually; beyond that, only the busiest twelve
+MAX_ROWS = 14  # subscriptions drawn individually; beyond that, only the busiest twelve
 TOP = 116.5
 PITCH = 46  # height of a two-line row
-MEMBER = 24  # height of a one-line row
+MEMBER_PITCH = 24  # height of a one-line row
 
 
 @dataclass(frozen=True)
-class Places:
+class Coords:
     """The x coordinates of the scene's elements, from left to right."""
 
     pub: float  # ports of the publishers
@@ -39,8 +39,8 @@ class Places:
     right: float  # where everything ends
 
 
-WIDE = Places(129.0, 148.5, 616.5, 38.0, 590.0, 624.0, 652.0, 668.0, 678.0, 702.0, 715.0, 876.0)
-SLIM = Places(84.0, 94.5, 314.5, 30.0, 294.0, 318.0, 330.0, 342.0, 343.0, 355.0, 365.0, NARROW - 24.0)
+WIDE = Coords(129.0, 148.5, 616.5, 38.0, 590.0, 624.0, 652.0, 668.0, 678.0, 702.0, 715.0, 876.0)
+SLIM = Coords(84.0, 94.5, 314.5, 30.0, 294.0, 318.0, 330.0, 342.0, 343.0, 355.0, 365.0, NARROW - 24.0)
 
 
 @dataclass
@@ -50,7 +50,7 @@ class Leaf:
     pattern: str
     queue: str
     verdicts: list[Verdict]
-    more: list[Verdict] = field(default_factory=list)  # subscriptions summed up in one line
+    hidden: list[Verdict] = field(default_factory=list)  # subscriptions summed up in one line
     top: float = 0.0
     height: float = 0.0
     y: float = 0.0  # y of its port
@@ -66,20 +66,20 @@ class Leaf:
     @property
     def lines(self) -> int:
         """The number of lines that it occupies, including the "×n more" line."""
-        return len(self.verdicts) + bool(self.more)
+        return len(self.verdicts) + bool(self.hidden)
 
     @property
     def size(self) -> int:
         """The number of its subscriptions, drawn or not."""
-        return len(self.verdicts) + len(self.more)
+        return len(self.verdicts) + len(self.hidden)
 
     def line_y(self, i: int) -> float:
         """Return the y of the centre of the leaf's line `i`."""
         if self.queue:
-            return self.top + 64 + MEMBER * i
+            return self.top + 64 + MEMBER_PITCH * i
         if self.lines == 1:
             return self.y
-        return self.top + 33 + MEMBER * i
+        return self.top + 33 + MEMBER_PITCH * i
 
 
 @dataclass
@@ -95,7 +95,7 @@ class Node:
     y: float = 0.0
     left: float = 0.0
     right: float = 0.0
-    walked: bool = False  # the subject matches up to this node
+    matched: bool = False  # the subject matches up to this node
     taken: bool = False  # the message took this path
 
     @property
@@ -121,7 +121,7 @@ class Plan:
     the rows.
     """
 
-    at: Places
+    at: Coords
     root: Node
     leaves: list[Leaf]
     rest: list[Verdict]  # subscriptions whose pattern is not drawn
@@ -137,19 +137,19 @@ class Plan:
     keys: dict[str, str]  # subscription -> mark that shows or counts it
     gate: float = 0.0  # y at which the shown message reaches that trunk
 
-    def into(self, y: float, taken: bool) -> list[Point]:
+    def entry_points(self, y: float, taken: bool) -> list[Point]:
         """Return the points along the entry trunk to `y`; a `taken` path starts where the message came in."""
         if taken:
             return [(self.entry - 10, self.gate), (self.entry, self.gate), (self.entry, y)]
         return [(self.entry, self.root.y), (self.entry, y)]
 
 
-def plan_of(state: State, shown: Shown) -> Plan:
+def build_plan(state: State, shown: Shown) -> Plan:
     """Return the layout for `shown`: the subject tree, its columns, and a row for each subscription."""
-    verdicts = sorted(shown.verdicts, key=lambda v: by_name(v.sub))
-    if len(verdicts) > ROWS:
-        ranked = sorted(verdicts, key=lambda v: (-v.sub.received, *by_name(v.sub)))
-        drawn = {v.sub.key for v in ranked[: ROWS - 2]}
+    verdicts = sorted(shown.verdicts, key=lambda v: sub_sort_key(v.sub))
+    if len(verdicts) > MAX_ROWS:
+        ranked = sorted(verdicts, key=lambda v: (-v.sub.received, *sub_sort_key(v.sub)))
+        drawn = {v.sub.key for v in ranked[: MAX_ROWS - 2]}
     else:
         drawn = {v.sub.key for v in verdicts}
     by_leaf: dict[tuple[str, str], Leaf] = {}
@@ -161,15 +161,15 @@ def plan_of(state: State, shown: Shown) -> Plan:
     for v in verdicts:
         if v.sub.key not in drawn:
             owner = by_leaf.get((v.sub.subject, v.sub.queue))
-            (owner.more if owner is not None else rest).append(v)
+            (owner.hidden if owner is not None else rest).append(v)
     keys = {v.sub.key: v.sub.key for v in verdicts}
     keys.update((v.sub.key, "sub/more") for v in rest)
     for leaf in by_leaf.values():
-        if len(leaf.more) == 1:
+        if len(leaf.hidden) == 1:
             # A "×1 more" line takes as much space as the subscription itself.
-            leaf.verdicts = sorted([*leaf.verdicts, *leaf.more], key=lambda v: by_name(v.sub))
-            leaf.more = []
-        keys.update((v.sub.key, f"{leaf.key}/more") for v in leaf.more)
+            leaf.verdicts = sorted([*leaf.verdicts, *leaf.hidden], key=lambda v: sub_sort_key(v.sub))
+            leaf.hidden = []
+        keys.update((v.sub.key, f"{leaf.key}/more") for v in leaf.hidden)
 
     lost = shown.message is not None and shown.message.outcome in ("refused", "lost")
     subject = (
@@ -185,7 +185,9 @@ def plan_of(state: State, shown: Shown) -> Plan:
     card = at is WIDE and (any(state.rules.values()) or any(m.mapping for m in state.messages))
     left = CARD_R + 23 if card else at.box + at.pad
     available = at.tree - left
-    groups = _groups([*patterns, *([subject] if subject else [])], depth, max(1, int((available + 16) // 60)))
+    groups = _group_tokens(
+        [*patterns, *([subject] if subject else [])], depth, max(1, int((available + 16) // 60))
+    )
     wanted = []
     for a, b in groups:
         texts = [".".join(p[a:b]) for p in patterns if len(p) > a and p[a] != ">"]
@@ -217,15 +219,15 @@ def plan_of(state: State, shown: Shown) -> Plan:
 
     low = lefts[0] - 14 < at.box + 120
     top = (194.0 if low else 180.0) + 4
-    leaves = _stack(root, top)
+    leaves = _stack_leaves(root, top)
     for node in walk(root):
-        _place(node, at.tree, lefts, widths)
-        node.walked = bool(subject) and not lost and _walks(node.prefix, subject)
-    _height(root)
+        _set_extent(node, at.tree, lefts, widths)
+        node.matched = bool(subject) and not lost and _matches_prefix(node.prefix, subject)
+    _set_node_y(root)
     if card and root.y - CARD_H / 2 < top - 2:
         shift = top - 2 - (root.y - CARD_H / 2)
-        leaves = _stack(root, top + shift)
-        _height(root)
+        leaves = _stack_leaves(root, top + shift)
+        _set_node_y(root)
     bottom = max([leaf.top + leaf.height for leaf in leaves] + [top + PITCH])
     rest_y = 0.0
     if rest:
@@ -238,11 +240,11 @@ def plan_of(state: State, shown: Shown) -> Plan:
         bottom = max(bottom, root.y + CARD_H / 2 + 6)
     plan = Plan(at, root, leaves, rest, rest_y, lefts, widths, groups, gap, entry, card, low, bottom, keys)
     plan.gate = root.y
-    _routes(plan)
+    _trace_paths(plan)
     return plan
 
 
-def _groups(patterns: list[list[str]], depth: int, max_columns: int) -> list[tuple[int, int]]:
+def _group_tokens(patterns: list[list[str]], depth: int, max_columns: int) -> list[tuple[int, int]]:
     """Return the tree's columns as (start, end) token ranges, at most `max_columns` of them.
 
     Each token gets its own column if possible; otherwise neighbours are merged where the tree branches least.
@@ -258,10 +260,10 @@ def _groups(patterns: list[list[str]], depth: int, max_columns: int) -> list[tup
     return groups
 
 
-def _walks(prefix: list[str], subject: list[str]) -> bool:
+def _matches_prefix(prefix: list[str], subject: list[str]) -> bool:
     """Return whether the pattern tokens `prefix`, with wildcards, match the start of the `subject` tokens."""
     if prefix and prefix[-1] == ">":
-        return len(subject) >= len(prefix) and _walks(prefix[:-1], subject)
+        return len(subject) >= len(prefix) and _matches_prefix(prefix[:-1], subject)
     return len(subject) >= len(prefix) and all(p in ("*", g) for p, g in zip(prefix, subject, strict=False))
 
 
@@ -270,7 +272,7 @@ def walk(node: Node) -> list[Node]:
     return [node, *(n for child in node.sorted_nodes() for n in walk(child))]
 
 
-def _place(node: Node, right: float, lefts: list[float], widths: list[float]) -> None:
+def _set_extent(node: Node, right: float, lefts: list[float], widths: list[float]) -> None:
     """Set a node's left and right x from its column; a `>` node extends to `right`."""
     if node.kind == "root":
         return
@@ -278,7 +280,7 @@ def _place(node: Node, right: float, lefts: list[float], widths: list[float]) ->
     node.right = right if node.kind == "rest" else node.left + widths[node.col]
 
 
-def _stack(root: Node, top: float) -> list[Leaf]:
+def _stack_leaves(root: Node, top: float) -> list[Leaf]:
     """Set every leaf's top, height and y, stacking them from `top` in tree order; return the leaves."""
     for node in walk(root):
         node.leaves.sort(key=lambda leaf: leaf.queue)
@@ -287,14 +289,14 @@ def _stack(root: Node, top: float) -> list[Leaf]:
     for leaf in root.all_leaves():
         if leaf.queue:
             leaf.top = y + (6 if before else 2)
-            leaf.height = 52 + MEMBER * leaf.lines + 6
+            leaf.height = 52 + MEMBER_PITCH * leaf.lines + 6
             y = leaf.top + leaf.height + 8
         elif leaf.lines == 1:
             leaf.top, leaf.height = y, PITCH
             y += PITCH
         else:
             leaf.top = y + (4 if before == "fan" else 0)
-            leaf.height = 20 + MEMBER * leaf.lines + 8
+            leaf.height = 20 + MEMBER_PITCH * leaf.lines + 8
             y = leaf.top + leaf.height
         before = "queue" if leaf.queue else "row" if leaf.lines == 1 else "fan"
         leaf.y = leaf.top + PITCH / 2
@@ -303,30 +305,30 @@ def _stack(root: Node, top: float) -> list[Leaf]:
     return root.all_leaves()
 
 
-def _height(node: Node) -> None:
+def _set_node_y(node: Node) -> None:
     """Set the y of a node and its descendants to that of the branch with the most subscriptions.
 
     Positions therefore depend only on the subscriptions.
     """
     branches: list[tuple[int, float]] = [(leaf.size, leaf.y) for leaf in node.leaves]
     for child in node.sorted_nodes():
-        _height(child)
+        _set_node_y(child)
         branches.append((sum(leaf.size for leaf in child.all_leaves()), child.y))
     if branches:
         middle = (branches[0][1] + branches[-1][1]) / 2
         node.y = min(branches, key=lambda b: (-b[0], abs(b[1] - middle), b[1]))[1]
 
 
-def _routes(plan: Plan) -> None:
+def _trace_paths(plan: Plan) -> None:
     """Fill in each leaf's `points` and `lights`, and flag the leaves and nodes that the message took."""
 
     def visit(node: Node, points: list[Point], lights: list[str]) -> bool:
         """Process `node` and its subtree; return whether the message reached any subscription in it."""
-        x = plan.entry if node.kind == "root" else node.right + half_gap(plan, node)
+        x = plan.entry if node.kind == "root" else node.right + trunk_offset(plan, node)
         for leaf in node.leaves:
             leaf.points = [*points, (x, node.y), (x, leaf.y), (plan.at.port, leaf.y)]
             leaf.lights = [*lights, f"way/{leaf.key}"]
-            leaf.taken = any(v.got for v in (*leaf.verdicts, *leaf.more))
+            leaf.taken = any(v.got for v in (*leaf.verdicts, *leaf.hidden))
         taken = any(leaf.taken for leaf in node.leaves)
         for child in node.sorted_nodes():
             onward = [*points, (x, node.y), (x, child.y), (child.right, child.y)]
@@ -337,6 +339,6 @@ def _routes(plan: Plan) -> None:
     visit(plan.root, [(plan.entry, plan.root.y)], [])
 
 
-def half_gap(plan: Plan, node: Node) -> float:
+def trunk_offset(plan: Plan, node: Node) -> float:
     """Return the distance from a node's right edge to the vertical trunk of its branches."""
     return 14.0 if node.right >= plan.at.tree - 0.01 else plan.gap / 2

@@ -13,7 +13,7 @@ from natslab.drawing.scene import Group, Mark, Path, Rect
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, isolate, runs_width, sanitize_text, text_width
 from natslab.tape.subject import tokens
-from natslab.views.routing.plan import MEMBER, PITCH, SLIM, Leaf, Places, Plan
+from natslab.views.routing.plan import MEMBER_PITCH, PITCH, SLIM, Coords, Leaf, Plan
 from natslab.views.routing.verdicts import Run, Shown, Verdict
 
 
@@ -23,9 +23,9 @@ class Layers:
 
     thin: list[Mark] = field(default_factory=list)
     thick: list[Mark] = field(default_factory=list)
-    things: list[Mark] = field(default_factory=list)
+    foreground: list[Mark] = field(default_factory=list)
 
-    def way(self, key: str, points: list[Point], taken: bool, **attrs: Any) -> None:
+    def add_path(self, key: str, points: list[Point], taken: bool, **attrs: Any) -> None:
         """Add a path through `points`: thick if the shown message took it, else thin."""
         r = 8 if key.startswith("way/sub/") else 10
         path = Path(
@@ -38,47 +38,47 @@ class Layers:
         (self.thick if taken else self.thin).append(path)
 
 
-def rows_of(plan: Plan, shown: Shown, layers: Layers) -> None:
+def draw_rows(plan: Plan, shown: Shown, layers: Layers) -> None:
     """Add the marks and paths of all subscriptions and queue groups to `layers`."""
     has_message, at = bool(shown.message or shown.burst), plan.at
     for leaf in plan.leaves:
         if leaf.queue:
-            _hull(leaf, at, has_message, layers)
+            _draw_queue_group(leaf, at, has_message, layers)
         elif leaf.lines == 1 and leaf.verdicts:
-            layers.things.append(_row(leaf, at, leaf.verdicts[0], has_message))
+            layers.foreground.append(_draw_row(leaf, at, leaf.verdicts[0], has_message))
         else:
-            layers.things.append(_head(leaf, at, "", has_message))
+            layers.foreground.append(_draw_leaf_heading(leaf, at, "", has_message))
             for i in range(leaf.lines):
                 y = leaf.line_y(i)
                 v = leaf.verdicts[i] if i < len(leaf.verdicts) else None
-                got = v.got if v else any(m.got for m in leaf.more)
+                got = v.got if v else any(m.got for m in leaf.hidden)
                 key = v.sub.key if v else f"{leaf.key}/more"
                 points = [(at.fan, leaf.y), (at.fan, y), (at.port, y)]
-                layers.way(f"way/{key}", points, got)
-                layers.things.append(_line(leaf, v, y, at.port, at.text, at.right, has_message))
+                layers.add_path(f"way/{key}", points, got)
+                layers.foreground.append(_draw_line(leaf, v, y, at.port, at.text, at.right, has_message))
     if plan.rest:
         hits = [v for v in plan.rest if v.got]
         y = plan.rest_y
-        points = [*plan.into(y, bool(hits)), (at.port, y)]
-        layers.way("way/sub/more", points, bool(hits))
+        points = [*plan.entry_points(y, bool(hits)), (at.port, y)]
+        layers.add_path("way/sub/more", points, bool(hits))
         total = format_int(sum(v.sub.received for v in plan.rest))
         runs: list[Run] = [(f"×{format_int(len(plan.rest))} more", "t13 w6" if hits else "t13 ink3")]
         if hits and at is not SLIM:
-            runs = beside(runs, [(f"{format_int(len(hits))} reached", "t11 ink2")])
+            runs = join_runs(runs, [(f"{format_int(len(hits))} reached", "t11 ink2")])
         pen = Pen("sub/more")
-        pen.add(_port(pen.key, bool(hits)))
+        pen.add(_draw_port(pen.key, bool(hits)))
         pen.label("name", at.text - at.port, 4.5, runs)
         pen.label("count", at.right - at.port, 4.5, total, "t11 num ink3 end")
         title = f"{pluralize(len(plan.rest), 'more subscription')} with other patterns."
-        layers.things.append(pen.group(title, x=at.port, y=y, light=["way/sub/more"]))
+        layers.foreground.append(pen.group(title, x=at.port, y=y, light=["way/sub/more"]))
 
 
-def _area(key: str, height: float, width: float) -> Rect:
+def _draw_hit_area(key: str, height: float, width: float) -> Rect:
     """Return the background rectangle that makes a whole row respond to the pointer."""
     return rect(f"{key}/area", 6, 1 - height / 2, width - 6, height - 2, "fill ground")
 
 
-def _port(key: str, reached: bool, has_message: bool = True, differs: bool = False) -> Mark:
+def _draw_port(key: str, reached: bool, has_message: bool = True, differs: bool = False) -> Mark:
     """Return a subscription's port mark, dimmed if not reached; a diamond if trace and matcher differ."""
     if differs:
         title = "Δ The server's trace and the matcher differ here."
@@ -86,12 +86,12 @@ def _port(key: str, reached: bool, has_message: bool = True, differs: bool = Fal
     return port(f"{key}/port", 0, 0, reached or not has_message)
 
 
-def beside(runs: list[Run], extra: list[Run]) -> list[Run]:
+def join_runs(runs: list[Run], extra: list[Run]) -> list[Run]:
     """Return `runs` and `extra` as one line with a gap between, so that they stay together in any font."""
     return [*runs, ("\u2002\u2002", "t11"), *extra] if extra else runs
 
 
-def _reason(v: Verdict, max_width: float) -> list[Run]:
+def _fit_reason(v: Verdict, max_width: float) -> list[Run]:
     """Return the verdict's reason or note as runs, in the longest form that fits; [] if there is none."""
     for variant in (v.why, v.short, [("no match", "")] if v.fail >= 0 else []):
         runs = [(isolate(sanitize_text(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
@@ -103,7 +103,7 @@ def _reason(v: Verdict, max_width: float) -> list[Run]:
     return [(fit(text, max_width, "t11"), "t11 ink2")] if text and max_width > 30 else []
 
 
-def _pattern(pattern: str, fail: int, max_width: float, ink: str) -> list[Run]:
+def _fit_pattern(pattern: str, fail: int, max_width: float, ink: str) -> list[Run]:
     """Return a pattern as runs shortened to `max_width`, with token `fail` underlined and kept visible."""
     size = "t12 mono" if text_width(pattern, "t12 mono") <= max_width else "t11 mono"
     classes = f"{size} {ink}"
@@ -134,9 +134,9 @@ def _pattern(pattern: str, fail: int, max_width: float, ink: str) -> list[Run]:
     return [(t, c) for t, c in runs if t]
 
 
-def _head(leaf: Leaf, at: Places, name: str, has_message: bool) -> Group:
+def _draw_leaf_heading(leaf: Leaf, at: Coords, name: str, has_message: bool) -> Group:
     """Return the heading above a leaf's subscriptions: queue `name`, pattern, and why it did not match."""
-    first = (leaf.verdicts or leaf.more)[0]
+    first = (leaf.verdicts or leaf.hidden)[0]
     got = leaf.taken
     right = at.right - 12 if leaf.queue else at.right
     ink = "ink2" if got or not has_message else "ink3"
@@ -146,102 +146,107 @@ def _head(leaf: Leaf, at: Places, name: str, has_message: bool) -> Group:
     if name:
         font = "t14 w6" if got or not has_message else "t14 ink3"
         text = fit(name, min(110.0, right - at.text) if miss else right - at.text, font)
-        reason = _reason(miss, right - at.text - text_width(text, font) - 14) if miss else []
+        reason = _fit_reason(miss, right - at.text - text_width(text, font) - 14) if miss else []
         runs: list[Run] = [(text, font)]
-        pen.label("name", at.text, leaf.top + 22, beside(runs, reason))
-        pattern = _pattern(leaf.pattern, first.fail if miss else -1, right - at.text, ink)
+        pen.label("name", at.text, leaf.top + 22, join_runs(runs, reason))
+        pattern = _fit_pattern(leaf.pattern, first.fail if miss else -1, right - at.text, ink)
         pen.label("subject", at.text, leaf.top + 39, pattern)
     else:
         max_width = right - at.text
         if miss:
             max_width = max(max_width - 14 - text_width("".join(t for t, _ in miss.why), "t11"), 84)
-        pattern = _pattern(leaf.pattern, first.fail if miss else -1, max_width, ink)
+        pattern = _fit_pattern(leaf.pattern, first.fail if miss else -1, max_width, ink)
         left = right - at.text - 14 - runs_width(pattern)
-        runs = beside(pattern, _reason(miss, left) if miss else [])
+        runs = join_runs(pattern, _fit_reason(miss, left) if miss else [])
         pen.label("subject", at.text, leaf.top + 14, runs)
     lead = f"The queue group {sanitize_text(leaf.queue)} asks" if leaf.queue else "These subscriptions ask"
     title = f"{lead} for {sanitize_text(leaf.pattern)}: {pluralize(leaf.size, 'subscription')}."
     return Group(key=f"{leaf.key}/head", marks=pen.marks, title=title, light=leaf.lights)
 
 
-def _row(leaf: Leaf, at: Places, v: Verdict, has_message: bool) -> Group:
+def _draw_row(leaf: Leaf, at: Coords, v: Verdict, has_message: bool) -> Group:
     """Return the two-line mark of a lone subscription: client, pattern, count and why it was not reached."""
     key = v.sub.key
     strong = v.got or not has_message
     pen = Pen(key)
-    pen.add(_area(key, PITCH, at.right - at.port), _port(key, v.got, has_message, v.differs))
+    pen.add(_draw_hit_area(key, PITCH, at.right - at.port), _draw_port(key, v.got, has_message, v.differs))
     x0 = at.text - at.port
     width = at.right - at.text
     has_reason = bool(v.why or v.note)
     font = "t14 w6" if strong else "t14 ink3"
     max_width = min(112.0, width) if has_reason and text_width(v.sub.client, font) > 90 else width
     name = fit(v.sub.client, max_width, font, 3)
-    aside = _reason(v, width - text_width(name, font) - 14)
-    pen.label("name", x0, -4, beside([(name, font)], aside))
-    count = _tally(v, has_message)
+    aside = _fit_reason(v, width - text_width(name, font) - 14)
+    pen.label("name", x0, -4, join_runs([(name, font)], aside))
+    count = _format_received(v, has_message)
     pen.label("count", at.right - at.port, 13, count, "t11 num ink3 end")
     max_width = width - text_width(count, "t11") - 10
-    runs = _pattern(v.sub.subject, v.fail, max_width, "ink2" if strong else "ink3")
+    runs = _fit_pattern(v.sub.subject, v.fail, max_width, "ink2" if strong else "ink3")
     pen.label("subject", x0, 13, runs)
-    return pen.group(_told(v, has_message), x=at.port, y=leaf.y, state=_facts(v), light=leaf.lights)
+    return pen.group(_tooltip(v, has_message), x=at.port, y=leaf.y, state=_details(v), light=leaf.lights)
 
 
-def _tally(v: Verdict, has_message: bool) -> str:
+def _format_received(v: Verdict, has_message: bool) -> str:
     """Return a subscription's received count as text; "" if it is 0 and no message is shown."""
     return format_int(v.sub.received) if has_message or v.sub.received else ""
 
 
-def _line(
+def _draw_line(
     leaf: Leaf, v: Verdict | None, y: float, port: float, text: float, right: float, has_message: bool
 ) -> Group:
     """Return the one-line mark of one of a leaf's subscriptions, or its "×n more" line if `v` is None."""
     if v is None:
-        got = any(m.got for m in leaf.more)
+        got = any(m.got for m in leaf.hidden)
         key = f"{leaf.key}/more"
         name, count = (
-            f"×{format_int(len(leaf.more))} more",
-            format_int(sum(m.sub.received for m in leaf.more)),
+            f"×{format_int(len(leaf.hidden))} more",
+            format_int(sum(m.sub.received for m in leaf.hidden)),
         )
-        title = f"{pluralize(len(leaf.more), 'more subscription')} to {sanitize_text(leaf.pattern)}."
-        details: dict[str, Any] = {"count": len(leaf.more)}
+        title = f"{pluralize(len(leaf.hidden), 'more subscription')} to {sanitize_text(leaf.pattern)}."
+        details: dict[str, Any] = {"count": len(leaf.hidden)}
     else:
-        got, key, name, count = v.got, v.sub.key, v.sub.client, _tally(v, has_message)
-        title, details = _told(v, has_message), _facts(v)
+        got, key, name, count = v.got, v.sub.key, v.sub.client, _format_received(v, has_message)
+        title, details = _tooltip(v, has_message), _details(v)
     strong = got or not has_message
     pen = Pen(key)
-    pen.add(_area(key, MEMBER, right - port), _port(key, got, has_message, v is not None and v.differs))
+    pen.add(
+        _draw_hit_area(key, MEMBER_PITCH, right - port),
+        _draw_port(key, got, has_message, v is not None and v.differs),
+    )
     x0 = text - port
     max_width = right - text - text_width(count, "t11") - 10
     has_reason = v is not None and v.fail < 0 and bool(v.why or v.note)
     font = "t13 w6" if strong else "t13 ink3"
     name = fit(name, min(max_width, 96.0) if has_reason else max_width, font, 3)
-    aside = _reason(v, max_width - text_width(name, font) - 14) if v is not None and has_reason else []
-    pen.label("name", x0, 4.5, beside([(name, font)], aside))
+    aside = _fit_reason(v, max_width - text_width(name, font) - 14) if v is not None and has_reason else []
+    pen.label("name", x0, 4.5, join_runs([(name, font)], aside))
     pen.label("count", right - port, 4.5, count, "t11 num ink3 end")
     lights = [*leaf.lights, f"way/{key}", leaf.key, f"{leaf.key}/head", f"{leaf.key}/gate"]
     return pen.group(title, x=port, y=y, state=details, light=lights)
 
 
-def _hull(leaf: Leaf, at: Places, has_message: bool, layers: Layers) -> None:
+def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers) -> None:
     """Add a queue group to `layers`: its box, heading and port, and a path and line for each member."""
     x, y, width, height = at.port + 0.5, leaf.top + 0.5, at.right - at.port - 1, leaf.height - 1
     title = f"The queue group {sanitize_text(leaf.queue)}: one member gets each message."
     hull = rect(leaf.key, x, y, width, height, "edge line none", 12, light=leaf.lights, title=title)
-    layers.things += [hull, _head(leaf, at, leaf.queue, has_message)]
+    layers.foreground += [hull, _draw_leaf_heading(leaf, at, leaf.queue, has_message)]
     for i in range(leaf.lines):
         y = leaf.line_y(i)
         v = leaf.verdicts[i] if i < len(leaf.verdicts) else None
-        got = v.got if v else any(m.got for m in leaf.more)
+        got = v.got if v else any(m.got for m in leaf.hidden)
         key = v.sub.key if v else f"{leaf.key}/more"
         points = [(at.port, leaf.y), (at.hull, leaf.y), (at.hull, y), (at.member, y)]
-        layers.way(f"way/{key}", points, got)
-        layers.things.append(_line(leaf, v, y, at.member, at.member_text, at.right - 12, has_message))
+        layers.add_path(f"way/{key}", points, got)
+        layers.foreground.append(
+            _draw_line(leaf, v, y, at.member, at.member_text, at.right - 12, has_message)
+        )
     gate = Pen(f"{leaf.key}/gate")
-    gate.add(_port(leaf.key, leaf.taken, has_message))
-    layers.things.append(gate.group(x=at.port, y=leaf.y))
+    gate.add(_draw_port(leaf.key, leaf.taken, has_message))
+    layers.foreground.append(gate.group(x=at.port, y=leaf.y))
 
 
-def _told(v: Verdict, has_message: bool) -> str:
+def _tooltip(v: Verdict, has_message: bool) -> str:
     """Return a sentence on a subscription: its pattern, whether it got the message, and its total."""
     lead = f"{sanitize_text(v.sub.client)} asked for {sanitize_text(v.sub.subject)}"
     if v.sub.queue:
@@ -257,12 +262,12 @@ def _told(v: Verdict, has_message: bool) -> str:
     return f"{lead} and did not get it{why}; {so_far}"
 
 
-def _facts(v: Verdict) -> dict[str, Any]:
+def _details(v: Verdict) -> dict[str, Any]:
     """Return the inspector fields of a subscription: client, subject, queue, matched and received."""
     return {
         "client": v.sub.client,
         "subject": v.sub.subject,
         "queue": v.sub.queue,
-        "matched": v.word,
+        "matched": v.status,
         "received": v.sub.received,
     }

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from natslab._util.text import format_int, join_names
 from natslab.drawing.text import short_name
 from natslab.tape.event import Hop
-from natslab.views.routing.state import Message, State, branch_of, with_rest
+from natslab.views.routing.state import Message, State, find_branch, with_remainder
 
-RULES = 4  # mappings shown
+MAX_RULES = 4  # mappings shown
 
 
 @dataclass
@@ -29,7 +29,7 @@ class Rule:
     source: str
     branches: list[Branch]
     last: Hop | None  # its trace step for the shown message, or else for the newest
-    met: bool  # it applied to the shown message
+    applied: bool  # it applied to the shown message
 
     @property
     def key(self) -> str:
@@ -51,13 +51,13 @@ class Rule:
         p = branch.weight / 100
         return self.total * p, 2 * math.sqrt(max(0.0, self.total * p * (1 - p)))
 
-    def share(self, branch: Branch) -> str:
+    def format_share(self, branch: Branch) -> str:
         """Return a branch's weight and observed share, e.g. "configured 80 %, seen 78 %"."""
         seen = f"seen {round(100 * branch.seen / self.total)} %" if self.total else "not seen yet"
         return f"configured {branch.weight} %, {seen}"
 
     @property
-    def words(self) -> str:
+    def summary(self) -> str:
         """A sentence with each destination's count, e.g. "Of 10 traced: 8 to a and 2 lost." """
         parts = [
             f"{format_int(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'lost'}" for b in self.branches
@@ -65,7 +65,7 @@ class Rule:
         return f"Of {format_int(self.total)} traced: {join_names(parts)}."
 
 
-def configured(state: State) -> dict[str, list[tuple[str, int]]]:
+def relevant_mappings(state: State) -> dict[str, list[tuple[str, int]]]:
     """Return {source: [(destination, percent)]} for mappings from or to the view's subjects."""
     return {
         source: destinations
@@ -75,14 +75,14 @@ def configured(state: State) -> dict[str, list[tuple[str, int]]]:
     }
 
 
-def rules_of(state: State, message: Message | None) -> list[Rule]:
+def shown_rules(state: State, message: Message | None) -> list[Rule]:
     """Return up to MAX_RULES mappings, sorted by source: the one applied to `message`, and the busiest."""
     step = message.mapping if message is not None else None
-    taken = branch_of(state, step) if step is not None else None
+    taken = find_branch(state, step) if step is not None else None
     rules = []
-    for source, destinations in sorted(configured(state).items()):
+    for source, destinations in sorted(relevant_mappings(state).items()):
         seen = state.branches.get(source, {})
-        branches = [Branch(to, weight, seen.get(to, 0)) for to, weight in with_rest(destinations)]
+        branches = [Branch(to, weight, seen.get(to, 0)) for to, weight in with_remainder(destinations)]
         applied = any((source, branch.to) == taken for branch in branches)
         rules.append(Rule(source, branches, step if applied and seen else state.mapped.get(source), applied))
-    return sorted(sorted(rules, key=lambda r: (not r.met, -r.total))[:RULES], key=lambda r: r.source)
+    return sorted(sorted(rules, key=lambda r: (not r.applied, -r.total))[:MAX_RULES], key=lambda r: r.source)

@@ -13,14 +13,14 @@ from natslab.tape.subject import matches, overlaps, tokens
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
-RECENT = 50  # traced messages that are kept
-HOPS = 256  # hops kept per message; all deliveries are still counted
+MAX_MESSAGES = 50  # traced messages that are kept
+MAX_HOPS = 256  # hops kept per message; all deliveries are still counted
 GAP = 1.0  # seconds of silence that end a burst of counted messages
 
 #: The kinds of connection between two servers.
 LINKS = ("route", "gateway", "leafnode")
 #: Prefixes of internal subjects, shown only if the view's filters name them.
-PLUMBING = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
+INTERNAL_PREFIXES = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
 
 #: Subject mappings: source -> its destinations, each with its weight in percent.
 Rules = dict[str, list[tuple[str, int]]]
@@ -261,7 +261,7 @@ class State(ViewState, kw_only=True):
     @property
     def most_hops(self) -> int:
         """The most hops kept per message; higher for an attached NATS (more subscribers, fewer traces)."""
-        return 8 * HOPS if self.foreign else HOPS
+        return 8 * MAX_HOPS if self.foreign else MAX_HOPS
 
     @property
     def last(self) -> Message | None:
@@ -272,7 +272,7 @@ class State(ViewState, kw_only=True):
     def subscriptions(self) -> list[Subscription]:
         """The open subscriptions that the view shows, sorted by client, subject and queue."""
         shown = (s for s in self.subs.values() if s.open and not self.hides(s.subject))
-        return sorted((s for s in shown if self.concerns(s.subject)), key=by_name)
+        return sorted((s for s in shown if self.concerns(s.subject)), key=sub_sort_key)
 
     def reached(self, subject: str) -> list[str]:
         """Return the sorted labels of the clients that got the newest traced message to `subject`.
@@ -291,7 +291,7 @@ class State(ViewState, kw_only=True):
 
     def hides(self, subject: str) -> bool:
         """Return whether `subject` is internal (an inbox, `$JS.` and so on) and not named by the filters."""
-        head = next((p for p in PLUMBING if subject.startswith(p)), "")
+        head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
         return bool(head) and not any(o.startswith(head) for o in self.of)
 
     def concerns(self, pattern: str) -> bool:
@@ -324,7 +324,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def by_name(s: Subscription) -> tuple[str, str, str, int]:
+def sub_sort_key(s: Subscription) -> tuple[str, str, str, int]:
     """Return the key that sorts subscriptions by client, subject, queue and sid."""
     return (s.client, s.subject, s.queue, s.sid)
 
@@ -334,15 +334,15 @@ def is_delivery(hop: Hop) -> bool:
     return hop.step == "egress" and hop.via not in LINKS and not hop.error
 
 
-def branch_of(state: State, step: Hop) -> tuple[str, str]:
+def find_branch(state: State, step: Hop) -> tuple[str, str]:
     """Return the configured (source, destination) that a mapping step took; its own subjects if none fits."""
     rules = state.rules_at.get(step.place, {})
     candidates = [
         (source, to)
         for source in rules
         if matches(source, step.subject)
-        for to, _ in with_rest(rules[source])
-        if fills(to, step.to)
+        for to, _ in with_remainder(rules[source])
+        if matches_template(to, step.to)
     ]
     # The trace does not name the mapping, so choose the most literal match.
     return max(
@@ -352,7 +352,7 @@ def branch_of(state: State, step: Hop) -> tuple[str, str]:
     )
 
 
-def with_rest(destinations: list[tuple[str, int]]) -> list[tuple[str, int]]:
+def with_remainder(destinations: list[tuple[str, int]]) -> list[tuple[str, int]]:
     """Return the destinations, plus ("", percent) for the dropped remainder if weights sum to under 100.
 
     A remainder that keeps its subject is already a destination in the server's report.
@@ -361,7 +361,7 @@ def with_rest(destinations: list[tuple[str, int]]) -> list[tuple[str, int]]:
     return [*destinations, ("", left)] if destinations and left > 0 else destinations
 
 
-def fills(template: str, subject: str) -> bool:
+def matches_template(template: str, subject: str) -> bool:
     """Return whether the mapping destination `template` can produce `subject`."""
     pattern = []
     for token in tokens(template):

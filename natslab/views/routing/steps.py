@@ -21,7 +21,7 @@ class Step:
     """One trace step, prepared for drawing: its style, label and time."""
 
     key: str
-    look: str  # flight stored dead none
+    style: str  # flight stored dead none
     word: str
     detail: str
     t: float
@@ -29,42 +29,42 @@ class Step:
     title: str = ""
 
 
-def step_of(message: Message, i: int, hop: Hop) -> Step:
+def make_step(message: Message, i: int, hop: Hop) -> Step:
     """Return the drawable Step for `hop`, which is hop number `i` of the message's trace."""
     step = Step(f"hop/{message.id}/{i}", "flight", hop.step, "", hop.t)
     if hop.step == "in":
         step.detail = f"from {hop.client or message.publisher}"
         if hop.error:
-            step.look, step.word, step.detail = "dead", "refused", hop.error
+            step.style, step.word, step.detail = "dead", "refused", hop.error
     elif hop.step == "map":
         if not hop.to:
-            step.look, step.word, step.detail = "dead", "lost", "in mapping"
+            step.style, step.word, step.detail = "dead", "lost", "in mapping"
         elif hop.to == message.published_as:
             step.word, step.detail = "kept", "by the mapping"
         else:
-            step.word, step.detail = "mapped", _short_change(message.published_as, hop.to)
+            step.word, step.detail = "mapped", _format_change(message.published_as, hop.to)
     elif hop.step == "store":
-        step.look, step.word, step.detail = "stored", "stored", hop.stream
+        step.style, step.word, step.detail = "stored", "stored", hop.stream
         if hop.error:
-            step.look, step.word, step.detail = "dead", "not stored", hop.error
+            step.style, step.word, step.detail = "dead", "not stored", hop.error
     elif hop.step == "egress":
         step.word = f"{ARROWS.get(hop.via, '→')} {hop.client}"
         step.detail = f"of {hop.queue}" if hop.queue else ""
         step.delivery = is_delivery(hop)
         if hop.error:
-            step.look, step.detail = "none", hop.error
+            step.style, step.detail = "none", hop.error
     else:
         step.detail = f"{hop.account} {hop.to}".strip()
     step.title = sanitize_text(f"{step.word} {step.detail}".strip())
     return step
 
 
-def steps_of(message: Message) -> list[Step]:
+def make_steps(message: Message) -> list[Step]:
     """Return a Step for every hop of the message's trace, in the server's order."""
-    return [step_of(message, i, hop) for i, hop in enumerate(message.hops)]
+    return [make_step(message, i, hop) for i, hop in enumerate(message.hops)]
 
 
-def _short_change(before: str, after: str) -> str:
+def _format_change(before: str, after: str) -> str:
     """Return a subject change as "old ⇒ new" for a single changed token, else as "⇒ new.subject"."""
     a, b = tokens(before), tokens(after)
     if len(a) == len(b):
@@ -74,7 +74,7 @@ def _short_change(before: str, after: str) -> str:
     return f"⇒ {after}"
 
 
-def _micro(seconds: float, first: bool) -> str:
+def _format_offset(seconds: float, first: bool) -> str:
     """Return a time offset such as "+120 µs" or "+15 ms", or "0 µs" for the `first` step."""
     us = max(0, round(seconds * 1e6))
     if first:
@@ -88,11 +88,11 @@ def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: f
     The label must fit into `pitch` pixels, or may run up to x = `end` if that is not 0.
     """
     pen = Pen(step.key)
-    if step.look == "stored":
+    if step.style == "stored":
         pen.rect("dot", -7, -7, 14, 14, "fill stored halo", 3)
-    elif step.look == "dead":
+    elif step.style == "dead":
         pen.rect("dot", -6.5, -6.5, 13, 13, "fill dead halo", 3)
-    elif step.look == "none":
+    elif step.style == "none":
         pen.circle("dot", 0, 0, 5, "edge ink3 base-ground", 1.5)
     else:
         pen.circle("dot", 0, 0, 5.5, "fill flight halo")
@@ -103,5 +103,5 @@ def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: f
     if step.detail and left > 24:
         runs.append((" " + fit(step.detail, left, "t12", 3), "t12 ink2"))
     pen.label("word", -5, 22, runs)
-    pen.label("time", -5, 38, _micro(step.t - first, step.t == first), "t11 mono ink3")
+    pen.label("time", -5, 38, _format_offset(step.t - first, step.t == first), "t11 mono ink3")
     return pen.group(step.title, x=x, y=y)

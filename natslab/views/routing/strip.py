@@ -7,14 +7,14 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import fit, runs_width, sanitize_text, text_width
-from natslab.views.routing.journey import journey_of
-from natslab.views.routing.rows import beside
+from natslab.views.routing.journey import draw_journey
+from natslab.views.routing.rows import join_runs
 from natslab.views.routing.state import State
-from natslab.views.routing.steps import Step, draw_step, steps_of
+from natslab.views.routing.steps import Step, draw_step, make_steps
 from natslab.views.routing.verdicts import Shown
 
 
-def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[list[Mark], float]:
+def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple[list[Mark], float]:
     """Return the marks of the trace strip, drawn below y = `bottom`, and the resulting scene height."""
     y = bottom + 30.5
     message = shown.message
@@ -24,8 +24,8 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         if shown.burst is None:
             text = "appears here with the first message"
         else:
-            name, text = "Not traced", _counted(state, shown, right - 136)
-        runs = beside([(name, "t12 w5")], [(text, "t12 ink3")])
+            name, text = "Not traced", _describe_burst(state, shown, right - 136)
+        runs = join_runs([(name, "t12 w5")], [(text, "t12 ink3")])
         return [label("trace/title", 24, y, runs)], bottom + 106
     differs = [sanitize_text(v.sub.client) for v in shown.differs]
     if message.error:
@@ -48,7 +48,9 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         d = translate_path("M5 -9L10 -4L5 1L0 -4Z", x, y)
         pen.path("delta", d, "fill dead", title="The trace and the matcher differ.")
         x += 15
-    runs = beside([(name, "t12 w5")], [(verdict, "t12 ink2" if differs else "t12 ink3")] if verdict else [])
+    runs = join_runs(
+        [(name, "t12 w5")], [(verdict, "t12 ink2" if differs else "t12 ink3")] if verdict else []
+    )
     pen.label("title", x, y, runs)
     end = x + runs_width(runs)
 
@@ -56,9 +58,9 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         summary = f"{pluralize(message.deliveries, 'delivery', 'deliveries')}, {pluralize(servers, 'server')}"
         if end + 14 + text_width(summary, "t11") <= right:
             pen.label("deliveries", end + 14, y, summary, "t11 ink3")
-        journey, low = journey_of(message, y + 34, right)
+        journey, low = draw_journey(message, y + 34, right)
         return [*pen.marks, *journey], low + 60
-    steps = steps_of(message)
+    steps = make_steps(message)
     if not steps:
         pen.label("none", 24, y + 34, "The server reported no step.", "t12 ink3")
         return pen.marks, bottom + 106
@@ -83,7 +85,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
             colour = "dead" if message.error else "flight"
             pen.path(f"line{line}", f"M{x0:g} {ly:g}H{x1:g}", f"edge {colour} none", 2)
         if line == 0:
-            _bracket(pen, part, message.deliveries, pitch, ly, end, right)
+            _draw_bracket(pen, part, message.deliveries, pitch, ly, end, right)
         for i, step in enumerate(part):
             to = right if step is part[-1] and message.error else 0
             pen.add(draw_step(step, 30 + pitch * i, ly, pitch, first, to))
@@ -94,7 +96,7 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
     return pen.marks, base + 66 * (len(lines) - 1) + 60
 
 
-def _bracket(
+def _draw_bracket(
     pen: Pen, steps: list[Step], count: int, pitch: float, y: float, free: float, right: float
 ) -> None:
     """Draw a bracket labelled with `count` over the delivery steps in `steps`, if there are two or more.
@@ -116,7 +118,7 @@ def _bracket(
     pen.label("deliveries", x, y - 34, text, "t11 ink3 middle")
 
 
-def _counted(state: State, shown: Shown, max_width: float) -> str:
+def _describe_burst(state: State, shown: Shown, max_width: float) -> str:
     """Return a one-line summary of who published and received the shown burst, about `max_width` long."""
     burst = shown.burst
     assert burst is not None

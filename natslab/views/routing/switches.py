@@ -13,14 +13,14 @@ from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import points_path, px, translate_path
 from natslab.drawing.text import sanitize_text
 from natslab.tape.subject import tokens
-from natslab.views.routing.mapping import changed
+from natslab.views.routing.mapping import highlight_diff
 from natslab.views.routing.plan import WIDE
-from natslab.views.routing.rules import Branch, Rule, configured
+from natslab.views.routing.rules import Branch, Rule, relevant_mappings
 from natslab.views.routing.state import State
 
 PITCH = 40.0  # from branch to branch
-BRANCHES = 6  # drawn per mapping
-TOKEN = 56.0  # pixels
+MAX_BRANCHES = 6  # drawn per mapping
+MIN_TOKEN_WIDTH = 56.0  # pixels
 
 
 class Columns(NamedTuple):
@@ -39,7 +39,7 @@ FULL = Columns(WIDE.box, 226, 302, 520, 542, 742, 876)
 SLIM = Columns(24, 68, 130, 300, 314, 400, 456)
 
 
-def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark], float]:
+def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mark], float]:
     """Return the marks of these mappings drawn below y = `top`, and the y at which they end."""
     if not rules:
         return [], top
@@ -57,43 +57,43 @@ def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark]
         if at is SLIM:
             y += 22
             pen.label("source", at.box + 12, -8, rule.source, "t12 mono w6", room=at.out - at.box - 24)
-        entry, height = _tokens(pen, rule, at) or _switch(pen, rule, at)
+        entry, height = _draw_token_moves(pen, rule, at) or _draw_switch(pen, rule, at)
         pen.add(glyphs.port(f"{pen.key}/in", at.box, entry))
         if at is FULL:
             pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
             pen.label("total", 24, entry + 14, f"{format_int(rule.total)} traced", "t11 ink3")
         shares = "; ".join(
-            f"{sanitize_text(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES]
+            f"{sanitize_text(b.to) or 'lost'}: {rule.format_share(b)}" for b in rule.branches[:MAX_BRANCHES]
         )
         heads.add(pen.group(f"The mapping of {sanitize_text(rule.source)}. {shares}.", y=y))
         y += height + 12
-    if hidden := len(configured(state)) - len(rules):
+    if hidden := len(relevant_mappings(state)) - len(rules):
         heads.label("more", at.box + 12, y + 6, f"and {pluralize(hidden, 'more mapping')}", "t11 ink3")
         y += 20
     floor = rect("rules/box", at.box, top, at.out - at.box, y - top, "edge hair base-floor", 12)
     return [floor, *heads.marks], y
 
 
-def _look(branch: Branch) -> tuple[str, float]:
+def _branch_style(branch: Branch) -> tuple[str, float]:
     """Return the colour class and stroke width of a branch's path; thin and grey if unused."""
     return ("flight" if branch.to else "dead", 3) if branch.seen else ("line", 1)
 
 
-def _short(destination: str) -> str:
+def _abbreviate(destination: str) -> str:
     """Return a destination with each `{{wildcard(n)}}` replaced by the server's short form `$n`."""
     return re.sub(r"\{\{\s*wildcard\s*\((\d+)\)\s*\}\}", r"$\1", destination)
 
 
-def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
+def _draw_switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
     """Draw a mapping with `pen` as one branch per destination; return (y of its entry, its height)."""
     branches = rule.branches
-    if len(branches) > BRANCHES:
-        branches = [*branches[: BRANCHES - 1], branches[-1]]  # the last may be what is lost
+    if len(branches) > MAX_BRANCHES:
+        branches = [*branches[: MAX_BRANCHES - 1], branches[-1]]  # the last may be what is lost
     height = PITCH * len(branches)
     entry, fork, pill_width = height / 2, (at.box + at.weight) / 2, at.out - at.pill - 16
     # The paths overlap at first, so draw the used ones last.
     for i, branch in sorted(enumerate(branches), key=lambda pair: (pair[1].seen > 0, bool(pair[1].to))):
-        y, (colour, width) = PITCH * (i + 0.5), _look(branch)
+        y, (colour, width) = PITCH * (i + 0.5), _branch_style(branch)
         points = [(at.box, entry), (fork, entry), (fork, y), (at.out if branch.to else at.pill, y)]
         pen.path(f"{i}/way", points_path(simplify_polyline(points)), f"way edge {colour}", width)
         frame = "edge line base-ground" if branch.to else "fill floor"  # nobody configured the rest
@@ -102,15 +102,18 @@ def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
         pen.label(f"{i}/weight", at.weight + 25, y + 4, [weight])
         if branch.to:
             pen.rect(f"{i}/pill", at.pill, y - 13, pill_width, 26, f"edge {colour} base-ground", 7, width=1.5)
-            to = _short(branch.to)
+            to = _abbreviate(branch.to)
             pen.label(
-                f"{i}/to", at.pill + 10, y + 4, changed(to, rule.source, pill_width - 20, "t12 mono", "w6")
+                f"{i}/to",
+                at.pill + 10,
+                y + 4,
+                highlight_diff(to, rule.source, pill_width - 20, "t12 mono", "w6"),
             )
         else:
             pen.add(*glyphs.message(f"{pen.key}/{i}/lost", "terminated", at.pill + 12, y, 8))
             runs = [("lost", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
             pen.label(f"{i}/to", at.pill + 28, y + 4, runs)
-        _bar(pen, str(i), rule, branch, at, y)
+        _draw_bar(pen, str(i), rule, branch, at, y)
     if rule.weighted:
         pen.circle("switch", fork, entry, 7, "edge ink2 base-ground", 1.5)
         pen.path("switch/sign", translate_path("M2.5 -3L-3 0L2.5 3", fork, entry), "edge ink round none", 1.5)
@@ -120,7 +123,7 @@ def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
     return entry, height
 
 
-def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) -> None:
+def _draw_bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) -> None:
     """Draw a branch's message count with `pen` as a bar, over its expected range if the rule is weighted."""
     if branch.to:
         pen.add(glyphs.port(f"{pen.key}/{key}/out", at.out, y, branch.seen > 0))
@@ -134,12 +137,20 @@ def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) 
             text = f"{mean:.0f} ± {spread:.0f}"
             pen.label(f"{key}/expected", at.right - 56, y + 4, text, "t11 ink3 num end")
     if branch.seen:
-        pen.rect(f"{key}/bar", at.bar, y - 8, max(2, scale * branch.seen), 16, f"fill {_look(branch)[0]}", 3)
+        pen.rect(
+            f"{key}/bar",
+            at.bar,
+            y - 8,
+            max(2, scale * branch.seen),
+            16,
+            f"fill {_branch_style(branch)[0]}",
+            3,
+        )
     size = "t16" if rule.total < 10_000 else "t11"
     pen.label(f"{key}/seen", at.right, y + 5, format_int(branch.seen), f"{size} w6 num end")
 
 
-def _origins(source: list[str], token: str) -> list[int]:
+def _source_indices(source: list[str], token: str) -> list[int]:
     """Return the indices of the `source` tokens from which a destination token is computed; [] if none."""
     stars = [i for i, part in enumerate(source) if part == "*"]
     numbers = [int(n) for n in re.findall(r"\d+", token)]
@@ -152,7 +163,7 @@ def _origins(source: list[str], token: str) -> list[int]:
     return sorted({stars[n - 1] for n in numbers[1:] if 0 < n <= len(stars)} or range(len(source)))
 
 
-def _filled(pattern: list[str], subject: str) -> list[str]:
+def _align_tokens(pattern: list[str], subject: str) -> list[str]:
     """Return the part of `subject` for each pattern token, or the pattern itself if they do not align.
 
     In the latter case, mapping functions are shown as "…".
@@ -163,19 +174,19 @@ def _filled(pattern: list[str], subject: str) -> list[str]:
     return ["…" if token.startswith("{{") else token for token in pattern]
 
 
-def _tokens(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
+def _draw_token_moves(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
     """Draw with `pen` how a mapping rearranges wildcard tokens; return (y of its entry, its height).
 
     Draw nothing and return None if the mapping is weighted, moves no token, or does not fit.
     """
     branch = rule.branches[0]
     source, to = tokens(rule.source), tokens(branch.to)
-    moves = [(a, b) for b, token in enumerate(to) for a in _origins(source, token)]
+    moves = [(a, b) for b, token in enumerate(to) for a in _source_indices(source, token)]
     pitch = min(112, (at.out - at.box - 20) / max(len(source), len(to)))
-    if rule.weighted or not moves or pitch < TOKEN:
+    if rule.weighted or not moves or pitch < MIN_TOKEN_WIDTH:
         return None
     first, top_y, bottom_y = at.box + 10 + pitch / 2, 20, 98
-    colour, width = _look(branch)
+    colour, width = _branch_style(branch)
     ends = f"M{px(at.box)} {top_y}H{px(first)}M{px(first + pitch * (len(to) - 1))} {bottom_y}H{px(at.out)}"
     pen.path("way", ends, f"way edge {colour}", width)
     for a, b in moves:
@@ -184,7 +195,7 @@ def _tokens(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
         pen.path(f"move/{a}/{b}/halo", d, "edge floor none", 6)
         pen.path(f"move/{a}/{b}", d, f"way edge {colour}", min(width, 2))
     before, after = (rule.last.subject, rule.last.to) if rule.last else ("", "")
-    for y, parts in (top_y, _filled(source, before)), (bottom_y, _filled(to, after)):
+    for y, parts in (top_y, _align_tokens(source, before)), (bottom_y, _align_tokens(to, after)):
         for i, part in enumerate(parts):
             x, pill_width = first + pitch * i, pitch - 14
             classes = f"edge {colour} base-ground"
@@ -194,7 +205,7 @@ def _tokens(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
                 pen.circle(f"{y}/{i}/dot", x - pitch / 2, y + 3, 1.3, "fill ink3")
     for i, token in enumerate(to):
         if token.startswith(("{{", "$", ">")):
-            x, name = first + pitch * i, (token if pitch > 76 else _short(token)).strip("{ }")
+            x, name = first + pitch * i, (token if pitch > 76 else _abbreviate(token)).strip("{ }")
             pen.label(f"by/{i}", x, bottom_y + 28, name, "t11 ink3 middle", room=pitch - 4)
-    _bar(pen, "0", rule, branch, at, bottom_y)
+    _draw_bar(pen, "0", rule, branch, at, bottom_y)
     return top_y, bottom_y + 32

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_int, pluralize
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
-from natslab.views.routing.state import LINKS, RECENT, Burst, Message, State, Subscription
+from natslab.views.routing.state import LINKS, MAX_MESSAGES, Burst, Message, State, Subscription
 
 Run = tuple[str, str]
 
@@ -43,7 +43,7 @@ class Verdict:
         return "".join(t for t, _ in self.why) or self.note
 
     @property
-    def word(self) -> str:
+    def status(self) -> str:
         """Its table cell: "yes", "no", "chosen", "not chosen" or "not known", with "Δ" on a mismatch."""
         if self.unknown:
             return "not known"
@@ -96,7 +96,7 @@ class Shown:
         return f"msg/{self.message.id}" if self.message else "burst" if self.burst else "field"
 
 
-def shown_of(state: State) -> Shown:
+def select_shown(state: State) -> Shown:
     """Return what to show, with its verdicts: the selected message, else the newest message or burst."""
     message, burst = state.last, None
     chosen = next((m for m in state.messages if f"msg/{m.id}" == state.selection), None)
@@ -107,11 +107,11 @@ def shown_of(state: State) -> Shown:
     hidden = sum(1 for s in state.subs.values() if s.open and state.hides(s.subject))
     subs = [s for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)]
     if message is not None and state.foreign:  # there may be thousands: keep the matching ones
-        candidates = verdicts_of(state, message, _asking(message, subs))
+        candidates = build_verdicts(state, message, _matching_subs(message, subs))
         complete = len(message.hops) < state.most_hops  # a truncated trace cannot show who was missed
         return Shown(message, None, message.subject, [v for v in candidates if v.got or complete], 0)
     if message is not None:
-        return Shown(message, None, message.subject, verdicts_of(state, message, subs), hidden)
+        return Shown(message, None, message.subject, build_verdicts(state, message, subs), hidden)
     subject = burst.subject if burst is not None else ""
     verdicts = []
     for sub in subs:
@@ -121,17 +121,17 @@ def shown_of(state: State) -> Shown:
             sub,
             True,
             bool(subject) and matches(sub.subject, subject),
-            burst is not None and _got(state, burst, sub),
+            burst is not None and _got_burst(state, burst, sub),
         )
         if burst is not None:
             if v.got:
                 v.note = f"+{format_int(sub.burst)}"
             elif not v.matched:
-                _why_not(v, subject)
+                _explain_mismatch(v, subject)
             elif not sub.foreign and (account := state.account_of(sub)):
                 accounts = {state.accounts.get(name, account) for name in burst.publishers}
                 if account not in accounts:
-                    _elsewhere(v, account)
+                    _mark_other_account(v, account)
         verdicts.append(v)
     if burst is not None:
         served = {(v.sub.subject, v.sub.queue) for v in verdicts if v.got and v.sub.queue}
@@ -145,16 +145,16 @@ def shown_of(state: State) -> Shown:
     return Shown(None, burst, subject, verdicts, hidden)
 
 
-def _asking(message: Message, subs: list[Subscription]) -> list[Subscription]:
+def _matching_subs(message: Message, subs: list[Subscription]) -> list[Subscription]:
     """Return the subscriptions that match any subject that the message had along its path."""
     subjects = {message.published_as, *(hop.to for hop in message.hops if hop.to)}
     patterns = {p for p in {sub.subject for sub in subs} if any(matches(p, subject) for subject in subjects)}
     return [sub for sub in subs if sub.subject in patterns]
 
 
-def _got(state: State, burst: Burst, sub: Subscription) -> bool:
+def _got_burst(state: State, burst: Burst, sub: Subscription) -> bool:
     """Return whether a subscription received messages during the burst that could belong to it."""
-    if not sub.burst or len(burst.subjects) >= RECENT:
+    if not sub.burst or len(burst.subjects) >= MAX_MESSAGES:
         return sub.burst > 0
     if any(matches(sub.subject, subject) for subject in burst.subjects):
         return True
@@ -166,13 +166,13 @@ def _got(state: State, burst: Burst, sub: Subscription) -> bool:
     )
 
 
-def _elsewhere(v: Verdict, account: str) -> None:
+def _mark_other_account(v: Verdict, account: str) -> None:
     """Mark a verdict as unmatched because its subscription is in `account`, which the message missed."""
     v.matched, v.account = False, account
     v.why, v.short = [("is in another account", "")], [("other account", "")]
 
 
-def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
+def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
     """Return a Verdict on the traced message for each subscription that existed then or is open now."""
     routed = not message.error and not message.lost
     crossed = {h.account: h.to for h in message.hops if h.step in ("export", "import")}
@@ -207,7 +207,7 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
             location = f"at {hop.place}" if several and hop is not None and hop.place else ""
             v.note = location if sub.open else ", ".join(w for w in ("left since", location) if w)
         elif routed and not same_account and matches(sub.subject, subject):
-            _elsewhere(v, account)
+            _mark_other_account(v, account)
         elif not existed and state.foreign:
             v.why = [("reported later", "")]
         elif not existed:
@@ -215,7 +215,7 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
         elif not same_account:
             v.why = [("is in another account", "")]
         elif routed and not matched:
-            _why_not(v, subject)
+            _explain_mismatch(v, subject)
         elif matched and sub.client in state.mqtt:
             v.unknown, v.why = True, [("MQTT is not traced", "")]
         elif state.foreign and matched and not sub.queue:
@@ -262,7 +262,7 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
     return verdicts
 
 
-def _why_not(v: Verdict, subject: str) -> None:
+def _explain_mismatch(v: Verdict, subject: str) -> None:
     """Set a verdict's `fail`, `why` and `short` to the token at which its pattern and `subject` differ."""
     pattern, given = tokens(v.sub.subject), tokens(subject)
     for i, token in enumerate(pattern):

@@ -8,16 +8,16 @@ from natslab._util.text import command, format_int, join_names, natural_key, plu
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.tape.subject import example, matches
 from natslab.views._contract import Table
-from natslab.views.routing.counted import chart_of
-from natslab.views.routing.plan import plan_of
-from natslab.views.routing.rules import rules_of
-from natslab.views.routing.state import GAP, LINKS, RECENT, Burst, Message, State, by_name
-from natslab.views.routing.verdicts import Run, Shown, shown_of
+from natslab.views.routing.counted import build_chart
+from natslab.views.routing.plan import build_plan
+from natslab.views.routing.rules import shown_rules
+from natslab.views.routing.state import GAP, LINKS, MAX_MESSAGES, Burst, Message, State, sub_sort_key
+from natslab.views.routing.verdicts import Run, Shown, select_shown
 
-TABLE = 50  # subscriptions that get their own table row
+MAX_TABLE_ROWS = 50  # subscriptions that get their own table row
 
 
-def _names(shown: Shown) -> list[str]:
+def _receiver_names(shown: Shown) -> list[str]:
     """Return a phrase for each receiver: plain subscribers first, then the chosen queue members."""
     got = [v for v in shown.verdicts if v.got]
     phrases = []
@@ -32,7 +32,7 @@ def _names(shown: Shown) -> list[str]:
     return [sanitize_text(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
 
 
-def sentence_of(state: State, shown: Shown) -> list[Run]:
+def build_headline(state: State, shown: Shown) -> list[Run]:
     """Return the headline as text runs that fit one line: what happened to the shown message or burst."""
     if not state.servers and not state.subs and not state.published:
         return [("There is no server yet.", "")]
@@ -67,12 +67,14 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
     if shown.burst is not None:
         burst = shown.burst
         if burst.count == 1:
-            return _reached(shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
+            return _describe_reach(shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
         runs = [(f"{pluralize(burst.count, 'message')} to ", "")]
         if len(burst.subjects) == 1:
             runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
         else:
-            runs.append((f"{len(burst.subjects)}{'+' if len(burst.subjects) >= RECENT else ''} subjects", ""))
+            runs.append(
+                (f"{len(burst.subjects)}{'+' if len(burst.subjects) >= MAX_MESSAGES else ''} subjects", "")
+            )
         return [*runs, (", counted, not drawn singly.", "")]
     message = shown.message
     assert message is not None
@@ -85,10 +87,10 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
     verb = "would reach" if message.dry else "reached"
     if state.foreign and not shown.there:
         return [subject, (f" {verb} no subscription.", "")]
-    return _reached(shown, subject, verb)
+    return _describe_reach(shown, subject, verb)
 
 
-def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
+def _describe_reach(shown: Shown, subject: Run, verb: str) -> list[Run]:
     """Return headline runs that say how many subscriptions the subject reached, and which."""
     if not shown.there:
         return [subject, (f" {verb} nobody: there is no subscription.", "")]
@@ -107,15 +109,15 @@ def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
     qualifier = "at least " if unknown else ""
     head = f" {verb} {qualifier}{format_int(shown.reached)} of {pluralize(shown.there, 'subscription')}: "
     available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
-    names = _names(shown)
+    names = _receiver_names(shown)
     kept = len(names)
-    while kept > 1 and text_width(_some(names, kept), "t16") > available:
+    while kept > 1 and text_width(_abridge(names, kept), "t16") > available:
         kept -= 1
-    tail = _some(names, kept)
+    tail = _abridge(names, kept)
     return [subject, (f"{head}{fit(tail, available, 't16')}.", "")]
 
 
-def _some(names: list[str], kept: int) -> str:
+def _abridge(names: list[str], kept: int) -> str:
     """Return the first `kept` names as a list in prose, ending in e.g. "three more" if there are others."""
     omitted = len(names) - kept
     if not omitted:
@@ -123,7 +125,7 @@ def _some(names: list[str], kept: int) -> str:
     return join_names([*names[:kept], f"{spell_number(omitted)} more" if omitted <= 12 else "others"])
 
 
-def note_of(state: State, shown: Shown) -> list[Run]:
+def build_note(state: State, shown: Shown) -> list[Run]:
     """Return the note under the headline as text runs: as many explanatory sentences as fit one line."""
     pieces: list[list[Run]] = []
     message = shown.message
@@ -145,7 +147,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
         subject = sanitize_text(example(state.of[0])) if state.of else "orders.new"
         pieces.append([(f"Publish {noun}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.burst is not None:
-        stored = _stored(shown.burst)
+        stored = _describe_stored(shown.burst)
         if shown.burst.bulk:
             pieces.append([("Tracing each would slow it down; the clients count exactly.", "")])
         elif stored:
@@ -173,7 +175,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             it = "it" if shown.burst.count == 1 else "any"
             pieces.insert(0, [(f"It is not known whether {text} got {it}.", "")])
     elif message is not None:
-        pieces += _story(state, shown, message)
+        pieces += _explain_message(state, shown, message)
     runs: list[Run] = []
     available = 852.0
     for piece in pieces:
@@ -188,7 +190,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
     return runs
 
 
-def _stored(burst: Burst) -> str:
+def _describe_stored(burst: Burst) -> str:
     """Return which streams stored the burst, with counts if not all of it was stored; "" if none did."""
     stored = burst.stored
     if sum(stored.values()) >= burst.count:
@@ -197,7 +199,7 @@ def _stored(burst: Burst) -> str:
     return f"{sanitize_text(counts)} of {format_int(burst.count)}" if stored else ""
 
 
-def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
+def _explain_message(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     """Return the note's candidate sentences on a traced message as lists of runs, most important first."""
     pieces: list[list[Run]] = []
     stored = [sanitize_text(s) for s in message.captured]
@@ -206,7 +208,9 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         copy = f"a copy would be stored in {join_names(stored)}"
     if message.outcome == "refused":
         return [[(f"In its words: {sanitize_text(message.error)}", "")]]
-    shares = [[(r.words, "")] for r in rules_of(state, message) if r.met and r.weighted and r.total > 1]
+    shares = [
+        [(r.summary, "")] for r in shown_rules(state, message) if r.applied and r.weighted and r.total > 1
+    ]
     if message.outcome == "lost":
         return [
             *shares,
@@ -222,7 +226,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     if isolated is not None:
         client, account = short_name(isolated.sub.client, 24), short_name(isolated.account, 24)
         pieces.append([(f"{client} listens in account {account}, and the message stayed in its own.", "")])
-    route = way_of(state, shown, message)
+    route = describe_route(state, shown, message)
     if route:
         pieces.append([(route, "")])
     if message.mapped_to:
@@ -253,7 +257,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
     return pieces
 
 
-def way_of(state: State, shown: Shown, message: Message) -> str:
+def describe_route(state: State, shown: Shown, message: Message) -> str:
     """Return a sentence on which servers and links the message passed through; "" with only one server."""
     if len(state.servers) < 2 or not message.hops:
         return ""
@@ -283,9 +287,11 @@ def way_of(state: State, shown: Shown, message: Message) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (who got the shown message) and the note (what happened on its path)."""
     if state.foreign and not state.messages:
-        return chart_of(state).words
-    shown = shown_of(state)
-    return "".join(t for t, _ in sentence_of(state, shown)), "".join(t for t, _ in note_of(state, shown))
+        return build_chart(state).summary
+    shown = select_shown(state)
+    return "".join(t for t, _ in build_headline(state, shown)), "".join(
+        t for t, _ in build_note(state, shown)
+    )
 
 
 def table(state: State) -> Table:
@@ -294,25 +300,25 @@ def table(state: State) -> Table:
     For an attached NATS the servers' counters are appended, or are the whole table if nothing was traced.
     """
     if state.foreign and not state.messages:
-        return chart_of(state).table()
-    shown = shown_of(state)
-    plan = plan_of(state, shown)
+        return build_chart(state).table()
+    shown = select_shown(state)
+    plan = build_plan(state, shown)
     has_message = bool(shown.message or shown.burst)
     rows, keys = [], []
-    ordered = sorted(shown.verdicts, key=lambda v: by_name(v.sub))
-    for v in ordered[:TABLE]:
+    ordered = sorted(shown.verdicts, key=lambda v: sub_sort_key(v.sub))
+    for v in ordered[:MAX_TABLE_ROWS]:
         rows.append(
             [
                 v.sub.client,
                 v.sub.subject,
                 v.sub.queue,
-                v.word if has_message else "",
+                v.status if has_message else "",
                 format_int(v.sub.received),
                 v.reason,
             ]
         )
         keys.append(plan.keys[v.sub.key])
-    rest = ordered[TABLE:]
+    rest = ordered[MAX_TABLE_ROWS:]
     if rest:
         share = f"{format_int(sum(v.got for v in rest))} of {format_int(len(rest))}" if has_message else ""
         rows.append(
@@ -326,7 +332,7 @@ def table(state: State) -> Table:
             ]
         )
         keys.append(plan.keys[rest[0].sub.key])
-    note = "".join(t for t, _ in note_of(state, shown))
+    note = "".join(t for t, _ in build_note(state, shown))
     qualifier = "at least " if shown.unknown else ""
     reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.there)}" if rows else ""
     if shown.unknown and not shown.reached:
@@ -341,13 +347,13 @@ def table(state: State) -> Table:
         subject = shown.subject or (shown.message.published_as if shown.message else "")
         rows.append(["all", subject, "", reached, total, note if has_message else ""])
         keys.append(shown.key)
-    for rule in rules_of(state, shown.message):
+    for rule in shown_rules(state, shown.message):
         for branch in rule.branches:
             mapping = f"{rule.source} ⇒ {branch.to or 'lost'}"
-            rows.append(["(mapping)", mapping, "", "", format_int(branch.seen), rule.share(branch)])
+            rows.append(["(mapping)", mapping, "", "", format_int(branch.seen), rule.format_share(branch)])
             keys.append(rule.key)
     if state.foreign:
-        counted = chart_of(state).table()
+        counted = build_chart(state).table()
         rows += [
             [detail, name, "", "", total, f"{rate} a second"] for name, detail, rate, total in counted.rows
         ]

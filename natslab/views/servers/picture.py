@@ -10,7 +10,7 @@ from natslab._util.text import format_elapsed, pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit, short_name
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.servers import words
 from natslab.views.servers.state import RATES, State
 
@@ -18,8 +18,8 @@ TITLE = "Servers"
 SOURCES = "seen in the servers' reports (varz)"
 
 TOP, ROW, CHART, GAP = 156, 104, 48, 10
-_LEAST = {"cpu": 100}  # so that an idle server looks idle
-_SILENCE = 4  # a line breaks after this many typical intervals without a report
+_MIN_SCALE = {"cpu": 100}  # so that an idle server looks idle
+_MAX_GAP = 4  # a line breaks after this many typical intervals without a report
 
 
 class _Column(NamedTuple):
@@ -28,7 +28,7 @@ class _Column(NamedTuple):
     field: str
     left: float
     width: float
-    most: float
+    max_value: float
     begin: float
     span: float
 
@@ -38,27 +38,29 @@ class _Column(NamedTuple):
 
     def y(self, value: float) -> float:
         """Return the y of `value`, relative to the top of a server's row."""
-        return 28 + CHART - 3 - (CHART - 6) * value / self.most
+        return 28 + CHART - 3 - (CHART - 6) * value / self.max_value
 
 
 def draw(state: State) -> Scene:
     """Return the scene: a row of charts for each shown server, with restarts and slow consumers marked."""
-    scene = blank(state, "servers", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "servers", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     shown = state.shown
     if not shown:
         return scene
-    columns, pen = _columns(state, shown), Pen("axis")
+    columns, pen = _build_columns(state, shown), Pen("axis")
     for column in columns:
         pen.label(column.field, column.left, TOP - 24, words.FIELDS[column.field], "t11 w6")
-        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{words.written(column.field, column.most)}"
+        scale = (
+            f"{'0 to ' if state.width == WIDTH else '≤ '}{words.format_value(column.field, column.max_value)}"
+        )
         pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
     end = TOP + ROW * len(shown)
     span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."
     pen.label("span", 24, end + 14, span, "t11 ink3")
     scene.marks += pen.marks
     for i, name in enumerate(shown):
-        row = _row(state, name, columns)
+        row = _draw_row(state, name, columns)
         scene.marks.append(row.group(f"{short_name(name)} is {state.servers[name]}.", y=TOP + i * ROW))
     scene.height = end + 28
     if any(map(state.slow, shown)):
@@ -68,7 +70,7 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _columns(state: State, shown: list[str]) -> list[_Column]:
+def _build_columns(state: State, shown: list[str]) -> list[_Column]:
     """Return a column per VARZ field, scaled to the shown servers' values, on a common time range."""
     # A server that went down long ago must not compress the others' time axis.
     begin = min(state.series[name][0].t for name in list(filter(state.answers, shown)) or shown)
@@ -77,12 +79,12 @@ def _columns(state: State, shown: list[str]) -> list[_Column]:
     columns = []
     for i, field in enumerate(words.FIELDS):
         values = [value for name in shown for t, value in state.points(name, field) if t >= begin]
-        max_value = max([_LEAST.get(field, 10), *values])
+        max_value = max([_MIN_SCALE.get(field, 10), *values])
         columns.append(_Column(field, 24 + i * pitch, pitch - GAP, max_value, begin, span))
     return columns
 
 
-def _row(state: State, name: str, columns: list[_Column]) -> Pen:
+def _draw_row(state: State, name: str, columns: list[_Column]) -> Pen:
     """Return a pen with one server's row: its name, state, charts and slow consumer markers."""
     pen = Pen(f"srv/{name}")
     pen.path("rule", f"M24 0.5H{state.width - 24}", "edge hair")
@@ -92,7 +94,7 @@ def _row(state: State, name: str, columns: list[_Column]) -> Pen:
         slow = f"{pluralize(count, 'slow consumer')} since its start"
         pen.label("slow", state.width - 24, 20, slow, "t11 ink2 end")
     for column in columns:
-        _chart(pen, state, name, column)
+        _draw_chart(pen, state, name, column)
     last = columns[-1]
     for t, _ in state.slow(name)[-20:]:
         if t >= last.begin:
@@ -100,7 +102,7 @@ def _row(state: State, name: str, columns: list[_Column]) -> Pen:
     return pen
 
 
-def _chart(pen: Pen, state: State, name: str, column: _Column) -> None:
+def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:
     """Draw one server's chart of one field, broken at restarts and gaps, with its latest value below."""
     field = column.field
     pen.rect(f"{field}/ground", column.left, 28, column.width, CHART, "fill panel", 3)
@@ -113,11 +115,11 @@ def _chart(pen: Pen, state: State, name: str, column: _Column) -> None:
     d, last_t = "", float("-inf")
     for t, value in points:
         pos = f"{column.x(t):.1f} {column.y(value):.0f}"
-        broken = t - last_t > _SILENCE * interval or any(last_t < restart <= t for restart in restarts)
+        broken = t - last_t > _MAX_GAP * interval or any(last_t < restart <= t for restart in restarts)
         d, last_t = d + (f"M{pos}L{pos}" if broken else f"L{pos}"), t
     if points:
         colour = "flight" if field in RATES else "ink2"
         pen.path(f"{field}/line", d, f"edge {colour} none round", 1.5)
         pen.circle(f"{field}/end", column.x(last_t), column.y(points[-1][1]), 2.5, f"fill {colour}")
-    newest = words.newest(state, name, field)
+    newest = words.format_current(state, name, field)
     pen.label(f"{field}/now", column.left + column.width, 44 + CHART, newest, "t12 num end")

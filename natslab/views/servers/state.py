@@ -11,7 +11,7 @@ from natslab.tape.event import Event, Server, Snap
 from natslab.tape.measurements import MIN_INTERVAL, Reading, append_reading
 from natslab.views._contract import ViewState, fold_common
 
-SHOWN = 6  # servers
+MAX_SERVERS = 6  # servers
 RATES = ("in_msgs", "out_msgs")
 
 
@@ -28,7 +28,7 @@ class State(ViewState, kw_only=True):
             problem = not self.answers(name) or self.slow(name) or self.restarts(name)
             return not problem, self.series[name][0].in_msgs - self.series[name][-1].in_msgs
 
-        return sorted(sorted(self.series, key=urgency_key)[:SHOWN], key=natural_key)
+        return sorted(sorted(self.series, key=urgency_key)[:MAX_SERVERS], key=natural_key)
 
     def answers(self, name: str) -> bool:
         """Return whether a server is up, so that its newest reading is current."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import short_name
-from natslab.views._contract import Table, unheard
-from natslab.views.servers.state import SHOWN, State
+from natslab.views._contract import Table, describe_outage
+from natslab.views.servers.state import MAX_SERVERS, State
 
 #: The fields of VARZ that are shown, with their headings.
 FIELDS = {
@@ -17,26 +17,26 @@ FIELDS = {
 }
 
 
-def written(field: str, value: float) -> str:
+def format_value(field: str, value: float) -> str:
     """Return a VARZ field's value as text: a percentage for cpu, a size for mem, else a whole number."""
     return (
         f"{value:.0f} %" if field == "cpu" else (format_size if field == "mem" else format_int)(round(value))
     )
 
 
-def newest(state: State, name: str, field: str) -> str:
+def format_current(state: State, name: str, field: str) -> str:
     """Return a server's current value of a field as text; "-" if it is not up or has no current value."""
     points = state.points(name, field)
     is_current = points and state.answers(name) and points[-1][0] == state.series[name][-1].t
-    return written(field, points[-1][1]) if is_current else "-"
+    return format_value(field, points[-1][1]) if is_current else "-"
 
 
-def _peak(state: State, name: str) -> int:
+def _peak_rate(state: State, name: str) -> int:
     """Return a server's highest rate of incoming messages per second, rounded; 0 if none is known."""
     return round(max((rate for _, rate in state.points(name, "in_msgs")), default=0))
 
 
-def _slow(state: State, name: str) -> int:
+def _count_slow(state: State, name: str) -> int:
     """Return how many new slow consumers a server counted during its series."""
     return sum(count for _, count in state.slow(name))
 
@@ -47,30 +47,30 @@ def describe(state: State) -> tuple[str, str]:
         if state.of and state.servers and not state.servers.keys() & set(state.of):
             return "No server has that name.", "All of them: %natslab view servers"
         hint = "Only the system account is told: %natslab attach CONTEXT --system CONTEXT"
-        return unheard(state) or "No server has reported its load.", hint if state.foreign else ""
+        return describe_outage(state) or "No server has reported its load.", hint if state.foreign else ""
     note = "The figures include what servers send each other, and natslab's own connections and questions."
-    if len(state.series) > SHOWN:
+    if len(state.series) > MAX_SERVERS:
         note = "These are in trouble or the busiest. Others: %natslab view servers NAME"
-    return unheard(state) or _sentence(state), note
+    return describe_outage(state) or _headline(state), note
 
 
-def _sentence(state: State) -> str:
+def _headline(state: State) -> str:
     """Return a sentence on the first that applies: server not up, slow consumers, restart, peak rate."""
     shown = state.shown
     for name in shown:
         if not state.answers(name):
             return f"{short_name(name)} is {state.servers[name]}: its lines end with its last report."
-    name = max(shown, key=lambda name: _slow(state, name))
-    if count := _slow(state, name):
+    name = max(shown, key=lambda name: _count_slow(state, name))
+    if count := _count_slow(state, name):
         return f"{short_name(name)} counted {pluralize(count, 'slow consumer')} in this time."
     for name in shown:
         if state.restarts(name):
             return f"{short_name(name)} has restarted, and its counters began anew."
     if not any(state.points(name, "in_msgs") for name in shown):
         return "Rates come with the next report."
-    name = max(shown, key=lambda name: _peak(state, name))
+    name = max(shown, key=lambda name: _peak_rate(state, name))
     qualifier = " the most:" if len(shown) > 1 else ""
-    return f"{short_name(name)} took in{qualifier} up to {pluralize(_peak(state, name), 'message')} a second."
+    return f"{short_name(name)} took in{qualifier} up to {pluralize(_peak_rate(state, name), 'message')} a second."
 
 
 def table(state: State) -> Table:
@@ -80,8 +80,8 @@ def table(state: State) -> Table:
         [
             name,
             state.servers[name],
-            *(newest(state, name, field) for field in FIELDS),
-            *map(format_int, (_peak(state, name), _slow(state, name), len(state.restarts(name)))),
+            *(format_current(state, name, field) for field in FIELDS),
+            *map(format_int, (_peak_rate(state, name), _count_slow(state, name), len(state.restarts(name)))),
         ]
         for name in shown
     ]

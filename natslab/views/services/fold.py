@@ -11,11 +11,11 @@ from typing import Annotated
 import msgspec
 
 from natslab.tape.event import Conn, Event, Many, Pub, Recv, Snap, Sub
-from natslab.views._contract import fold_common, qualified
-from natslab.views.services.state import Endpoint, Instance, State, endpoints
+from natslab.views._contract import fold_common, qualify_name
+from natslab.views.services.state import Endpoint, Instance, State, endpoints_of
 
-ANSWERS, OPEN = 60, 1000  # latencies and pending requests kept per endpoint
-GONE = 50  # ended instances that are kept
+MAX_ANSWERS, MAX_PENDING = 60, 1000  # latencies and pending requests kept per endpoint
+MAX_ENDED = 50  # ended instances that are kept
 
 _Count = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 
@@ -45,47 +45,47 @@ def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "services":
-        _report(state, event)
+        _apply_stats(state, event)
     elif isinstance(event, Sub) and event.subject.startswith("$SRV.STATS."):
         tokens = event.subject.split(".")[2:]
         if len(tokens) == 2 and not {"*", ">"} & set(tokens):
-            _instance(state, tokens[0], tokens[1], event.client).gone = (
+            _ensure_instance(state, tokens[0], tokens[1], event.client).gone = (
                 "" if event.state == "open" else "stopped"
             )
     elif isinstance(event, Conn) and event.state == "closed":
-        for instance in _on(state, event.client):
+        for instance in _instances_on(state, event.client):
             # The server reports "Client Closed" whether a client crashed or closed cleanly.
             instance.gone = instance.gone or ("stopped" if event.why in ("", "Client Closed") else "died")
         state.on.pop(event.client, None)
     elif isinstance(event, Recv | Pub | Many) and event.client in state.on:
-        for endpoint in endpoints(_on(state, event.client)):
+        for endpoint in endpoints_of(_instances_on(state, event.client)):
             if endpoint.sid:
-                _message(endpoint, event)
+                _handle_message(endpoint, event)
 
 
-def _on(state: State, client: str) -> list[Instance]:
+def _instances_on(state: State, client: str) -> list[Instance]:
     """Return the service instances that run on a connected client."""
     return [state.instances[id] for id in state.on.get(client, []) if id in state.instances]
 
 
-def _instance(state: State, service: str, id: str, client: str) -> Instance:
+def _ensure_instance(state: State, service: str, id: str, client: str) -> Instance:
     """Return the instance with this id, creating it if needed, and link it to `client` if one is given.
 
     Creating one also evicts the oldest ended instances.
     """
     if id not in state.instances:
-        for old in [key for key, instance in state.instances.items() if instance.gone][:-GONE]:
+        for old in [key for key, instance in state.instances.items() if instance.gone][:-MAX_ENDED]:
             del state.instances[old]
         state.seen += 1
         state.instances[id] = Instance(key=f"instance/{state.seen}", service=service, name=id[-6:])
     instance = state.instances[id]
     if client and id not in state.on.setdefault(client, []):
-        instance.name, instance.service = client, qualified(state, service, client)
+        instance.name, instance.service = client, qualify_name(state, service, client)
         state.on[client].append(id)
     return instance
 
 
-def _report(state: State, event: Snap) -> None:
+def _apply_stats(state: State, event: Snap) -> None:
     """Update instances from $SRV.STATS replies; if all were asked, mark those missing as "silent"."""
     replied = set()
     for raw in event.data.get("instances") or []:
@@ -94,7 +94,7 @@ def _report(state: State, event: Snap) -> None:
         except msgspec.ValidationError:
             continue  # any client may reply on that subject
         replied.add(stats.id)
-        instance = _instance(state, stats.name, stats.id, "")
+        instance = _ensure_instance(state, stats.name, stats.id, "")
         instance.version = stats.version
         if instance.gone == "silent":
             instance.gone = ""
@@ -109,7 +109,7 @@ def _report(state: State, event: Snap) -> None:
             state.instances[id].gone = state.instances[id].gone or "silent"
 
 
-def _message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
+def _handle_message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
     """Count a request that arrived at an endpoint, or match a published reply to its request."""
     if isinstance(event, Many):
         if event.way == "pub":
@@ -118,16 +118,16 @@ def _message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
             endpoint.arrived += event.count
     elif isinstance(event, Pub):
         if event.subject in endpoint.open:
-            _answer(endpoint, event)
+            _record_reply(endpoint, event)
     elif event.sid == endpoint.sid:
         endpoint.arrived += 1
         if event.reply:
-            endpoint.open[event.reply] = [*endpoint.open.get(event.reply, [])[-OPEN:], event.t]
-            if len(endpoint.open) > OPEN:
+            endpoint.open[event.reply] = [*endpoint.open.get(event.reply, [])[-MAX_PENDING:], event.t]
+            if len(endpoint.open) > MAX_PENDING:
                 del endpoint.open[next(iter(endpoint.open))]
 
 
-def _answer(endpoint: Endpoint, event: Pub) -> None:
+def _record_reply(endpoint: Endpoint, event: Pub) -> None:
     """Record a reply's latency and any error on its endpoint, and clear the oldest matching request."""
     arrived, *pending = endpoint.open.pop(event.subject)
     if pending:
@@ -141,4 +141,4 @@ def _answer(endpoint: Endpoint, event: Pub) -> None:
         endpoint.last_error = " ".join(error)[:200]
     endpoint.answered += 1
     endpoint.answers.append((max(1e-6, event.t - arrived), bool(error)))
-    del endpoint.answers[:-ANSWERS]
+    del endpoint.answers[:-MAX_ANSWERS]

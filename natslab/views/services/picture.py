@@ -12,17 +12,24 @@ from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import cross, px
 from natslab.drawing.text import fit, sanitize_text, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.services import words
-from natslab.views.services.fold import ANSWERS
-from natslab.views.services.state import Endpoint, Hull, Instance, State, endpoints, hulls
+from natslab.views.services.fold import MAX_ANSWERS
+from natslab.views.services.state import (
+    Endpoint,
+    Instance,
+    ServicePanel,
+    State,
+    endpoints_of,
+    select_services,
+)
 
 TITLE = "Services"
 SOURCES = "seen in their statistics and by the lab's clients"
 
 TOP, ROW = 120, 42
 # offsets in a block: right edges of its two counts, start of its axis
-ASKED, ERRORS, PLOT = 48, 104, 126
+REQUESTS_X, ERRORS_X, PLOT_X = 48, 104, 126
 GOLDEN = 0.618034  # its multiples spread the dots evenly without randomness
 
 
@@ -39,12 +46,12 @@ class Block(NamedTuple):
     def x(self, seconds: float) -> float:
         """Return the x of a latency in seconds, clamped to the axis."""
         fraction = min(1, max(0, (math.log10(seconds) - self.low) / (self.high - self.low)))
-        return round(self.left + PLOT + fraction * (self.right - self.left - PLOT), 1)
+        return round(self.left + PLOT_X + fraction * (self.right - self.left - PLOT_X), 1)
 
 
 def draw(state: State) -> Scene:
     """Return the scene: a frame per service with each instance's requests, errors and latencies."""
-    scene = blank(
+    scene = blank_scene(
         state,
         "services",
         TITLE,
@@ -52,29 +59,29 @@ def draw(state: State) -> Scene:
         *words.describe(state),
     )
     scene.width = state.width
-    services = hulls(state)
+    services = select_services(state)
     if not services:
         return scene
     drawn = [instance for hull in services for instance in hull.rows]
-    scene.height, decades = TOP, _decades(endpoints(drawn))
+    scene.height, decades = TOP, _latency_decades(endpoints_of(drawn))
     for hull in services:
         if hull.rows:
-            _hull(scene, hull, decades)
-    if omitted := words.more(services):
+            _draw_service(scene, hull, decades)
+    if omitted := words.format_omitted(services):
         foot = f"{omitted}: narrow the view by a name"
-    elif any(e.sid for e in endpoints(drawn)):
-        foot = f"from a request's arrival to its answer; the newest {ANSWERS} of each"
+    elif any(e.sid for e in endpoints_of(drawn)):
+        foot = f"from a request's arrival to its answer; the newest {MAX_ANSWERS} of each"
     else:
         foot = "as the instances counted when they were last asked"
     scene.marks.append(
         label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", max_width=scene.width - 48)
     )
     scene.height += 20
-    scene.legend = _legend(drawn)
+    scene.legend = _build_legend(drawn)
     return scene
 
 
-def _decades(drawn: list[Endpoint]) -> tuple[int, int]:
+def _latency_decades(drawn: list[Endpoint]) -> tuple[int, int]:
     """Return the exponents (low, high) of the powers of ten in seconds that enclose the latencies.
 
     The range spans at least two decades, within 1 µs to 100 s.
@@ -86,7 +93,7 @@ def _decades(drawn: list[Endpoint]) -> tuple[int, int]:
     return low, min(2, max(low + 2, math.ceil(math.log10(max(times)))))
 
 
-def _hull(scene: Scene, hull: Hull, decades: tuple[int, int]) -> None:
+def _draw_service(scene: Scene, hull: ServicePanel, decades: tuple[int, int]) -> None:
     """Add a service's frame at the bottom of `scene` and grow its height; extra endpoints wrap below."""
     wide, top = scene.width == WIDTH, scene.height
     left, per_band = (222, 2 if len(hull.subjects) > 1 else 1) if wide else (184, 1)
@@ -96,7 +103,7 @@ def _hull(scene: Scene, hull: Hull, decades: tuple[int, int]) -> None:
         for i, subject in enumerate(hull.subjects)
     ]
     pen = Pen(f"service/{hull.rows[0].key}")
-    queues = sorted({e.queue for e in endpoints(hull.rows)} - {""})
+    queues = sorted({e.queue for e in endpoints_of(hull.rows)} - {""})
     pen.label("name", 40, top + 27, hull.service, "t14 w6", room=left - 48)
     if queues:
         groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups"
@@ -106,25 +113,25 @@ def _hull(scene: Scene, hull: Hull, decades: tuple[int, int]) -> None:
         band = blocks[first : first + per_band]
         y += 56 if band else 36
         for block in band:
-            _head(pen, block, y, ROW * len(hull.rows))
+            _draw_heading(pen, block, y, ROW * len(hull.rows))
         for _, same in groupby(hull.rows, lambda instance: instance.version):
             same_version = list(same)
-            _version(pen, hull, same_version, left - 58, y)
+            _draw_version(pen, hull, same_version, left - 58, y)
             for instance in same_version:
-                rows.append(_instance(instance, first, left - 122, y + ROW / 2, len(queues) > 1))
-                rows += [_cell(instance, block, y + ROW / 2) for block in band if instance.endpoints]
+                rows.append(_draw_instance(instance, first, left - 122, y + ROW / 2, len(queues) > 1))
+                rows += [_draw_cell(instance, block, y + ROW / 2) for block in band if instance.endpoints]
                 y += ROW
     frame = rect(pen.key, 24.5, top + 0.5, scene.width - 49, y + 10 - top, "edge line none", 12)
     scene.marks += [frame, *pen.marks, *rows]
     scene.height = y + 24
 
 
-def _head(pen: Pen, block: Block, y: float, height: float) -> None:
+def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
     """Draw an endpoint's subject, column captions, and latency axis with grid lines `height` px long."""
     n, x = block.number, block.left
     pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", room=block.right - x)
-    pen.label(f"{n}/asked", x + ASKED, y - 9, "asked", "t11 ink3 end")
-    pen.label(f"{n}/errors", x + ERRORS - 4, y - 9, "errors", "t11 ink3 end")
+    pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "asked", "t11 ink3 end")
+    pen.label(f"{n}/errors", x + ERRORS_X - 4, y - 9, "errors", "t11 ink3 end")
     next_x = 0.0
     for power in range(block.low, block.high + 1):
         x = block.x(10.0**power)
@@ -134,25 +141,25 @@ def _head(pen: Pen, block: Block, y: float, height: float) -> None:
             next_x = x + 48
 
 
-def _version(pen: Pen, hull: Hull, instances: list[Instance], x: float, y: float) -> None:
+def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: float, y: float) -> None:
     """Draw the version of `instances` with a bracket, and its share of requests if versions differ."""
     version, key, height = instances[0].version, f"version/{px(y)}", ROW * len(instances)
     if not version:
         return
     if len(instances) > 1:
         pen.path(f"{key}/bracket", f"M{x - 4} {px(y + 14)}H{x}V{px(y + height - 14)}H{x - 4}", "edge line")
-    middle, total = y + height / 2 + 4, sum(e.requests for e in endpoints(hull.instances))
+    middle, total = y + height / 2 + 4, sum(e.requests for e in endpoints_of(hull.instances))
     if total and any(instance.version != version for instance in hull.instances):
         requests = sum(
             e.requests
-            for e in endpoints(instance for instance in hull.instances if instance.version == version)
+            for e in endpoints_of(instance for instance in hull.instances if instance.version == version)
         )
         middle -= 7
         pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * requests / total:.0f} %", "t11 ink2 num")
     pen.label(key, x + 7, middle, version, "t11 w6", room=48)
 
 
-def _instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
+def _draw_instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
     """Return an instance's name label with its state, and a Kill or stats action if it is running."""
     pen = Pen(f"{instance.key}@{band}" if band else instance.key)
     pen.add(port(f"{pen.key}/port", 45, 0, not instance.gone, 5))
@@ -161,11 +168,11 @@ def _instance(instance: Instance, band: int, max_width: float, y: float, show_qu
     classes = "t13 ink3 strike" if instance.gone else "t13 w5"
     pen.label("name", 57, 4.5, fit(instance.name, max_width, classes, tail=2), classes)
     if below := instance.gone or (
-        ", ".join(sorted({e.queue for e in endpoints([instance])})) if show_queues else ""
+        ", ".join(sorted({e.queue for e in endpoints_of([instance])})) if show_queues else ""
     ):
         pen.label("below", 57, 19, below, "t11 ink3", room=max_width)
     actions = []
-    if not instance.gone and any(e.sid for e in endpoints([instance])):
+    if not instance.gone and any(e.sid for e in endpoints_of([instance])):
         actions = [Action(command("natslab kill", instance.name), "Kill")]
     elif not instance.gone and "@" not in instance.service:  # the command cannot query another account
         actions = [Action(command("nats service stats", instance.service), "Ask for its counters")]
@@ -177,7 +184,7 @@ def _instance(instance: Instance, band: int, max_width: float, y: float, show_qu
     return pen.group(sanitize_text(title), y=y, actions=actions)
 
 
-def _short(count: int) -> str:
+def _format_count(count: int) -> str:
     """Return a count in at most four characters, e.g. "9999" or "12k"."""
     if count < 10_000:
         return str(count)
@@ -185,7 +192,7 @@ def _short(count: int) -> str:
     return f"{count // 1000**thousands}{' kMGTPE'[thousands]}"
 
 
-def _cell(instance: Instance, block: Block, y: float) -> Group:
+def _draw_cell(instance: Instance, block: Block, y: float) -> Group:
     """Return the cell for one instance and endpoint: request and error counts, and the latency plot."""
     pen, x = Pen(f"{instance.key}/{block.number}"), block.left
     endpoint = instance.endpoints.get(block.subject)
@@ -193,22 +200,26 @@ def _cell(instance: Instance, block: Block, y: float) -> Group:
         pen.label("none", x + 14, 4, "no such endpoint", "t11 ink3")
         return pen.group(y=y)
     pen.label(
-        "asked", x + ASKED, 5, _short(endpoint.requests), f"t14 num end {'ink3' if instance.gone else 'w6'}"
+        "asked",
+        x + REQUESTS_X,
+        5,
+        _format_count(endpoint.requests),
+        f"t14 num end {'ink3' if instance.gone else 'w6'}",
     )
-    errors = _short(endpoint.errors)
-    pen.label("errors", x + ERRORS, 5, errors, f"t12 num end {'w6' if endpoint.errors else 'ink3'}")
+    errors = _format_count(endpoint.errors)
+    pen.label("errors", x + ERRORS_X, 5, errors, f"t12 num end {'w6' if endpoint.errors else 'ink3'}")
     if endpoint.errors:
-        icon_x = round(x + ERRORS - 9 - text_width(errors, "t12 w6"))
+        icon_x = round(x + ERRORS_X - 9 - text_width(errors, "t12 w6"))
         pen.add(*legend_glyph("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
-        pen.label("open", x + ERRORS, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
-    _answers(pen, endpoint, block, "stored" if instance.gone else "done")
-    stats = ", ".join(filter(None, [words.counts([endpoint]), words.latency(endpoint)]))
+        pen.label("open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
+    _draw_latencies(pen, endpoint, block, "stored" if instance.gone else "done")
+    stats = ", ".join(filter(None, [words.format_counts([endpoint]), words.format_latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""
     return pen.group(sanitize_text(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
 
 
-def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
+def _draw_latencies(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
     """Draw an endpoint's replies (dots, crosses for errors) and median, or else its reported mean."""
     dots = crosses = ""
     for n, (seconds, failed) in enumerate(endpoint.answers, endpoint.answered - len(endpoint.answers)):
@@ -228,11 +239,11 @@ def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
         pen.path("crosses", crosses, "dead edge round", 1.75)
 
 
-def _legend(drawn: list[Instance]) -> list[Legend]:
+def _build_legend(drawn: list[Instance]) -> list[Legend]:
     """Return the legend entries for the kinds of marks that the drawn instances have."""
-    all_endpoints = endpoints(drawn)
+    all_endpoints = endpoints_of(drawn)
     timed, errors = any(e.answers for e in all_endpoints), sum(e.errors for e in all_endpoints)
-    past = any(e.latency for e in endpoints(instance for instance in drawn if instance.gone))
+    past = any(e.latency for e in endpoints_of(instance for instance in drawn if instance.gone))
     entries = [
         (timed, Legend("done fill", "dot", "an answer")),
         (errors, Legend("dead edge", "lost", "error", errors)),

@@ -14,7 +14,7 @@ from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
 # drawn: instances and endpoints of a single service; cells in total
-INSTANCES, ENDPOINTS, CELLS = 8, 4, 36
+MAX_INSTANCES, MAX_ENDPOINTS, MAX_CELLS = 8, 4, 36
 
 
 class Endpoint(msgspec.Struct, kw_only=True):
@@ -89,12 +89,12 @@ def start(of: tuple[str, ...]) -> State:
     return State(of=of)
 
 
-def endpoints(instances: Iterable[Instance]) -> list[Endpoint]:
+def endpoints_of(instances: Iterable[Instance]) -> list[Endpoint]:
     """Return the endpoints of all the given instances as one list."""
     return [endpoint for instance in instances for endpoint in instance.endpoints.values()]
 
 
-class Hull(NamedTuple):
+class ServicePanel(NamedTuple):
     """A service's matching `instances`, and the `rows` and endpoint `subjects` drawn; no rows: not drawn."""
 
     service: str
@@ -103,35 +103,41 @@ class Hull(NamedTuple):
     subjects: list[str]
 
 
-def hulls(state: State) -> list[Hull]:
+def select_services(state: State) -> list[ServicePanel]:
     """Return a panel for each service that passes the filter, with the rows and endpoints that fit.
 
     Running instances, instances with errors and the busiest endpoints are preferred.
     """
-    panels, free_cells = [], CELLS
+    panels, free_cells = [], MAX_CELLS
     wanted = {
         service: instances
         for service, unfiltered in state.services.items()
-        if (instances := [match for instance in unfiltered if (match := _narrowed(instance, state.of))])
+        if (
+            instances := [match for instance in unfiltered if (match := _filter_instance(instance, state.of))]
+        )
     }
-    max_rows, max_subjects = (INSTANCES, ENDPOINTS) if len(wanted) == 1 else (INSTANCES // 2, ENDPOINTS // 2)
+    max_rows, max_subjects = (
+        (MAX_INSTANCES, MAX_ENDPOINTS) if len(wanted) == 1 else (MAX_INSTANCES // 2, MAX_ENDPOINTS // 2)
+    )
     for service, instances in wanted.items():
         requests: Counter[str] = Counter()
         for instance in instances:
             requests.update({subject: endpoint.requests for subject, endpoint in instance.endpoints.items()})
         subjects = sorted(subject for subject, _ in requests.most_common(max_subjects))
-        ranked = sorted(instances, key=lambda i: (bool(i.gone), not any(e.errors for e in endpoints([i]))))
+        ranked = sorted(instances, key=lambda i: (bool(i.gone), not any(e.errors for e in endpoints_of([i]))))
         keys = {
             instance.key for instance in ranked[: min(max_rows, max(0, free_cells) // max(1, len(subjects)))]
         }
         free_cells -= (len(keys) + 2) * max(1, len(subjects))  # its heading takes two rows
         panels.append(
-            Hull(service, instances, [instance for instance in instances if instance.key in keys], subjects)
+            ServicePanel(
+                service, instances, [instance for instance in instances if instance.key in keys], subjects
+            )
         )
     return panels
 
 
-def _narrowed(instance: Instance, of: tuple[str, ...]) -> Instance | None:
+def _filter_instance(instance: Instance, of: tuple[str, ...]) -> Instance | None:
     """Return the instance if `of` selects it, a copy with only the matching endpoints, or None."""
     if not of or instance.service in of or instance.name in of:
         return instance

@@ -7,30 +7,40 @@ from statistics import median
 
 from natslab._util.text import format_int, format_wait, pluralize
 from natslab.drawing.text import first_fitting, join_note, short_name
-from natslab.views._contract import Table, silent, unheard
-from natslab.views.services.state import Endpoint, Hull, Instance, State, endpoints, hulls
+from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views.services.state import (
+    Endpoint,
+    Instance,
+    ServicePanel,
+    State,
+    endpoints_of,
+    select_services,
+)
 
-ENOUGH, NOTICED = 10, 0.002  # versions are compared only above these: requests, seconds of difference
+MIN_REQUESTS, MIN_DIFFERENCE = (
+    10,
+    0.002,
+)  # versions are compared only above these: requests, seconds of difference
 
 
-def latency(endpoint: Endpoint) -> str:
+def format_latency(endpoint: Endpoint) -> str:
     """Return an endpoint's latency, e.g. "median 3.1 ms" or "mean 3.1 ms"; "" if it is unknown."""
     kind = "median" if endpoint.answers else "mean"
     return f"{kind} {format_wait(round(endpoint.latency * 1e9))}" if endpoint.latency else ""
 
 
-def _sums(stats: list[Endpoint]) -> tuple[int, int, int]:
+def _sum_counts(stats: list[Endpoint]) -> tuple[int, int, int]:
     """Return the endpoints' total requests, errors and unanswered requests."""
     return sum(e.requests for e in stats), sum(e.errors for e in stats), sum(e.unanswered for e in stats)
 
 
-def counts(stats: list[Endpoint]) -> str:
+def format_counts(stats: list[Endpoint]) -> str:
     """Return the endpoints' total requests and errors, e.g. "13 requests, 1 error"."""
-    requests, errors, _ = _sums(stats)
+    requests, errors, _ = _sum_counts(stats)
     return f"{pluralize(requests, 'request')}, {pluralize(errors, 'error') if errors else 'no errors'}"
 
 
-def _running(instances: list[Instance]) -> str:
+def _format_running(instances: list[Instance]) -> str:
     """Return how many instances are running, e.g. "3 instances" or "2 of 3 instances"."""
     alive = sum(not instance.gone for instance in instances)
     return ("" if alive == len(instances) else f"{alive} of ") + pluralize(len(instances), "instance")
@@ -38,7 +48,7 @@ def _running(instances: list[Instance]) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline with the numbers of instances, requests and errors, and a note on anomalies."""
-    services = hulls(state)
+    services = select_services(state)
     if not services:
         nothing = "No such service was seen." if state.of else "No service was seen."
         if state.foreign:
@@ -46,29 +56,38 @@ def describe(state: State) -> tuple[str, str]:
                 nothing,
                 "Services answer $SRV.STATS in their account. Plain responders: %natslab view routing",
             )
-        return unheard(state) or nothing, "" if unheard(state) else "Start one: %nats service serve demo"
+        return describe_outage(state) or nothing, "" if describe_outage(
+            state
+        ) else "Start one: %nats service serve demo"
     instances = [instance for hull in services for instance in hull.instances]
     subject = (
         f"{short_name(services[0].service)} runs" if len(services) == 1 else f"{len(services)} services run"
     )
-    opening = f"{subject} on {_running(instances)}"
+    opening = f"{subject} on {_format_running(instances)}"
     sentence = (
-        first_fitting(f"{opening}: {counts(endpoints(instances))}.", f"{opening}.")
-        if endpoints(instances)
+        first_fitting(f"{opening}: {format_counts(endpoints_of(instances))}.", f"{opening}.")
+        if endpoints_of(instances)
         else f"{opening}."
     )
-    notes = [note for find in (_twice, _versions, _ends, _errors) for hull in services for note in find(hull)]
-    return sentence, join_note([silent(state), _unasked(state, instances), *dict.fromkeys(notes)])
+    notes = [
+        note
+        for find in (_warn_queue_groups, _warn_slow_version, _warn_ended, _describe_errors)
+        for hull in services
+        for note in find(hull)
+    ]
+    return sentence, join_note(
+        [describe_staleness(state), _stats_hint(state, instances), *dict.fromkeys(notes)]
+    )
 
 
-def _unasked(state: State, instances: list[Instance]) -> str:
+def _stats_hint(state: State, instances: list[Instance]) -> str:
     """Return a hint about $SRV.STATS access if an external system's instances have no stats, else ""."""
-    if state.foreign and not endpoints(instances):
+    if state.foreign and not endpoints_of(instances):
         return "Their statistics need a login of their account that may ask $SRV.STATS."
     return ""
 
 
-def _twice(hull: Hull) -> Iterator[str]:
+def _warn_queue_groups(hull: ServicePanel) -> Iterator[str]:
     """Yield a warning for each endpoint that running instances serve in different queue groups."""
     for subject in hull.subjects:
         serving = [instance for instance in hull.rows if not instance.gone and subject in instance.endpoints]
@@ -76,32 +95,32 @@ def _twice(hull: Hull) -> Iterator[str]:
             yield f"{short_name(subject, 30)} has several queue groups: each of them gets every request."
 
 
-def _versions(hull: Hull) -> Iterator[str]:
+def _warn_slow_version(hull: ServicePanel) -> Iterator[str]:
     """Yield a warning for each endpoint on which one version is over twice as slow as another."""
     for subject in hull.subjects:
         times: dict[str, list[float]] = {}
         for instance in hull.rows:
-            if (e := instance.endpoints.get(subject)) and e.requests >= ENOUGH and e.latency:
+            if (e := instance.endpoints.get(subject)) and e.requests >= MIN_REQUESTS and e.latency:
                 times.setdefault(short_name(instance.version), []).append(e.latency)
         if ranked := sorted((median(latencies), version) for version, latencies in times.items()):
             (fastest, fast), (slowest, slow) = ranked[0], ranked[-1]
-            if slowest > max(2 * fastest, fastest + NOTICED):
+            if slowest > max(2 * fastest, fastest + MIN_DIFFERENCE):
                 yield f"{short_name(hull.service)} {slow} takes more than twice as long as {fast}."
 
 
-def _ends(hull: Hull) -> Iterator[str]:
+def _warn_ended(hull: ServicePanel) -> Iterator[str]:
     """Yield a sentence for each drawn instance that went silent, died or left requests unanswered."""
     for instance in hull.rows:
         name = short_name(instance.name)
         if instance.gone == "silent":
             yield f"{name} does not answer any more."
-        elif instance.gone and any(e.unanswered for e in endpoints([instance])):
+        elif instance.gone and any(e.unanswered for e in endpoints_of([instance])):
             yield f"{name} {instance.gone} before it had answered all that it got."
         elif instance.gone == "died":
             yield f"{name} died."
 
 
-def _errors(hull: Hull) -> Iterator[str]:
+def _describe_errors(hull: ServicePanel) -> Iterator[str]:
     """Yield a sentence with the last error of each drawn endpoint that has one."""
     for row in hull.rows:
         for subject in hull.subjects:
@@ -109,7 +128,7 @@ def _errors(hull: Hull) -> Iterator[str]:
                 yield f"Last error of {short_name(row.name)}: {short_name(e.last_error, 50).rstrip('.')}."
 
 
-def more(services: list[Hull]) -> str:
+def format_omitted(services: list[ServicePanel]) -> str:
     """Return what is not drawn, e.g. "and 2 more instances, 1 more endpoint"; "" if all is drawn."""
     instances = sum(len(hull.instances) - len(hull.rows) for hull in services)
     subjects = sum(
@@ -125,26 +144,33 @@ def table(state: State) -> Table:
     """Return a table with a row per drawn endpoint of each instance, and totals that include all."""
     columns = "service instance version state endpoint queue requests errors unanswered latency".split()
     result = Table([*columns, "last error"], [], [])
-    services = hulls(state)
+    services = select_services(state)
     for hull in services:
         for instance in hull.rows:
             cells = [instance.service, instance.name, instance.version, instance.gone or "runs"]
             rows = {
-                f"{instance.key}/{i}": [*cells, subject, e.queue, *_figures([e]), latency(e), e.last_error]
+                f"{instance.key}/{i}": [
+                    *cells,
+                    subject,
+                    e.queue,
+                    *_count_cells([e]),
+                    format_latency(e),
+                    e.last_error,
+                ]
                 for i, subject in enumerate(hull.subjects)
                 if (e := instance.endpoints.get(subject))
             } or {instance.key: [*cells, *[""] * 7]}
             result.rows += rows.values()
             result.keys += rows
     if instances := [instance for hull in services for instance in hull.instances]:
-        cells = [pluralize(len(services), "service"), _running(instances)]
-        result.rows.append([*cells, *[""] * 4, *_figures(endpoints(instances)), "", ""])
+        cells = [pluralize(len(services), "service"), _format_running(instances)]
+        result.rows.append([*cells, *[""] * 4, *_count_cells(endpoints_of(instances)), "", ""])
         result.keys.append("all")
         result.apart.append("all")
     return result
 
 
-def _figures(stats: list[Endpoint]) -> list[str]:
+def _count_cells(stats: list[Endpoint]) -> list[str]:
     """Return the total requests, errors and unanswered requests as table cells; "" where unknown."""
-    requests, errors, unanswered = map(format_int, _sums(stats)) if stats else ("", "", "")
+    requests, errors, unanswered = map(format_int, _sum_counts(stats)) if stats else ("", "", "")
     return [requests, errors, unanswered if any(e.sid for e in stats) else ""]

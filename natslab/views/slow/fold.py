@@ -9,10 +9,10 @@ from natslab.tape.subject import overlaps
 from natslab.views._contract import fold_common
 from natslab.views.slow.state import Lane, Sample, State
 
-LANES, SAMPLES = 60, 300  # lanes, and samples per lane
-IN_PASSING = 4096  # pending bytes that even a healthy connection may show
+MAX_LANES, MAX_SAMPLES = 60, 300  # lanes, and samples per lane
+NORMAL_PENDING = 4096  # pending bytes that even a healthy connection may show
 #: Seconds between readings. Only changes are reported, so one interval earlier the old level still held.
-PACE = {"library": 0.05, "server": 1.0, "stream": 1.0}
+POLL_INTERVALS = {"library": 0.05, "server": 1.0, "stream": 1.0}
 
 
 def fold(state: State, event: Event) -> None:
@@ -20,7 +20,7 @@ def fold(state: State, event: Event) -> None:
     fold_common(state, event)
     if isinstance(event, Server) and event.state in ("down", "removed"):
         state.starts[event.name] = state.starts.get(event.name, 0) + 1
-        _only(state, event.name, set())
+        _end_other_lanes(state, event.name, set())
     if not isinstance(event, Snap):
         return
     data = event.data
@@ -28,27 +28,27 @@ def fold(state: State, event: Event) -> None:
         case "varz":
             state.max_pending[event.place] = data.get("max_pending", 0)
         case "connz" | "slow":
-            _connections(state, event)
+            _apply_connections(state, event)
         case "backlog":
-            _library(state, event)
+            _apply_backlog(state, event)
         case "consumer":
-            _consumer(state, event)
+            _apply_consumer_report(state, event)
         case "stream" if data.get("gone"):
             state.max_msgs.pop(data["name"], None)
-            for lane in _consumers_of(state, data["name"]):
+            for lane in _stream_lanes(state, data["name"]):
                 del state.lanes[lane.key]
         case "stream":
             state.max_msgs[data["name"]] = max(0, (data.get("config") or {}).get("max_msgs", 0))
-            for lane in _consumers_of(state, data["name"]):
+            for lane in _stream_lanes(state, data["name"]):
                 lane.limit = state.max_msgs[data["name"]]
 
 
-def _consumers_of(state: State, stream: str) -> list[Lane]:
+def _stream_lanes(state: State, stream: str) -> list[Lane]:
     """Return the lanes of the consumers of `stream`."""
     return [lane for lane in state.lanes.values() if (lane.where, lane.reads) == ("stream", stream)]
 
 
-def _lane(state: State, new: Lane, reporter: str = "") -> Lane:
+def _ensure_lane(state: State, new: Lane, reporter: str = "") -> Lane:
     """Return the existing lane with the key of `new`, or else `new`, stored if it passes the filter.
 
     A new lane starts with a zero sample if `reporter` last saw it empty, and may evict the least urgent lane.
@@ -60,46 +60,46 @@ def _lane(state: State, new: Lane, reporter: str = "") -> Lane:
         new.samples.append(Sample(t, 0))
     names = {new.reader, new.reader.partition("#")[0], new.place}
     if not state.of or any(w in names or any(overlaps(w, s) for s in new.reads.split()) for w in state.of):
-        if len(state.lanes) >= LANES:
+        if len(state.lanes) >= MAX_LANES:
             del state.lanes[min(state.lanes.values(), key=lambda lane: lane.urgency).key]
         state.lanes[new.key] = new
     return new
 
 
-def _read(state: State, lane: Lane, new: Sample) -> None:
+def _add_sample(state: State, lane: Lane, new: Sample) -> None:
     """Append a sample to a lane and update its peak, unless nothing changed.
 
     After a quiet period, first insert an inferred sample at the old level.
     """
     if lane.samples:
-        last, held = lane.samples[-1], new.t - PACE[lane.where]
+        last, held = lane.samples[-1], new.t - POLL_INTERVALS[lane.where]
         if new.waiting == last.waiting and not (new.dropped or lane.cut):
             return
         # an external system is polled too rarely
-        if held - last.t > PACE[lane.where] / 2 and not state.foreign:
+        if held - last.t > POLL_INTERVALS[lane.where] / 2 and not state.foreign:
             if not lane.peak:
                 lane.samples.clear()  # the time it spent empty is irrelevant
             lane.samples.append(last._replace(t=held, dropped=0, held=True))
         new = new._replace(t=max(new.t, last.t))
     lane.samples.append(new)
     lane.peak = max(lane.peak, new.waiting)
-    del lane.samples[:-SAMPLES]
+    del lane.samples[:-MAX_SAMPLES]
 
 
-def _library(state: State, event: Snap) -> None:
+def _apply_backlog(state: State, event: Snap) -> None:
     """Update a subscription's lane from its client library's backlog report."""
     data = event.data
     key = f"library/{data['name']}"
-    lane = _lane(
+    lane = _ensure_lane(
         state, Lane(key=key, where="library", reader=data["client"], reads=data["subject"], place=event.place)
     )
     new_drops = max(0, data["dropped"] - lane.dropped)
-    _read(state, lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], new_drops))
+    _add_sample(state, lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], new_drops))
     lane.limit, lane.size_limit = max(0, data["pending_msgs_limit"]), max(0, data["pending_bytes_limit"])
     lane.sent, lane.dropped, lane.ended = data["received"], lane.dropped + new_drops, data["gone"]
 
 
-def _connections(state: State, event: Snap) -> None:
+def _apply_connections(state: State, event: Snap) -> None:
     """Update the lanes of backlogged or slow connections from a "connz" or "slow" report.
 
     A connz report also ends the lanes of connections that it no longer lists.
@@ -108,41 +108,41 @@ def _connections(state: State, event: Snap) -> None:
     rows = {f"{server}.{row.get('cid')}": row for row in event.data.get("connections") or []}
     for key, row in rows.items():
         slow = row.get("reason", "").startswith("Slow Consumer")
-        if slow or key in state.lanes or row.get("pending_bytes", 0) > IN_PASSING:
-            _connection(state, event, key, row, slow)
+        if slow or key in state.lanes or row.get("pending_bytes", 0) > NORMAL_PENDING:
+            _update_connection(state, event, key, row, slow)
     if event.what == "connz":
-        _only(state, event.place, set(rows))
+        _end_other_lanes(state, event.place, set(rows))
         # A disconnect is reported after the first connz that omits it, so keep the previous one too.
         state.empty[f"{event.place} before"] = state.empty.get(event.place, (0.0, []))
         state.empty[event.place] = event.t, [key for key in rows if key not in state.lanes]
 
 
-def _connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: bool) -> None:
+def _update_connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: bool) -> None:
     """Update one connection's lane from its connz row; `slow` means it was closed as a slow consumer."""
     reader = row.get("client") or row.get("name") or f"cid {row.get('cid')}"
     subs = row.get("subscriptions")  # the server's raw report has only a count here
     subjects = [sub["subject"] for sub in subs] if isinstance(subs, list) else []
     reads = " ".join([subject for subject in subjects if not subject.startswith("_INBOX.")][:8])
     new = Lane(key=key, where="server", reader=reader, reads=reads, place=event.place)
-    lane = _lane(state, new, event.place if event.what == "connz" else f"{event.place} before")
+    lane = _ensure_lane(state, new, event.place if event.what == "connz" else f"{event.place} before")
     if lane.cut:
         return  # the server lists it as open until its last write ends (measured)
     if slow:
         lane.cut = row["reason"]
         lane.samples = [sample for sample in lane.samples if sample.t < event.t]
-    _read(state, lane, Sample(event.t, row.get("pending_bytes", 0)))
+    _add_sample(state, lane, Sample(event.t, row.get("pending_bytes", 0)))
     lane.limit, lane.ended = state.max_pending.get(event.place, 0), "reason" in row
     lane.sent, lane.stalls = row.get("out_msgs", 0), row.get("stalls", 0)
 
 
-def _only(state: State, server: str, keys: set[str]) -> None:
+def _end_other_lanes(state: State, server: str, keys: set[str]) -> None:
     """Mark the lanes of a server's connections as ended, except those in `keys`."""
     for lane in state.lanes.values():
         if (lane.where, lane.place) == ("server", server) and lane.key not in keys:
             lane.ended = True
 
 
-def _consumer(state: State, event: Snap) -> None:
+def _apply_consumer_report(state: State, event: Snap) -> None:
     """Update a consumer's lane from its report, creating it once messages are pending, or remove it."""
     data = event.data
     key = f"consumer/{data['stream']}/{data['name']}"
@@ -151,8 +151,8 @@ def _consumer(state: State, event: Snap) -> None:
         state.empty.pop(key, None)
     elif data.get("num_pending") or key in state.lanes:
         new = Lane(key=key, where="stream", reader=data["name"], reads=data["stream"], place=event.place)
-        lane = _lane(state, new, key)
-        _read(state, lane, Sample(event.t, data.get("num_pending", 0)))
+        lane = _ensure_lane(state, new, key)
+        _add_sample(state, lane, Sample(event.t, data.get("num_pending", 0)))
         lane.place, lane.limit = event.place, state.max_msgs.get(lane.reads, 0)
         lane.sent = (data.get("delivered") or {}).get("consumer_seq", 0)
         lane.unacked = data.get("num_ack_pending", 0)

@@ -9,24 +9,26 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import fit, text_width
-from natslab.views._contract import REPORTED, blank
+from natslab.views._contract import REPORT_SOURCES, blank_scene
 from natslab.views.slow import words
 from natslab.views.slow.axis import LONG_PAUSE, PAUSE, Axis
-from natslab.views.slow.state import Lane, State, shown
+from natslab.views.slow.state import Lane, State, select_lanes
 
 TITLE = "Slow consumers"
 SOURCES = "seen in reports of servers and of the lab's clients"
 
-TOP, TANK = 122, 64  # y of the first lane; from a tank's floor to its ceiling
-BAR = 7  # px of the time axis per bar of drops
-FAR = 20  # a limit more than this many times the peak is not drawn to scale
+TOP, TANK_HEIGHT = 122, 64  # y of the first lane; from a tank's floor to its ceiling
+BAR_PITCH = 7  # px of the time axis per bar of drops
+MAX_LIMIT_RATIO = 20  # a limit more than this many times the peak is not drawn to scale
 
 
 def draw(state: State) -> Scene:
     """Return the scene: a tank with its name and figures for each shown lane, on a shared time axis."""
-    scene = blank(state, "slow", TITLE, REPORTED if state.foreign else SOURCES, *words.describe(state))
+    scene = blank_scene(
+        state, "slow", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *words.describe(state)
+    )
     scene.width = state.width
-    lanes = shown(state)
+    lanes = select_lanes(state)
     if not lanes:
         return scene
     wide = state.width == WIDTH
@@ -38,20 +40,20 @@ def draw(state: State) -> Scene:
     y = TOP
     for lane in lanes:
         pen = Pen(lane.key)
-        _name(pen, lane, wide)
-        _tank(pen, lane, axis, (34 if lane.dropped else 20) + (0 if wide else 68))
-        _figures(pen, lane, wide)
-        scene.marks.append(pen.group(f"{words.fate(lane)}. {words.why(lane)}", y=y))
+        _draw_name(pen, lane, wide)
+        _draw_tank(pen, lane, axis, (34 if lane.dropped else 20) + (0 if wide else 68))
+        _draw_figures(pen, lane, wide)
+        scene.marks.append(pen.group(f"{words.describe_reader(lane)}. {words.explain_lane(lane)}", y=y))
         y += (128 if wide else 200) + (14 if lane.dropped else 0)
-    scene.marks += _times(axis, y - 2)
-    if omitted := words.more(state):
+    scene.marks += _draw_ticks(axis, y - 2)
+    if omitted := words.format_omitted(state):
         y += 24
         scene.marks.append(label("more", 24, y, f"{omitted}: %natslab view slow NAME", "t12 ink3"))
-    scene.height, scene.legend = y + 14, _legend(lanes)
+    scene.height, scene.legend = y + 14, _build_legend(lanes)
     return scene
 
 
-def _name(pen: Pen, lane: Lane, wide: bool) -> None:
+def _draw_name(pen: Pen, lane: Lane, wide: bool) -> None:
     """Draw a lane's reader, where its buffer is, and what it reads."""
     locations = {
         "library": "in its library",
@@ -70,13 +72,13 @@ def _name(pen: Pen, lane: Lane, wide: bool) -> None:
         )
 
 
-def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
+def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     """Draw a lane's tank from `top`: its level over time, limit, drops, disconnect and server status."""
-    floor, sized = top + TANK, words.by_size(lane)
+    floor, sized = top + TANK_HEIGHT, words.is_byte_limited(lane)
     levels = [sample.size if sized else sample.waiting for sample in lane.samples]
     limit, peak = lane.size_limit if sized else lane.limit, max(1, *levels)
-    to_scale = bool(limit) and (limit <= FAR * peak or bool(lane.dropped))
-    scale = TANK / (max(limit, peak) if to_scale else 1.25 * peak)
+    to_scale = bool(limit) and (limit <= MAX_LIMIT_RATIO * peak or bool(lane.dropped))
+    scale = TANK_HEIGHT / (max(limit, peak) if to_scale else 1.25 * peak)
     points = [(axis.x(s.t), floor - scale * level) for s, level in zip(lane.samples, levels, strict=True)]
     end, level = points[-1][0] + 3 if lane.ended else axis.right, points[-1][1]
 
@@ -92,34 +94,34 @@ def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
         )
     stop = px(end if lane.cut else axis.right)
     pen.path("floor", f"M{axis.left} {floor}H{stop}", "edge ink2", 1.5)
-    if pauses := axis.pauses():
+    if pauses := axis.pause_xs():
         zigzag = "".join(translate_path("M-8 0L-5 -4L-1 4L3 -4L6 4L8 0", x, floor) for x in pauses)
         pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Time in which nothing changed is left out.")
     if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
-    name, limit_text = words.ceiling(lane)
+    name, limit_text = words.format_limit(lane)
     runs = [(f"{name} ", "t11 ink2"), (limit_text, "t11 w6")]
     if limit and not to_scale:
-        runs.append((f", far above the peak of {words.measure(lane, lane.peak)}", "t11 ink3"))
+        runs.append((f", far above the peak of {words.format_level(lane, lane.peak)}", "t11 ink3"))
     pen.label("limit", axis.left, top - (24 if lane.dropped else 10), runs)
-    _drops(pen, lane, axis, top - 4)
+    _draw_drops(pen, lane, axis, top - 4)
     if lane.cut:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
         pen.add(*legend_glyph("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
-    status = fit(words.server_says(lane), 320, "t12 w6")
+    status = fit(words.format_server_view(lane), 320, "t12 w6")
     pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (status, "t12 w6")])
 
 
-def _drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
+def _draw_drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
     """Draw a lane's dropped messages over time as bars that rise from y = `base`."""
     bars: dict[float, float] = defaultdict(float)
     for previous, sample in zip([lane.samples[0], *lane.samples], lane.samples, strict=False):
         if sample.dropped:
-            first, last = (int(axis.x(s.t) - axis.left) // BAR for s in (previous, sample))
+            first, last = (int(axis.x(s.t) - axis.left) // BAR_PITCH for s in (previous, sample))
             # Spread the drops since the previous reading; the first drop always gets its own reading.
             bins = range(min(first + 1, last) if previous.dropped else last, last + 1)[-sample.dropped :]
             for bar in bins:
-                bars[axis.left + bar * BAR] += sample.dropped / len(bins)
+                bars[axis.left + bar * BAR_PITCH] += sample.dropped / len(bins)
     if bars:
         scale = 12 / max(bars.values())
         d = "".join(
@@ -128,9 +130,9 @@ def _drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
         pen.path("drops", d, "dead fill")
 
 
-def _figures(pen: Pen, lane: Lane, wide: bool) -> None:
+def _draw_figures(pen: Pen, lane: Lane, wide: bool) -> None:
     """Draw a lane's four figures, the first one large: right of its tank if `wide`, else above it."""
-    (_, caption, number), *lines = words.figures(lane)
+    (_, caption, number), *lines = words.lane_figures(lane)
     x, y = (672, 28) if wide else (252, 14)
     pen.label("what", x, y, caption, "t13 w5", room=max(20, 198 - text_width(number, "t20 w6")))
     pen.label("number", x + 204, y, number, "t20 w6 num end")
@@ -142,12 +144,12 @@ def _figures(pen: Pen, lane: Lane, wide: bool) -> None:
         pen.label(f"{i}/number", x + 204, y, number, "t12 w6 num end")
 
 
-def _times(axis: Axis, y: float) -> list[Mark]:
+def _draw_ticks(axis: Axis, y: float) -> list[Mark]:
     """Return the time axis's tick labels at baseline `y`."""
     return [label(f"time/{i}", x, y, text, "t11 ink3 num middle") for i, (x, text) in enumerate(axis.ticks())]
 
 
-def _legend(lanes: list[Lane]) -> list[Legend]:
+def _build_legend(lanes: list[Lane]) -> list[Legend]:
     """Return the legend entries that apply to these lanes, with counts of drops and disconnects."""
     kinds = {lane.where for lane in lanes}
     lost, cut = sum(lane.lost for lane in lanes), sum(bool(lane.cut) for lane in lanes)

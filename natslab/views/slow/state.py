@@ -8,7 +8,7 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-SHOWN = 5  # lanes in a picture
+MAX_SHOWN = 5  # lanes in a picture
 
 
 class Sample(NamedTuple):
@@ -86,7 +86,7 @@ def start(of: tuple[str, ...]) -> State:
     return State(of=of)
 
 
-def shown(state: State) -> list[Lane]:
+def select_lanes(state: State) -> list[Lane]:
     """Return the most urgent lanes, preferring newer ones on ties, in the order in which they began."""
-    keys = {lane.key for lane in sorted(state.lanes.values(), key=lambda lane: lane.urgency)[-SHOWN:]}
+    keys = {lane.key for lane in sorted(state.lanes.values(), key=lambda lane: lane.urgency)[-MAX_SHOWN:]}
     return [lane for lane in state.lanes.values() if lane.key in keys]

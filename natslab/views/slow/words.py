@@ -4,24 +4,24 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import first_fitting, join_note, short_name
-from natslab.views._contract import Table, silent, unheard
-from natslab.views.slow.state import Lane, State, shown
+from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views.slow.state import Lane, State, select_lanes
 
 
-def measure(lane: Lane, level: int) -> str:
+def format_level(lane: Lane, level: int) -> str:
     """Return a level as text: a byte size for a server's buffer, otherwise e.g. "12 messages"."""
     return format_size(level) if lane.where == "server" else pluralize(level, "message")
 
 
-def by_size(lane: Lane) -> bool:
+def is_byte_limited(lane: Lane) -> bool:
     """Return whether a library's buffer came closer to its byte limit than to its message limit."""
     peak_bytes = max(sample.size for sample in lane.samples)
     return bool(lane.size_limit) and peak_bytes * lane.limit >= lane.peak * lane.size_limit
 
 
-def ceiling(lane: Lane) -> tuple[str, str]:
+def format_limit(lane: Lane) -> tuple[str, str]:
     """Return the setting name of a lane's effective limit, e.g. "max_pending", and its value as text."""
-    if by_size(lane):
+    if is_byte_limited(lane):
         return "pending_bytes_limit", format_size(lane.size_limit)
     if lane.where == "server":
         return "max_pending", format_size(lane.limit) if lane.limit else "not known"
@@ -30,7 +30,7 @@ def ceiling(lane: Lane) -> tuple[str, str]:
     ) if lane.limit else "none"
 
 
-def fate(lane: Lane) -> str:
+def describe_reader(lane: Lane) -> str:
     """Return a clause on a lane's reader: cut off, dropped messages, caught up, gone or behind."""
     name = short_name(lane.reader)
     if lane.cut:
@@ -39,10 +39,10 @@ def fate(lane: Lane) -> str:
         return f"{name} dropped {pluralize(lane.lost, 'message')}"
     if not lane.waiting:
         return f"{name} has caught up"
-    return f"{name} is gone" if lane.ended else f"{name} is {measure(lane, lane.waiting)} behind"
+    return f"{name} is gone" if lane.ended else f"{name} is {format_level(lane, lane.waiting)} behind"
 
 
-def server_says(lane: Lane) -> str:
+def format_server_view(lane: Lane) -> str:
     """Return what the server would report about a lane, e.g. "2 ack pending, 40 to come"."""
     if lane.where == "library":
         return "delivered: it knows no more"
@@ -51,7 +51,7 @@ def server_says(lane: Lane) -> str:
     return lane.cut or ("no such connection" if lane.ended else f"{format_size(lane.waiting)} pending")
 
 
-def figures(lane: Lane) -> list[tuple[str, str, str]]:
+def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
     """Return a lane's four figures as (colour class, label, value); the first is drawn large."""
     if lane.where == "library":
         return [
@@ -81,7 +81,7 @@ def figures(lane: Lane) -> list[tuple[str, str, str]]:
     ]
 
 
-def why(lane: Lane) -> str:
+def explain_lane(lane: Lane) -> str:
     """Return a sentence that explains why a lane's messages wait or were lost."""
     if lane.cut:
         return "The server closes a connection that reads too slowly."
@@ -98,22 +98,24 @@ def why(lane: Lane) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on up to three of the most urgent readers, and a note that explains why."""
-    lanes = sorted(shown(state), key=lambda lane: lane.urgency, reverse=True)
+    lanes = sorted(select_lanes(state), key=lambda lane: lane.urgency, reverse=True)
     if not lanes:
         nobody = "No such reader" if state.of else "No reader"
         note = "One is shown when messages wait for it: in its library, in the server, or in a stream."
         if state.foreign:
             note = "The servers know what waits with them. What waits in a client's library is not seen."
-        return unheard(state) or f"{nobody} was seen to fall behind.", note
-    clauses = list(dict.fromkeys(map(fate, lanes)))
+        return describe_outage(state) or f"{nobody} was seen to fall behind.", note
+    clauses = list(dict.fromkeys(map(describe_reader, lanes)))
     sentence = first_fitting(*(f"{', '.join(clauses[:n])}." for n in (3, 2, 1)))
-    stale = silent(state, [lane.place for lane in lanes if lane.where != "library" and not lane.ended])
-    return sentence, join_note([stale, *dict.fromkeys(map(why, lanes))])
+    stale = describe_staleness(
+        state, [lane.place for lane in lanes if lane.where != "library" and not lane.ended]
+    )
+    return sentence, join_note([stale, *dict.fromkeys(map(explain_lane, lanes))])
 
 
-def more(state: State) -> str:
+def format_omitted(state: State) -> str:
     """Return "and N more" for the lanes that are not drawn; "" if all are drawn."""
-    omitted = len(state.lanes) - len(shown(state))
+    omitted = len(state.lanes) - len(select_lanes(state))
     return f"and {omitted} more" if omitted else ""
 
 
@@ -121,17 +123,17 @@ def table(state: State) -> Table:
     """Return a table with a row per drawn lane, and one that counts the omitted lanes if there are any."""
     columns = ["reader", "reads", "waits in", "waiting", "at most", "limit", "dropped", "the server says"]
     result = Table(columns, [], [])
-    for lane in shown(state):
+    for lane in select_lanes(state):
         levels = [
-            measure(lane, 0 if lane.ended else lane.waiting),
-            measure(lane, lane.peak),
-            " ".join(ceiling(lane)),
+            format_level(lane, 0 if lane.ended else lane.waiting),
+            format_level(lane, lane.peak),
+            " ".join(format_limit(lane)),
         ]
         lost = format_int(lane.lost) if lane.where == "library" else ""
-        result.rows.append([lane.reader, lane.reads, lane.where, *levels, lost, server_says(lane)])
+        result.rows.append([lane.reader, lane.reads, lane.where, *levels, lost, format_server_view(lane)])
         result.keys.append(lane.key)
-    if more(state):
-        result.rows.append([more(state), *[""] * (len(columns) - 1)])
+    if format_omitted(state):
+        result.rows.append([format_omitted(state), *[""] * (len(columns) - 1)])
         result.keys.append("more")
         result.apart.append("more")
     return result

@@ -9,11 +9,16 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import short_name, text_width
 from natslab.views.stream import glyphs
-from natslab.views.stream.plan import GAUGE, READERS, Belt, Column, gone_at, spread
+from natslab.views.stream.plan import GAUGE, MAX_READERS, Belt, Column, count_per_bin, removed_by_seq
 from natslab.views.stream.state import Hand, Reader, Slot, State, Stream
-from natslab.views.stream.words import fate_of, reader_of, slot_words, time_of
+from natslab.views.stream.words import (
+    describe_removal,
+    describe_slot_status,
+    format_duration,
+    format_position,
+)
 
-PARTS = 12
+HISTOGRAM_BINS = 12
 
 
 class Row:
@@ -21,27 +26,27 @@ class Row:
 
     def __init__(self, state: State, stream: Stream, belt: Belt, down: float = 0.0) -> None:
         """`down` is how many pixels below a consumer's row its status text is drawn."""
-        self.down = down
+        self.label_offset = down
         self.state = state
         self.stream = stream
         self.belt = belt
-        self.known = gone_at(stream)
-        self.high = 26.0 if belt.pitch > 32 else 22.0
+        self.removed = removed_by_seq(stream)
+        self.height = 26.0 if belt.pitch > 32 else 22.0
 
     def key(self, seq: int) -> str:
         """Return the mark key of a message, e.g. "msg/ORDERS/5"."""
         return f"msg/{self.stream.name}/{seq}"
 
-    def lit(self, seq: int) -> bool:
+    def is_selected(self, seq: int) -> bool:
         """Return whether this message is selected, either itself or at one of its consumers."""
         key, selection = self.key(seq), self.state.selection
         return selection == key or selection.startswith(f"{key}@")
 
-    def light(self, seq: int) -> list[str]:
+    def linked_keys(self, seq: int) -> list[str]:
         """Return the keys of a message's marks at the consumers that delivered it, to highlight with it."""
         return [f"{self.key(seq)}@{r}" for r, reader in self.stream.readers.items() if seq in reader.hands]
 
-    def slot(self, column: Column, y: float) -> Mark:
+    def draw_slot(self, column: Column, y: float) -> Mark:
         """Return the mark of a stored message, filled by its remaining lifetime, with a delete action."""
         stream, slot = self.stream, self.stream.slots[column.first]
         key, due = self.key(slot.seq), stream.expires(slot)
@@ -52,17 +57,22 @@ class Row:
             key=key,
             x=round(column.x, 2),
             y=y,
-            marks=glyphs.slot(
-                key, str(slot.seq), self.belt.box, self.high, remaining / lifetime, self.lit(slot.seq)
+            marks=glyphs.draw_slot(
+                key,
+                str(slot.seq),
+                self.belt.box,
+                self.height,
+                remaining / lifetime,
+                self.is_selected(slot.seq),
             ),
-            title=self.story(slot, remaining if due else -1),
+            title=self.describe_slot(slot, remaining if due else -1),
             state={"seq": slot.seq, "subject": short_name(slot.subject, 80), "state": "kept"},
-            light=self.light(slot.seq),
+            light=self.linked_keys(slot.seq),
             life=[(slot.t, due or max(slot.t, self.state.now), "stored", "kept")],
             actions=[Action(delete, f"Delete message {slot.seq}")],
         )
 
-    def story(self, slot: Slot, remaining: float) -> str:
+    def describe_slot(self, slot: Slot, remaining: float) -> str:
         """Return a stored message's tooltip; `remaining` is seconds until it expires, negative if never."""
         sender = f" from {short_name(slot.client)}" if slot.client else ""
         size = pluralize(slot.size, "byte")
@@ -70,53 +80,53 @@ class Row:
         parts = [f"Message {slot.seq}, {short_name(slot.subject, 80)}{sender}, {size}{text}."]
         if remaining >= 0:
             age = max(0.0, self.state.now - slot.t)
-            parts.append(f"{time_of(age)} old, it goes in {time_of(remaining)}.")
+            parts.append(f"{format_duration(age)} old, it goes in {format_duration(remaining)}.")
         if slot.id:
             parts.append(f"Nats-Msg-Id {short_name(slot.id, 40)}.")
-        status = slot_words(self.stream, slot)
+        status = describe_slot_status(self.stream, slot)
         if status:
             parts.append(f"{status[0].upper()}{status[1:]}.")
         return " ".join(parts)
 
-    def ghost(self, column: Column, y: float) -> Mark:
+    def draw_ghost(self, column: Column, y: float) -> Mark:
         """Return the fading outline of a removed message, with the reason in its tooltip."""
-        gone, key = self.known.get(column.first), self.key(column.first)
+        gone, key = self.removed.get(column.first), self.key(column.first)
         subject = f", {short_name(gone.subject, 80)}," if gone is not None and gone.subject else ""
         inferred = (
             ", which follows from what is known" if gone is not None and gone.inferred and gone.why else ""
         )
-        opacity = glyphs.strength(gone.t, self.state.now) if gone is not None else glyphs.LEFT
+        opacity = glyphs.ghost_opacity(gone.t, self.state.now) if gone is not None else glyphs.FADED_OPACITY
         return Group(
             key=key,
             x=round(column.x, 2),
             y=y,
-            marks=glyphs.ghost(
-                key, str(column.first), self.belt.box, self.high, opacity, self.lit(column.first)
+            marks=glyphs.draw_ghost(
+                key, str(column.first), self.belt.box, self.height, opacity, self.is_selected(column.first)
             ),
-            title=f"Message {column.first}{subject} is gone: {fate_of(self.stream, column.first)}{inferred}.",
+            title=f"Message {column.first}{subject} is gone: {describe_removal(self.stream, column.first)}{inferred}.",
             state={"seq": column.first, "state": "gone", "why": gone.why if gone is not None else ""},
-            light=self.light(column.first),
+            light=self.linked_keys(column.first),
         )
 
-    def gap(self, column: Column, y: float, low: float) -> Mark:
+    def draw_gap(self, column: Column, y: float, low: float) -> Mark:
         """Return the "×n" mark of consecutive removed messages, spanning the shelves from `y` to `low`."""
         pen, n = Pen(f"gap/{self.stream.name}/{column.first}"), column.last - column.first + 1
-        box, height = self.belt.box, self.high
+        box, height = self.belt.box, self.height
         reasons = {g.why for g in self.stream.gone if g.seq <= column.last and column.first <= g.last}
-        why = fate_of(self.stream, column.last) if len(reasons) < 2 else "for several reasons"
+        why = describe_removal(self.stream, column.last) if len(reasons) < 2 else "for several reasons"
         x0, y0, span = 0.5 - box / 2, 0.5 - height / 2, low - y
-        pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.LEFT)
+        pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.FADED_OPACITY)
         pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", room=box)
         title = f"{format_int(column.first)} to {format_int(column.last)} are gone: {why}."
         return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
 
-    def histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
+    def draw_histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
         """Return a histogram, with its base at `y`, of a collapsed column's messages over their sequences.
 
         Only `subjects` are counted, or all if that is None. Return [] if there are no such messages.
         """
-        counts = spread(self.stream, column, subjects, PARTS)
-        peak, step = max([1, *counts]), column.w / PARTS
+        counts = count_per_bin(self.stream, column, subjects, HISTOGRAM_BINS)
+        peak, step = max([1, *counts]), column.w / HISTOGRAM_BINS
         pen = Pen(key)
         for i, n in enumerate(counts):
             if n:
@@ -129,7 +139,7 @@ class Row:
 
     # --- consumers ---------------------------------------------------------------------------
 
-    def cursor(self, reader: Reader, y: float, name_x: float, room: float, end: float) -> Mark:
+    def draw_cursor(self, reader: Reader, y: float, name_x: float, label_width: float, end: float) -> Mark:
         """Return a consumer's row: a thick line up to its ack floor, and a caret at its last delivery.
 
         Its name is cut to `room` pixels. Its status text is drawn at x = `end`, unless that is 0.
@@ -138,26 +148,26 @@ class Row:
         at, floor = belt.after(reader.delivered), belt.after(min(reader.floor, reader.delivered))
         start = belt.left - 3
         right = max(start, belt.right + 4)
-        pen.label("name", name_x, y + 4, reader.name, "t12 ink2", room=room)
+        pen.label("name", name_x, y + 4, reader.name, "t12 ink2", room=label_width)
         pen.path("way", f"M{start:.2f} {y:g}H{right:.2f}", "edge hair")
         if at > start:
             pen.path("handed", f"M{start:.2f} {y:g}H{at:.2f}", "edge ink3", 1.25)
         if floor > start and reader.ack != "none":
             pen.path("acked", f"M{start:.2f} {y:g}H{floor:.2f}", "edge ink", 3)
-        pen.add(glyphs.caret(f"{pen.key}/caret", at, y, up=bool(end)))
+        pen.add(glyphs.draw_caret(f"{pen.key}/caret", at, y, up=bool(end)))
         if end:
-            status = reader_of(reader, short=True)
-            pen.label("at", end, y + 4 + self.down, status, "t11 num ink2", room=GAUGE)
-        return _reader(pen, reader)
+            status = format_position(reader, short=True)
+            pen.label("at", end, y + 4 + self.label_offset, status, "t11 num ink2", room=GAUGE)
+        return _reader_group(pen, reader)
 
-    def tabs(self, reader: Reader, y: float, name_x: float, name_width: float) -> Mark:
+    def draw_tabs(self, reader: Reader, y: float, name_x: float, name_width: float) -> Mark:
         """Return an interest consumer's row: a tab per message that it wants, torn once settled."""
         stream = self.stream
         pen = Pen(f"reader/{stream.name}/{reader.name}")
         pen.label("name", name_x, y + 4, reader.name, "t12 ink3", room=name_width)
         tab_width = min(18.4, self.belt.box - 3)
         for c in self.belt.columns:
-            seq, slot, gone = c.first, stream.slots.get(c.first), self.known.get(c.first)
+            seq, slot, gone = c.first, stream.slots.get(c.first), self.removed.get(c.first)
             subject = slot.subject if slot is not None else gone.subject if gone is not None else ""
             skip = c.kind not in ("slot", "gone") or (
                 gone is not None and gone.why not in ("acked", "terminated") and slot is None
@@ -175,16 +185,16 @@ class Row:
             pen.add(
                 Group(
                     key=name,
-                    marks=glyphs.tab(name, round(c.x, 2), y, tab_width, torn),
+                    marks=glyphs.draw_tab(name, round(c.x, 2), y, tab_width, torn),
                     title=f"{short_name(reader.name)} {status} message {seq}.",
                     state={"seq": seq, "settled": torn},
                     light=[self.key(seq)],
-                    opacity=glyphs.strength(gone.t, self.state.now) if gone and slot is None else 1.0,
+                    opacity=glyphs.ghost_opacity(gone.t, self.state.now) if gone and slot is None else 1.0,
                 )
             )
-        return _reader(pen, reader)
+        return _reader_group(pen, reader)
 
-    def hands(self, y_worker: float, y_ack: float, name_x: float) -> list[Mark]:
+    def draw_deliveries(self, y_worker: float, y_ack: float, name_x: float) -> list[Mark]:
         """Return the two rows of a work queue: the worker that has each message, and its ack state."""
         pen, name = Pen(), self.stream.name
         pen.label(f"row/{name}/worker", name_x, y_worker + 4, "worker", "t12 ink3")
@@ -202,7 +212,7 @@ class Row:
 
         previous_seq = 0
         for c in self.belt.columns:
-            delivery = self.hand_of(c.first) if c.kind in ("slot", "gone") else None
+            delivery = self.find_delivery(c.first) if c.kind in ("slot", "gone") else None
             if delivery is None:
                 flush_run()
                 continue
@@ -214,11 +224,11 @@ class Row:
             pen.add(
                 Group(
                     key=key,
-                    marks=glyphs.hand(key, status, round(c.x, 2), y_ack, remaining, r),
-                    title=self.held(reader, hand, c.first, status, remaining),
+                    marks=glyphs.draw_ack_state(key, status, round(c.x, 2), y_ack, remaining, r),
+                    title=self.describe_delivery(reader, hand, c.first, status, remaining),
                     state={"seq": c.first, "state": status, "worker": short_name(hand.client)},
                     light=[self.key(c.first)],
-                    actions=self.answers(reader, hand, c.first, status),
+                    actions=self.ack_actions(reader, hand, c.first, status),
                 )
             )
             if run and (run[-1][1] != hand.client or c.first != previous_seq + 1):
@@ -228,23 +238,23 @@ class Row:
         flush_run()
         return pen.marks
 
-    def answers(self, reader: Reader, hand: Hand, seq: int, said: str) -> list[Action]:
+    def ack_actions(self, reader: Reader, hand: Hand, seq: int, status: str) -> list[Action]:
         """Return the ack, nak, wpi and term actions for an unacked message that the lab holds, else []."""
-        if not hand.held or said != "out":
+        if not hand.held or status != "out":
             return []
         return [
             Action(command(f"natslab {verb}", self.stream.name, reader.name, seq), f"{verb} {seq}")
             for verb in ("ack", "nak", "wpi", "term")
         ]
 
-    def hand_of(self, seq: int) -> tuple[Reader, Hand] | None:
+    def find_delivery(self, seq: int) -> tuple[Reader, Hand] | None:
         """Return (consumer, delivery) for the first consumer that delivered `seq`, or None."""
         for reader in self.stream.readers.values():
             if seq in reader.hands:
                 return reader, reader.hands[seq]
         return None
 
-    def held(self, reader: Reader, hand: Hand, seq: int, status: str, remaining: float) -> str:
+    def describe_delivery(self, reader: Reader, hand: Hand, seq: int, status: str, remaining: float) -> str:
         """Return a sentence on a delivered message's status; `remaining` is the unused fraction of its ack
         wait.
         """
@@ -255,17 +265,17 @@ class Row:
             return f"Message {seq} is given up: {status}."
         if status in ("nak", "expired"):
             return f"Message {seq} comes again: {'nak' if status == 'nak' else 'its ack_wait passed'}."
-        return f"{client} has message {seq} and {time_of(max(0.0, remaining * reader.wait))} left to ack it."
+        return f"{client} has message {seq} and {format_duration(max(0.0, remaining * reader.wait))} left to ack it."
 
 
-def _reader(pen: Pen, reader: Reader) -> Mark:
+def _reader_group(pen: Pen, reader: Reader) -> Mark:
     """Return the pen's marks as a consumer's row, with its position as tooltip and inspector state."""
-    title = f"Consumer {short_name(reader.name, 40)}: {reader_of(reader)}."
+    title = f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."
     details = {"delivered": reader.delivered, "floor": reader.floor, "unacked": reader.out}
     return pen.group(title, state=details)
 
 
-def reader_rows(
+def draw_consumers(
     row: Row, y: float, name_x: float, name_width: float, status_x: float
 ) -> tuple[list[Mark], float]:
     """Return the marks of a stream's consumers from `y` down, and the y of the next free row.
@@ -276,36 +286,38 @@ def reader_rows(
     readers = list(stream.readers.values())
     marks: list[Mark] = []
     if stream.limits.retention == "workqueue":
-        marks += row.hands(y, y + 22, name_x)
+        marks += row.draw_deliveries(y, y + 22, name_x)
         y += 44
         if not status_x:
-            return marks + _hidden(row, readers, y), y
-    for reader in readers[:READERS]:
+            return marks + _reader_placeholders(row, readers, y), y
+    for reader in readers[:MAX_READERS]:
         if stream.limits.retention == "interest" and not status_x:
-            marks.append(row.tabs(reader, y, name_x, name_width))
+            marks.append(row.draw_tabs(reader, y, name_x, name_width))
         elif stream.limits.retention == "interest":
-            marks.append(row.tabs(reader, y, name_x, name_width))
-            key, text = f"reader/{stream.name}/{reader.name}/at", reader_of(reader, short=True)
-            marks.append(label(key, status_x, y + 4 + row.down, text, "t11 num ink2", max_width=GAUGE))
+            marks.append(row.draw_tabs(reader, y, name_x, name_width))
+            key, text = f"reader/{stream.name}/{reader.name}/at", format_position(reader, short=True)
+            marks.append(
+                label(key, status_x, y + 4 + row.label_offset, text, "t11 num ink2", max_width=GAUGE)
+            )
         else:
-            marks.append(row.cursor(reader, y, name_x, name_width, status_x))
-        y += 22 + row.down
-    if len(readers) > READERS:
-        text = f"and {pluralize(len(readers) - READERS, 'more consumer')}"
+            marks.append(row.draw_cursor(reader, y, name_x, name_width, status_x))
+        y += 22 + row.label_offset
+    if len(readers) > MAX_READERS:
+        text = f"and {pluralize(len(readers) - MAX_READERS, 'more consumer')}"
         marks.append(label(f"reader/{stream.name}", name_x, y + 4, text, "t12 ink3"))
         y += 22
     return marks, y
 
 
-def _hidden(row: Row, readers: list[Reader], y: float) -> list[Mark]:
+def _reader_placeholders(row: Row, readers: list[Reader], y: float) -> list[Mark]:
     """Return an empty mark per consumer of a work queue, since a card has no space for their cursors."""
     stream = row.stream
     marks: list[Mark] = []
-    for reader in readers[:READERS]:
+    for reader in readers[:MAX_READERS]:
         key = f"reader/{stream.name}/{reader.name}"
-        title = f"Consumer {short_name(reader.name, 40)}: {reader_of(reader)}."
+        title = f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."
         marks.append(Group(key=key, marks=[], title=title, y=y))
-    if len(readers) > READERS:
+    if len(readers) > MAX_READERS:
         marks.append(Group(key=f"reader/{stream.name}", marks=[], y=y))
     return marks
 
@@ -345,6 +357,6 @@ def place_reasons(
                 pen.label(key, x, baseline, text, f"{font} ink2")
                 used.append((x, end, y))
                 if stem:
-                    d = f"M{c.x:.2f} {baseline + 7:g}V{y - row.high / 2 - 3:g}"
+                    d = f"M{c.x:.2f} {baseline + 7:g}V{y - row.height / 2 - 3:g}"
                     pen.path(f"{key}/stem", d, "edge ink3")
     return pen.marks

@@ -7,19 +7,28 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Mark
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.stream import glyphs
-from natslab.views.stream.belt import Row, reader_rows
-from natslab.views.stream.plan import CARD, END, LABEL, READERS, Column, belt_of, columns_of, gone_at
-from natslab.views.stream.reasons import LONG
+from natslab.views.stream.belt import Row, draw_consumers
+from natslab.views.stream.plan import (
+    CARD,
+    END,
+    LABEL,
+    MAX_READERS,
+    Column,
+    choose_columns,
+    layout_belt,
+    removed_by_seq,
+)
+from natslab.views.stream.reasons import LONG_REASONS
 from natslab.views.stream.state import State, Stream
 from natslab.views.stream.words import (
-    CARDS,
-    KINDS,
-    ended,
-    given_up,
-    limits_in_words,
-    size_of,
-    unwanted,
-    waits,
+    MAX_CARDS,
+    RETENTION_LABELS,
+    awaits_ack,
+    describe_end,
+    format_limits,
+    format_size,
+    is_exhausted,
+    is_unwanted,
 )
 
 TOP = 122.5
@@ -33,9 +42,9 @@ class Cards:
 
     def __init__(self, state: State) -> None:
         self.state = state
-        self.shown = state.shown[:CARDS]
+        self.shown = state.shown[:MAX_CARDS]
         # Up to four streams with many messages each get the full width, one below the other.
-        layouts = [columns_of(s, 13, LEAD) for s in self.shown]
+        layouts = [choose_columns(s, 13, LEAD) for s in self.shown]
         few = all(len(cs) <= 10 and all(c.kind != "rest" for c in cs) for cs in layouts)
         self.wide = len(self.shown) <= 4 and not few
         self.narrow = state.width != WIDTH  # one below the other
@@ -45,77 +54,79 @@ class Cards:
         self.columns: dict[str, list[Column]] = {}
         # One width for all names, so that the columns of different cards line up.
         names = [r.name for s in self.shown if s.limits.retention != "workqueue" for r in s.readers.values()]
-        self.room = max(
+        self.name_width = max(
             58.0, min(110.0, max([text_width(fit(n, 110, "t12"), "t12") for n in names] or [0]) + 10)
         )
         self.height = TOP
 
-    def rows(self, stream: Stream) -> int:
+    def count_rows(self, stream: Stream) -> int:
         """Return the number of consumer rows above the messages in a stream's card."""
         if stream.limits.retention == "workqueue":
             return 2
-        return min(len(stream.readers), READERS) + (len(stream.readers) > READERS)
+        return min(len(stream.readers), MAX_READERS) + (len(stream.readers) > MAX_READERS)
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Return the marks of all cards in drawing order, and set `height` and `columns`."""
         # An empty mark for the table's totals row.
         marks: list[Mark] = [Group(key="streams", marks=[])] if len(self.state.shown) > 1 else []
         y, per_row = TOP, 1 if self.wide or self.narrow else 2
         for i in range(0, len(self.shown), per_row):
             pair = self.shown[i : i + per_row]
-            rows = max(self.rows(s) for s in pair)
-            has_caption = any(any(self.captions(s, columns_of(s, 13, LEAD))) for s in pair)
+            rows = max(self.count_rows(s) for s in pair)
+            has_caption = any(any(self.captions(s, choose_columns(s, 13, LEAD))) for s in pair)
             height = SLOT + 22 * rows + (FOOT if has_caption or not self.wide else FOOT - 18)
             for j, stream in enumerate(pair):
-                marks += self.card(stream, LABEL + 0.5 + j * (CARD + GAP), y, height, rows)
+                marks += self.draw_card(stream, LABEL + 0.5 + j * (CARD + GAP), y, height, rows)
             y += height + GAP
         self.height = y - 6
         hidden = len(self.state.shown) - len(self.shown)
         if hidden > 0:
-            names = join_names([short_name(s.name, 20) for s in self.state.shown[CARDS : CARDS + 6]])
+            names = join_names([short_name(s.name, 20) for s in self.state.shown[MAX_CARDS : MAX_CARDS + 6]])
             text = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
             max_width = self.state.width - 2 * LABEL
             marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", max_width=max_width))
             self.height += 24
         return marks
 
-    def card(self, stream: Stream, x: float, y: float, height: float, rows: int) -> list[Mark]:
+    def draw_card(self, stream: Stream, x: float, y: float, height: float, rows: int) -> list[Mark]:
         """Return the marks of one stream's card at (x, y), and record its columns in `columns`."""
         pen, w = Pen(f"stream/{stream.name}"), self.width - 1
-        kind = KINDS.get(stream.limits.retention, stream.limits.retention)
+        kind = RETENTION_LABELS.get(stream.limits.retention, stream.limits.retention)
         name = fit(stream.name, w - 240, "t14 w6")
         pen.rect("card", x, y, w, height, "edge line none", 10)
         pen.label("name", x + 19.5, y + 29.5, [(name, "t14 w6"), (f"   {kind}", "t14 ink3")])
-        pen.label("how", x + 19.5, y + 50.5, self.how(stream), "t12 ink2", room=w - 40)
+        pen.label("how", x + 19.5, y + 50.5, self.describe_retention(stream), "t12 ink2", room=w - 40)
         if stream.exists:
             total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
-        title = f"{short_name(stream.name, 40)}: {limits_in_words(stream)}; {size_of(stream)}."
+        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_size(stream)}."
         details = {"messages": stream.messages, "bytes": stream.bytes}
         if not stream.exists:
             return [pen.group(title, state=details)]
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
         marks: list[Mark] = [pen.group(title, state=details, actions=actions)]
-        belt = belt_of(stream, x + 19.5 + self.room + 10, x + w - 18, 0, LEAD)
+        belt = layout_belt(stream, x + 19.5 + self.name_width + 10, x + w - 18, 0, LEAD)
         self.columns[stream.name] = belt.columns
         row = Row(self.state, stream, belt)
-        readers, _ = reader_rows(row, y + ROWS, x + 19.5, self.room, 0.0)
+        readers, _ = draw_consumers(row, y + ROWS, x + 19.5, self.name_width, 0.0)
         centre = y + SLOT + 22 * rows
         marks += readers
         marks.append(label(f"row/{stream.name}/slot", x + 19.5, centre + 4, "slot", "t12 ink3"))
         for c in belt.columns:
             if c.kind == "slot":
-                marks.append(row.slot(c, centre))
+                marks.append(row.draw_slot(c, centre))
                 if stream.slots[c.first].twice:
-                    marks.append(glyphs.twin(f"{row.key(c.first)}/twice", c.x, centre + 18, 3.5, 3.6, 1.25))
+                    marks.append(
+                        glyphs.draw_equals(f"{row.key(c.first)}/twice", c.x, centre + 18, 3.5, 3.6, 1.25)
+                    )
             elif c.kind == "gone":
-                marks.append(row.ghost(c, centre))
+                marks.append(row.draw_ghost(c, centre))
             elif c.kind == "gap":
-                marks.append(row.gap(c, centre, centre))
+                marks.append(row.draw_gap(c, centre, centre))
             else:
                 pen = Pen(f"rest/{stream.name}/{c.first}")
                 span = f"{format_int(c.first)} to {format_int(c.last)}"
-                bars = row.histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
+                bars = row.draw_histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
                 pen.label("words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", room=c.w + 10)
                 marks += [pen.group(f"{span} are not drawn singly."), *bars]
         left, right = self.captions(stream, belt.columns)
@@ -131,10 +142,10 @@ class Cards:
             marks.append(label(f"row/{stream.name}/waits", end, foot, right, "t11 num ink2 end"))
         return marks
 
-    def how(self, stream: Stream) -> str:
+    def describe_retention(self, stream: Stream) -> str:
         """Return a sentence on what removes messages from this stream, or on how the stream ended."""
         if not stream.exists:
-            return f"It {ended(stream)}, and its messages with it."
+            return f"It {describe_end(stream)}, and its messages with it."
         if stream.limits.retention == "workqueue":
             return "A slot empties when its worker acks."
         if stream.limits.retention == "interest":
@@ -143,31 +154,33 @@ class Cards:
                 if stream.readers
                 else "Nobody is interested: nothing is kept."
             )
-        limits = limits_in_words(stream).removeprefix("limits").removeprefix(", ")
+        limits = format_limits(stream).removeprefix("limits").removeprefix(", ")
         return f"A slot falls to a limit: {limits}." if limits else "Without a limit nothing falls."
 
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
         """Return a card's two captions: why its drawn messages were removed, and what the rest await."""
         by_reason: dict[str, list[int]] = {}
-        removed = gone_at(stream)
+        removed = removed_by_seq(stream)
         for c in columns:
             if c.kind == "gone" and c.first in removed:
                 by_reason.setdefault(removed[c.first].why, []).append(c.first)
         parts = []
         for why, seqs in by_reason.items():
-            reason = LONG.get(why, short_name(why, 20))
+            reason = LONG_REASONS.get(why, short_name(why, 20))
             if why == "acked" and stream.limits.retention == "interest" and len(stream.readers) > 1:
                 reason = "acked by both" if len(stream.readers) == 2 else "acked by all"
-            parts.append(f"{spans(seqs)} {reason if len(seqs) > 1 else reason.replace('their', 'its')}")
+            parts.append(
+                f"{format_ranges(seqs)} {reason if len(seqs) > 1 else reason.replace('their', 'its')}"
+            )
         left = "; ".join(parts)
         right = ""
         if stream.limits.retention == "workqueue":
-            idle = [s for s in stream.slots.values() if not waits(stream, s)]
-            exhausted = [s.seq for s in idle if given_up(stream, s)]
-            unmatched = [s.seq for s in idle if unwanted(stream, s)]
+            idle = [s for s in stream.slots.values() if not awaits_ack(stream, s)]
+            exhausted = [s.seq for s in idle if is_exhausted(stream, s)]
+            unmatched = [s.seq for s in idle if is_unwanted(stream, s)]
             due = [s.seq for s in idle if s.seq not in {*exhausted, *unmatched}]
             clauses = [
-                f"{spans(seqs)} {singular if len(seqs) == 1 else plural}"
+                f"{format_ranges(seqs)} {singular if len(seqs) == 1 else plural}"
                 for seqs, singular, plural in (
                     (due, "waits for a pull", "wait for a pull"),
                     (unmatched, "waits for a consumer", "wait for a consumer"),
@@ -183,7 +196,7 @@ class Cards:
         return left, right
 
 
-def spans(seqs: list[int]) -> str:
+def format_ranges(seqs: list[int]) -> str:
     """Return sequences as text with runs collapsed, e.g. "21, 22, 26 to 28"; at most four runs."""
     runs: list[list[int]] = []
     for s in seqs:

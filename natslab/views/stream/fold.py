@@ -10,18 +10,18 @@ from natslab._util.times import (
 from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
-from natslab.views.stream.reasons import guess
+from natslab.views.stream.reasons import guess_reason
 from natslab.views.stream.state import (
-    ANSWERS,
     BLOCK,
-    GONE,
-    HANDS,
-    LEAST,
-    RANGES,
-    SLOTS,
-    SUBJECTS,
-    TEXTS,
-    WINDOW,
+    DEFAULT_WINDOW,
+    MAX_ANSWERS,
+    MAX_DELIVERIES,
+    MAX_GONE,
+    MAX_RANGES,
+    MAX_SLOTS,
+    MAX_SUBJECTS,
+    MAX_TEXTS,
+    MIN_SLOTS,
     Answer,
     Gone,
     Hand,
@@ -33,37 +33,37 @@ from natslab.views.stream.state import (
     Stream,
 )
 
-_SINGLY = 40  # the newest messages of a batch still get their own slots
+_BATCH_TAIL = 40  # the newest messages of a batch still get their own slots
 
 
 def fold(state: State, event: Event) -> None:
     """Apply one event to the streams, their messages and their consumers in `state`."""
     fold_common(state, event)
     if isinstance(event, Store):
-        if _wanted(state, event.stream):
-            _store(state, _stream(state, event.stream), event)
+        if _is_wanted(state, event.stream):
+            _on_store(state, _ensure_stream(state, event.stream), event)
     elif isinstance(event, Drop):
         if event.stream in state.streams:
-            _drop(state.streams[event.stream], event)
+            _on_drop(state.streams[event.stream], event)
     elif isinstance(event, Deliver):
         if event.stream in state.streams:
-            _deliver(state.streams[event.stream], event)
+            _on_deliver(state.streams[event.stream], event)
     elif isinstance(event, Ack):
         if event.stream in state.streams:
-            _ack(state.streams[event.stream], event)
+            _on_ack(state.streams[event.stream], event)
     elif isinstance(event, Snap):
-        _snap(state, event)
+        _on_snapshot(state, event)
     elif isinstance(event, Server) and event.state == "up":
         for stream in state.streams.values():
             stream.again = stream.again or (stream.limits.replicas == 1 and stream.place in ("", event.name))
 
 
-def _wanted(state: State, name: str) -> bool:
+def _is_wanted(state: State, name: str) -> bool:
     """Return whether `name` is non-empty and the view's filters, if any, include that stream."""
     return bool(name) and (not state.of or name in state.of)
 
 
-def _stream(state: State, name: str) -> Stream:
+def _ensure_stream(state: State, name: str) -> Stream:
     """Return the stream `name`, adding it to the state if it is new."""
     if name not in state.streams:
         state.streams[name] = Stream(name=name)
@@ -73,14 +73,14 @@ def _stream(state: State, name: str) -> Stream:
 # --- stored messages --------------------------------------------------------------------------
 
 
-def _store(state: State, stream: Stream, event: Store) -> None:
+def _on_store(state: State, stream: Stream, event: Store) -> None:
     """Apply a JetStream publish result to `stream`: record the ack, and store or count the messages."""
     if stream.ended:
         if event.t < stream.ended:
             return  # it belonged to the deleted stream
         stream.renewed = True
     if event.client or event.code:
-        _answer(stream, event)
+        _record_answer(stream, event)
     if event.code or event.error:
         stream.refused += 1
         return
@@ -94,13 +94,13 @@ def _store(state: State, stream: Stream, event: Store) -> None:
         return
     stream.exists, stream.lost = True, False
     if event.count > 1:
-        _many(state, stream, event)
+        _store_batch(state, stream, event)
     else:
-        _one(state, stream, event)
-    _bound(state, stream)
+        _store_one(state, stream, event)
+    _compact_slots(state, stream)
 
 
-def _answer(stream: Stream, event: Store) -> None:
+def _record_answer(stream: Stream, event: Store) -> None:
     """Save a publish result as the latest for its subject, counting repeated refusals and duplicates."""
     outcome = "refused" if event.code or event.error else "duplicate" if event.duplicate else "stored"
     previous = stream.answers.pop(event.subject, None)
@@ -119,27 +119,27 @@ def _answer(stream: Stream, event: Store) -> None:
         t=event.t,
         count=previous.count + 1 if repeated and previous is not None else 1,
     )
-    while len(stream.answers) > ANSWERS:
+    while len(stream.answers) > MAX_ANSWERS:
         del stream.answers[next(iter(stream.answers))]
 
 
-def _one(state: State, stream: Stream, event: Store) -> None:
+def _store_one(state: State, stream: Stream, event: Store) -> None:
     """Add a Slot for a newly stored message or refine its existing one, and update the related counts."""
     seq, slot = event.seq, stream.slots.get(event.seq)
     headers = {k.lower(): v for k, v in event.headers}
     if slot is None:
-        if _went(stream, event):
+        if _absorb_late_store(stream, event):
             return
         slot = Slot(seq, event.subject, event.t, event.size)
         answer = stream.answers.get(event.subject)
         if answer is not None and answer.what == "duplicate" and answer.seq == seq:
             slot.twice = answer.count  # the publish ack arrived before the message was read
-        _arrive(stream, seq, event.t)
+        _note_arrival(stream, seq, event.t)
         ordered = not stream.slots or seq > next(reversed(stream.slots))
         stream.slots[seq] = slot
         if not ordered:
             stream.slots = dict(sorted(stream.slots.items()))
-        _count(stream, event.subject, 1)
+        _count_subject(stream, event.subject, 1)
         for reader in stream.readers.values():
             if reader.exact < event.n and seq > reader.delivered and reader.wants(event.subject):
                 reader.due += 1
@@ -147,8 +147,8 @@ def _one(state: State, stream: Stream, event: Store) -> None:
         # Read from the stream itself, which is more exact than a client's publish ack.
         slot.t, slot.size = event.t, event.size
         if event.subject != slot.subject:  # a mapping changed it on the way in
-            _count(stream, slot.subject, -1)
-            _count(stream, event.subject, 1)
+            _count_subject(stream, slot.subject, -1)
+            _count_subject(stream, event.subject, 1)
             answer = stream.answers.get(slot.subject)
             if answer is not None and answer.seq == seq:
                 answer.subject = event.subject
@@ -159,14 +159,14 @@ def _one(state: State, stream: Stream, event: Store) -> None:
     slot.marker = headers.get("nats-marker-reason", slot.marker)[:40]
     if event.payload:
         slot.text = preview_payload(event.payload, event.size)
-        if (old := stream.slots.get(seq - TEXTS)) is not None:
+        if (old := stream.slots.get(seq - MAX_TEXTS)) is not None:
             old.text = ""
     if "nats-ttl" in headers:
         slot.ttl = parse_ttl(headers["nats-ttl"])
     stream.ids = stream.ids or bool(slot.id)
 
 
-def _went(stream: Stream, event: Store) -> bool:
+def _absorb_late_store(stream: Stream, event: Store) -> bool:
     """Return whether a stored message needs no Slot, because it is already removed or counted in a range.
 
     A removed one gets its subject filled in, or is recorded as removed if it precedes the first sequence.
@@ -183,15 +183,22 @@ def _went(stream: Stream, event: Store) -> bool:
         return True  # counted
     if event.seq < stream.first_seq and event.seq <= stream.last_seq:
         slot = Slot(event.seq, event.subject, event.t, event.size)
-        _goes(
+        _record_gone(
             stream,
-            Gone(event.seq, event.seq, guess(stream, slot, event.t), event.subject, event.t, guessed=True),
+            Gone(
+                event.seq,
+                event.seq,
+                guess_reason(stream, slot, event.t),
+                event.subject,
+                event.t,
+                guessed=True,
+            ),
         )
         return True
     return False
 
 
-def _arrive(stream: Stream, seq: int, t: float, count: int = 1) -> None:
+def _note_arrival(stream: Stream, seq: int, t: float, count: int = 1) -> None:
     """Advance `last_seq` and `changed` for new messages; reduce `missing` if a report counted them."""
     if seq <= stream.last_seq and stream.missing > 0:
         stream.missing -= min(stream.missing, count)
@@ -199,16 +206,16 @@ def _arrive(stream: Stream, seq: int, t: float, count: int = 1) -> None:
     stream.changed = max(stream.changed, t)
 
 
-def _many(state: State, stream: Stream, event: Store) -> None:
+def _store_batch(state: State, stream: Stream, event: Store) -> None:
     """Add a batch of stored messages to the stream: the newest as Slots, the rest as a counted Range."""
     first, last = event.seq - event.count + 1, event.seq
     tracked = [s for s in stream.slots if first <= s <= last]
     fresh = event.count - len(tracked)
     if fresh <= 0:
         return
-    _arrive(stream, last, event.t, fresh)
-    _count(stream, event.subject, fresh)
-    tail = max(first, last - _SINGLY + 1) if event.subject else last + 1
+    _note_arrival(stream, last, event.t, fresh)
+    _count_subject(stream, event.subject, fresh)
+    tail = max(first, last - _BATCH_TAIL + 1) if event.subject else last + 1
     for seq in range(tail, last + 1):
         stream.slots.setdefault(seq, Slot(seq, event.subject, event.t, event.size // event.count))
     counted = sum(first <= s < tail for s in tracked)
@@ -217,9 +224,9 @@ def _many(state: State, stream: Stream, event: Store) -> None:
     stream.slots = dict(sorted(stream.slots.items()))
 
 
-def _count(stream: Stream, subject: str, delta: int) -> None:
+def _count_subject(stream: Stream, subject: str, delta: int) -> None:
     """Add `delta` to a subject's message count, never below zero; skip a new subject if at the limit."""
-    if subject not in stream.subjects and len(stream.subjects) >= SUBJECTS:
+    if subject not in stream.subjects and len(stream.subjects) >= MAX_SUBJECTS:
         spare = next((s for s, n in stream.subjects.items() if n <= 0), None)
         if spare is None:
             return
@@ -227,9 +234,9 @@ def _count(stream: Stream, subject: str, delta: int) -> None:
     stream.subjects[subject] = max(0, stream.subjects.get(subject, 0) + delta)
 
 
-def _bound(state: State, stream: Stream) -> None:
+def _compact_slots(state: State, stream: Stream) -> None:
     """If the stream has too many Slots, merge the oldest fifth of the limit into counted Ranges."""
-    limit = max(LEAST, SLOTS // max(1, len(state.streams)))
+    limit = max(MIN_SLOTS, MAX_SLOTS // max(1, len(state.streams)))
     if len(stream.slots) <= limit:
         return
     oldest = [stream.slots.pop(seq) for seq in list(stream.slots)[: max(1, limit // 5)]]
@@ -241,7 +248,7 @@ def _bound(state: State, stream: Stream) -> None:
         block.last, block.t = slot.seq, slot.t
         block.subjects[slot.subject] = block.subjects.get(slot.subject, 0) + 1
     stream.ranges.sort(key=lambda r: r.first)
-    while len(stream.ranges) > RANGES:
+    while len(stream.ranges) > MAX_RANGES:
         merged: list[Range] = []
         for a, b in zip(stream.ranges[::2], [*stream.ranges[1::2], None], strict=False):
             if b is not None:
@@ -255,7 +262,7 @@ def _bound(state: State, stream: Stream) -> None:
 # --- removed messages -------------------------------------------------------------------------
 
 
-def _drop(stream: Stream, event: Drop) -> None:
+def _on_drop(stream: Stream, event: Drop) -> None:
     """Remove the event's messages from the stream's slots, ranges and counts, and record the reason."""
     first, last = event.seq, max(event.seq, event.last)
     if first <= 0:
@@ -263,30 +270,30 @@ def _drop(stream: Stream, event: Drop) -> None:
         if not stream.ranges:
             stream.hint = event.why
             return
-        first, last = stream.ranges[0].first, _nth(stream, event.count)
+        first, last = stream.ranges[0].first, _nth_counted_seq(stream, event.count)
     inferred = event.how == "inferred"
     stream.changed = max(stream.changed, event.t)
     few = last - first < len(stream.slots)
     seqs = [s for s in range(first, last + 1) if s in stream.slots] if few else [*stream.slots]
     slots = [stream.slots.pop(s) for s in seqs if first <= s <= last]
-    counted = _cut(stream, first, last) if stream.ranges and first <= stream.ranges[-1].last else {}
+    counted = _cut_ranges(stream, first, last) if stream.ranges and first <= stream.ranges[-1].last else {}
     removed = len(slots) + sum(counted.values())
     for slot in slots:
-        _goes(stream, Gone(slot.seq, slot.seq, event.why, slot.subject, event.t, 1, inferred))
+        _record_gone(stream, Gone(slot.seq, slot.seq, event.why, slot.subject, event.t, 1, inferred))
     if counted:
         subject = next(iter(counted)) if len(counted) == 1 else ""
-        _goes(stream, Gone(first, last, event.why, subject, event.t, sum(counted.values()), inferred))
+        _record_gone(stream, Gone(first, last, event.why, subject, event.t, sum(counted.values()), inferred))
     for subject, n in counted.items():
-        _count(stream, subject, -n)
+        _count_subject(stream, subject, -n)
     for slot in slots:
-        _count(stream, slot.subject, -1)
+        _count_subject(stream, slot.subject, -1)
     if stream.missing < 0:
         stream.missing += min(removed, -stream.missing)  # an earlier report already reflected this
     if removed < event.count:
-        _unseen(stream, event, first, last, removed)
+        _drop_untracked(stream, event, first, last, removed)
 
 
-def _unseen(stream: Stream, event: Drop, first: int, last: int, removed: int) -> None:
+def _drop_untracked(stream: Stream, event: Drop, first: int, last: int, removed: int) -> None:
     """Record the removal of those messages of a Drop event that were not among the `removed` tracked ones.
 
     Either a report already implied it, whose guessed reason is then corrected, or they were never seen.
@@ -294,7 +301,7 @@ def _unseen(stream: Stream, event: Drop, first: int, last: int, removed: int) ->
     explained = removed
     for gone in stream.gone:
         if first <= gone.seq and gone.last <= last and gone.guessed:
-            _rename(stream, gone, event.why)
+            _correct_reason(stream, gone, event.why)
             explained += gone.count
     unknown = event.count - explained
     if unknown <= 0 or any(g.seq <= first and last <= g.last for g in stream.gone):
@@ -303,10 +310,10 @@ def _unseen(stream: Stream, event: Drop, first: int, last: int, removed: int) ->
         stream.missing -= min(unknown, stream.missing)
     end = last if event.last or event.count == 1 else first + event.count - 1
     stream.last_seq = max(stream.last_seq, end)
-    _goes(stream, Gone(first, last, event.why, "", event.t, unknown, event.how == "inferred"))
+    _record_gone(stream, Gone(first, last, event.why, "", event.t, unknown, event.how == "inferred"))
 
 
-def _nth(stream: Stream, count: int) -> int:
+def _nth_counted_seq(stream: Stream, count: int) -> int:
     """Return the sequence of the `count`-th oldest message in the stream's ranges, or their last."""
     for block in stream.ranges:
         if block.count >= count:
@@ -315,14 +322,14 @@ def _nth(stream: Stream, count: int) -> int:
     return stream.ranges[-1].last
 
 
-def _goes(stream: Stream, gone: Gone) -> None:
+def _record_gone(stream: Stream, gone: Gone) -> None:
     """Append a removal to the stream's bounded `gone` list, and count it under its reason."""
     stream.gone.append(gone)
     stream.reasons[gone.why] = stream.reasons.get(gone.why, 0) + gone.count
-    del stream.gone[:-GONE]
+    del stream.gone[:-MAX_GONE]
 
 
-def _rename(stream: Stream, gone: Gone, why: str) -> None:
+def _correct_reason(stream: Stream, gone: Gone, why: str) -> None:
     """Replace a removal's guessed reason with `why`, and move its count in `stream.reasons`."""
     stream.reasons[gone.why] -= gone.count
     if not stream.reasons[gone.why]:
@@ -331,7 +338,7 @@ def _rename(stream: Stream, gone: Gone, why: str) -> None:
     stream.reasons[why] = stream.reasons.get(why, 0) + gone.count
 
 
-def _cut(stream: Stream, first: int, last: int) -> dict[str, int]:
+def _cut_ranges(stream: Stream, first: int, last: int) -> dict[str, int]:
     """Remove sequences `first` to `last` from the counted ranges; return the number removed per subject."""
     removed: dict[str, int] = {}
     for block in stream.ranges:
@@ -358,7 +365,7 @@ def _cut(stream: Stream, first: int, last: int) -> dict[str, int]:
 # --- consumers --------------------------------------------------------------------------------
 
 
-def _deliver(stream: Stream, event: Deliver) -> None:
+def _on_deliver(stream: Stream, event: Deliver) -> None:
     """Record a delivery on its consumer, which is created if new, and update its position and counts."""
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     hand = reader.hands.pop(event.seq, None)
@@ -373,11 +380,11 @@ def _deliver(stream: Stream, event: Deliver) -> None:
         reader.due = event.pending
     elif not counted:
         reader.due = max(0, reader.due - 1)
-    while len(reader.hands) > HANDS:
+    while len(reader.hands) > MAX_DELIVERIES:
         del reader.hands[next(iter(reader.hands))]
 
 
-def _ack(stream: Stream, event: Ack) -> None:
+def _on_ack(stream: Stream, event: Ack) -> None:
     """Apply an ack, nak, term or +WPI to a consumer's deliveries, its unacked count and its ack floor."""
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     if event.ignored:
@@ -404,11 +411,11 @@ def _ack(stream: Stream, event: Ack) -> None:
 # --- server reports ---------------------------------------------------------------------------
 
 
-def _snap(state: State, event: Snap) -> None:
+def _on_snapshot(state: State, event: Snap) -> None:
     """Apply a stream, consumer or state file report, or a stream deletion advisory, to the state."""
     data = event.data
-    if event.what == "stream" and _wanted(state, str(data.get("name", ""))):
-        _report(state, event, str(data["name"]))
+    if event.what == "stream" and _is_wanted(state, str(data.get("name", ""))):
+        _on_stream_report(state, event, str(data["name"]))
     elif event.what == "advisory":
         if (
             data.get("action") == "delete"
@@ -416,7 +423,7 @@ def _snap(state: State, event: Snap) -> None:
             and data.get("stream") in state.streams
         ):
             # Do not wait for the report: by then the stream may have been recreated.
-            _end(state, str(data["stream"]), event.t)
+            _end_stream(state, str(data["stream"]), event.t)
     elif event.what in ("consumer", "pending") and str(data.get("stream", "")) in state.streams:
         stream = state.streams[str(data["stream"])]
         name = str(data.get("name" if event.what == "consumer" else "consumer", ""))
@@ -424,24 +431,24 @@ def _snap(state: State, event: Snap) -> None:
             stream.readers.pop(name, None)
         elif name:
             reader = stream.readers.setdefault(name, Reader(name=name))
-            (_consumer if event.what == "consumer" else _pending)(reader, event)
+            (_on_consumer_report if event.what == "consumer" else _on_state_file)(reader, event)
 
 
-def _report(state: State, event: Snap, name: str) -> None:
+def _on_stream_report(state: State, event: Snap, name: str) -> None:
     """Update or end stream `name` from the server's report; remove messages that it no longer holds."""
     data = event.data
     if data.get("gone"):
         if name in state.streams and state.streams[name].renewed:
             state.streams[name].ended, state.streams[name].renewed = 0.0, False
         elif name in state.streams:
-            _end(state, name, 0.0)
+            _end_stream(state, name, 0.0)
         return
-    stream = _stream(state, name)
+    stream = _ensure_stream(state, name)
     stream.exists, stream.lost = True, False
-    stream.limits, stream.place = limits_of(data), event.place
+    stream.limits, stream.place = parse_limits(data), event.place
     for gone in reversed(stream.gone):
         if gone.why.startswith("new ") and not gone.limit:
-            gone.limit = _lowered(stream.limits, gone.why)
+            gone.limit = _lowered_limit(stream.limits, gone.why)
     stream.by_events = data.get("kept") == "events"
     counts = data.get("state") or {}
     stream.bytes = int(counts.get("bytes", 0))
@@ -451,15 +458,15 @@ def _report(state: State, event: Snap, name: str) -> None:
     if stream.again:
         stream.again = False
         for slot in [s for s in stream.slots.values() if s.seq > last and s.t < event.t]:
-            _leave(stream, slot, "restart", event.t)
+            _infer_removal(stream, slot, "restart", event.t)
         stream.last_seq = min(stream.last_seq, max(last, *stream.slots, 0)) if stream.slots else last
     for slot in [s for s in stream.slots.values() if s.seq < stream.first_seq]:
-        _leave(stream, slot, guess(stream, slot, event.t), event.t)
-    counted = _cut(stream, 0, stream.first_seq - 1)
+        _infer_removal(stream, slot, guess_reason(stream, slot, event.t), event.t)
+    counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for subject, n in counted.items():
-        _count(stream, subject, -n)
+        _count_subject(stream, subject, -n)
     if counted:
-        _goes(
+        _record_gone(
             stream, Gone(1, stream.first_seq - 1, stream.hint, "", event.t, sum(counted.values()), True, True)
         )
     newer = sum(s > last for s in reversed(stream.slots)) + sum(
@@ -469,14 +476,14 @@ def _report(state: State, event: Snap, name: str) -> None:
     stream.last_seq = max(stream.last_seq, last)
 
 
-def _lowered(limits: Limits, why: str) -> int:
+def _lowered_limit(limits: Limits, why: str) -> int:
     """Return the value of the limit named by a removal reason such as "new max_msgs"."""
     if why == "new max_msgs":
         return limits.msgs
     return limits.bytes if why == "new max_bytes" else limits.per_subject
 
 
-def _end(state: State, name: str, ended: float) -> None:
+def _end_stream(state: State, name: str, ended: float) -> None:
     """Replace a stream by an empty one with exists=False, so that its end can still be shown.
 
     `ended` is the tape time of its deletion advisory, or 0 if a report says that it is gone.
@@ -486,14 +493,14 @@ def _end(state: State, name: str, ended: float) -> None:
     state.streams[name] = Stream(name=name, limits=old.limits, exists=False, lost=lost, ended=ended)
 
 
-def _leave(stream: Stream, slot: Slot, why: str, t: float) -> None:
+def _infer_removal(stream: Stream, slot: Slot, why: str, t: float) -> None:
     """Remove a slot from the stream and record it as gone at time `t`, for the guessed reason `why`."""
     del stream.slots[slot.seq]
-    _count(stream, slot.subject, -1)
-    _goes(stream, Gone(slot.seq, slot.seq, why, slot.subject, t, inferred=True, guessed=True))
+    _count_subject(stream, slot.subject, -1)
+    _record_gone(stream, Gone(slot.seq, slot.seq, why, slot.subject, t, inferred=True, guessed=True))
 
 
-def limits_of(data: dict[str, Any]) -> Limits:
+def parse_limits(data: dict[str, Any]) -> Limits:
     """Return the Limits in the "config" of a stream report, with durations converted to seconds."""
     config = data.get("config") or {}
 
@@ -513,7 +520,7 @@ def limits_of(data: dict[str, Any]) -> Limits:
         age=number("max_age") / 1e9,
         per_subject=number("max_msgs_per_subject"),
         consumers=number("max_consumers"),
-        window=number("duplicate_window") / 1e9 if "duplicate_window" in config else WINDOW,
+        window=number("duplicate_window") / 1e9 if "duplicate_window" in config else DEFAULT_WINDOW,
         first=max(1, number("first_seq")),
         sealed=bool(config.get("sealed")),
         mirror=str((config.get("mirror") or {}).get("name", "")),
@@ -521,7 +528,7 @@ def limits_of(data: dict[str, Any]) -> Limits:
     )
 
 
-def _consumer(reader: Reader, event: Snap) -> None:
+def _on_consumer_report(reader: Reader, event: Snap) -> None:
     """Update a consumer's position, counters and config from its report; ack deliveries up to the floor."""
     data, config = event.data, event.data.get("config") or {}
     delivered, floor = (int((data.get(k) or {}).get("stream_seq", 0)) for k in ("delivered", "ack_floor"))
@@ -544,7 +551,7 @@ def _consumer(reader: Reader, event: Snap) -> None:
             hand.state = "acked"
 
 
-def _pending(reader: Reader, event: Snap) -> None:
+def _on_state_file(reader: Reader, event: Snap) -> None:
     """Update a consumer's position and pending deliveries from its state file, which covers all clients."""
     data = event.data
     if "floor" not in data:
@@ -553,7 +560,7 @@ def _pending(reader: Reader, event: Snap) -> None:
     pending = {int(p[0]) for p in data.get("pending") or []}
     redelivered = {int(r[0]) for r in data.get("redelivered") or []}
     reader.floor, reader.delivered = max(reader.floor, floor), max(reader.delivered, delivered)
-    for seq in sorted(pending)[:HANDS]:
+    for seq in sorted(pending)[:MAX_DELIVERIES]:
         if seq not in reader.hands:
             reader.hands[seq] = Hand("", "out", event.t)
     if not data.get("left_out") and not data.get("left_out_again"):

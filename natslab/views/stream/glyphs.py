@@ -8,16 +8,16 @@ from natslab.drawing.pen import Pen, circle, path, rect
 from natslab.drawing.scene import Mark, Path
 
 FADE = 2.0  # seconds over which a removed message fades
-LEFT = 0.5
+FADED_OPACITY = 0.5
 
 
-def slot(key: str, text: str, width: float, height: float, level: float, selected: bool) -> list[Mark]:
+def draw_slot(key: str, text: str, width: float, height: float, level: float, selected: bool) -> list[Mark]:
     """Return the marks of a message box centred on (0, 0), filled from below to `level` (0 to 1)."""
     x, y, r = -width / 2, -height / 2, 6 if height > 23 else 5
     pen = Pen(key)
     pen.rect("ground", x, y, width, height, "ground fill", r)
     if level > 0.02:
-        fill = _level(x + 0.9, y + 0.9, width - 1.8, height - 1.8, r - 0.9, level)
+        fill = _box_fill_path(x + 0.9, y + 0.9, width - 1.8, height - 1.8, r - 0.9, level)
         pen.path("level", fill, "line fill level")
     pen.rect("box", x + 0.4, y + 0.4, width - 0.8, height - 0.8, "stored edge none", r, width=1.75)
     pen.label("n", 0, 4, text, "t11 num middle")
@@ -26,7 +26,7 @@ def slot(key: str, text: str, width: float, height: float, level: float, selecte
     return pen.marks
 
 
-def _level(x: float, y: float, w: float, h: float, r: float, level: float) -> str:
+def _box_fill_path(x: float, y: float, w: float, h: float, r: float, level: float) -> str:
     """Return the SVG path of the bottom `level` fraction of a rounded box."""
     top, low = y + h * (1 - min(1.0, level)), y + h
     rr = min(r, low - top)
@@ -41,7 +41,9 @@ def _level(x: float, y: float, w: float, h: float, r: float, level: float) -> st
     )
 
 
-def ghost(key: str, text: str, width: float, height: float, opacity: float, selected: bool) -> list[Mark]:
+def draw_ghost(
+    key: str, text: str, width: float, height: float, opacity: float, selected: bool
+) -> list[Mark]:
     """Return the marks of a removed message centred on (0, 0): a faded outline and a legible number."""
     x, y, r = -width / 2, -height / 2, 6 if height > 23 else 5
     pen = Pen(key)
@@ -52,12 +54,12 @@ def ghost(key: str, text: str, width: float, height: float, opacity: float, sele
     return pen.marks
 
 
-def strength(t: float, now: float) -> float:
+def ghost_opacity(t: float, now: float) -> float:
     """Return the opacity at `now` of something removed at `t`, fading from 1 to FADED_OPACITY."""
-    return round(1 - (1 - LEFT) * min(1.0, max(0.0, now - t) / FADE), 2)
+    return round(1 - (1 - FADED_OPACITY) * min(1.0, max(0.0, now - t) / FADE), 2)
 
 
-def tab(key: str, x: float, y: float, w: float, torn: bool) -> list[Mark]:
+def draw_tab(key: str, x: float, y: float, w: float, torn: bool) -> list[Mark]:
     """Return a tab centred on (x, y): whole if a consumer still wants the message, `torn` once settled."""
     if not torn:
         return [
@@ -70,7 +72,7 @@ def tab(key: str, x: float, y: float, w: float, torn: bool) -> list[Mark]:
     return [path(f"{key}/torn", f"{d}L{a + w:.2f} {y + 6.2:.2f}Z", "edge ink3 none round")]
 
 
-def hand(key: str, state: str, x: float, y: float, remaining: float, r: float = 7.4) -> list[Mark]:
+def draw_ack_state(key: str, state: str, x: float, y: float, remaining: float, r: float = 7.4) -> list[Mark]:
     """Return the icon of a delivery's state at (x, y): a tick, a cross, a triangle or a draining disc.
 
     `remaining` is the unused fraction of the ack wait, 0 to 1, which the disc shows.
@@ -82,18 +84,18 @@ def hand(key: str, state: str, x: float, y: float, remaining: float, r: float = 
             path(f"{key}/check", check, "edge ground round none", 1.7),
         ]
     if state in ("term", "exhausted", "refused"):
-        return cross(key, x, y)
+        return draw_cross(key, x, y)
     if state in ("nak", "expired"):
         d = f"M{x:.2f} {y - r:.2f}L{x + r:.2f} {y + r * 0.8:.2f}H{x - r:.2f}Z"
         return [path(f"{key}/sign", d, "retry fill" + (" inferred" if state == "expired" else ""))]
     return [
         circle(f"{key}/ground", x, y, r, "ground fill"),
-        path(f"{key}/level", _segment(x, y, r, remaining), "flight fill level"),
+        path(f"{key}/level", _disc_fill_path(x, y, r, remaining), "flight fill level"),
         circle(f"{key}/sign", x, y, r, "flight edge none", 1.75),
     ]
 
 
-def _segment(x: float, y: float, r: float, level: float) -> str:
+def _disc_fill_path(x: float, y: float, r: float, level: float) -> str:
     """Return the SVG path of the bottom `level` fraction of a disc's height."""
     level = min(0.999, max(0.02, level))
     h = r - 2 * r * level  # y of the surface relative to the centre
@@ -102,7 +104,7 @@ def _segment(x: float, y: float, r: float, level: float) -> str:
     return f"M{x - half:.2f} {y + h:.2f}A{r:g} {r:g} 0 {big} 0 {x + half:.2f} {y + h:.2f}Z"
 
 
-def cross(key: str, x: float, y: float) -> list[Mark]:
+def draw_cross(key: str, x: float, y: float) -> list[Mark]:
     """Return the marks of the crossed square at (x, y) that means refused, terminated or exhausted."""
     a, b, top, low = x - 3.2, x + 3.2, y - 3.2, y + 3.2
     d = f"M{a:.2f} {top:.2f}L{b:.2f} {low:.2f}M{b:.2f} {top:.2f}L{a:.2f} {low:.2f}"
@@ -112,13 +114,13 @@ def cross(key: str, x: float, y: float) -> list[Mark]:
     ]
 
 
-def twin(key: str, x: float, y: float, half: float, gap: float, width: float) -> Path:
+def draw_equals(key: str, x: float, y: float, half: float, gap: float, width: float) -> Path:
     """Return the equals sign at (x, y) that marks a duplicate message."""
     d = f"M{x - half:.2f} {y - gap / 2:.2f}H{x + half:.2f}M{x - half:.2f} {y + gap / 2:.2f}H{x + half:.2f}"
     return path(key, d, "edge ink round none", width)
 
 
-def pips(key: str, x: float, y: float, n: int, total: int) -> list[Mark]:
+def draw_pips(key: str, x: float, y: float, n: int, total: int) -> list[Mark]:
     """Return a gauge of `total` small rectangles starting at (x, y), of which the first `n` are filled."""
     return [
         rect(f"{key}/{i}", x + 7 * i, y, 5, 9, ("ink" if i < n else "line") + " fill", 1)
@@ -126,7 +128,7 @@ def pips(key: str, x: float, y: float, n: int, total: int) -> list[Mark]:
     ]
 
 
-def bar(key: str, x: float, y: float, w: float, share: float) -> list[Mark]:
+def draw_gauge(key: str, x: float, y: float, w: float, share: float) -> list[Mark]:
     """Return a horizontal gauge `w` wide and 4 high at (x, y), filled to the fraction `share`."""
     pen = Pen(key)
     pen.rect("all", x, y, w, 4, "line fill", 2)
@@ -135,7 +137,7 @@ def bar(key: str, x: float, y: float, w: float, share: float) -> list[Mark]:
     return pen.marks
 
 
-def caret(key: str, x: float, y: float, up: bool) -> Path:
+def draw_caret(key: str, x: float, y: float, up: bool) -> Path:
     """Return a small triangle on the line at `y` that points up or down, towards the messages."""
     tip, foot = (y - 5, y + 2.5) if up else (y + 5, y - 2.5)
     return path(key, f"M{x:.2f} {tip:.2f}L{x + 4.5:.2f} {foot:.2f}H{x - 4.5:.2f}Z", "ink fill")

@@ -7,7 +7,7 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import RECENTLY, WIDTH, Action, Flight, Mark
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views.stream import glyphs
-from natslab.views.stream.belt import Row, place_reasons, reader_rows
+from natslab.views.stream.belt import Row, draw_consumers, place_reasons
 from natslab.views.stream.plan import (
     ASIDE,
     GAUGE,
@@ -17,24 +17,24 @@ from natslab.views.stream.plan import (
     TOP,
     WIDE,
     Column,
-    belt_of,
-    shelves_of,
+    assign_shelves,
+    layout_belt,
 )
-from natslab.views.stream.reasons import SHORT, made_room
-from natslab.views.stream.state import WINDOW, Answer, Gone, Slot, State, Stream
+from natslab.views.stream.reasons import SHORT_REASONS, displaced_by
+from natslab.views.stream.state import DEFAULT_WINDOW, Answer, Gone, Slot, State, Stream
 from natslab.views.stream.words import (
-    KINDS,
-    bytes_of,
-    fate_of,
-    limit_of,
-    limits_in_words,
-    next_to_fall,
-    size_of,
-    time_of,
+    RETENTION_LABELS,
+    describe_removal,
+    format_bytes,
+    format_duration,
+    format_limits,
+    format_size,
+    next_to_expire,
+    refusal_reason,
 )
 
 
-def _above(y: float) -> tuple[float, str, bool]:
+def _reason_style(y: float) -> tuple[float, str, bool]:
     """Return (baseline, font, whether to draw a stem) for a removal reason above the shelf at `y`."""
     return (142, "t12", True) if y == SHELF else (y - 17, "t11", False)
 
@@ -46,12 +46,12 @@ class Large:
         self.state = state
         self.stream = stream
         self.at = WIDE if state.width == WIDTH else SLIM
-        self.named, self.rest = shelves_of(stream)
+        self.named, self.rest = assign_shelves(stream)
         limits = stream.limits
-        self.blades = [("max_age", time_of(limits.age))] if limits.age else []
+        self.blades = [("max_age", format_duration(limits.age))] if limits.age else []
         if limits.discard == "old":
             self.blades += [("max_msgs", format_int(limits.msgs))] if limits.msgs else []
-            self.blades += [("max_bytes", bytes_of(limits.bytes))] if limits.bytes else []
+            self.blades += [("max_bytes", format_bytes(limits.bytes))] if limits.bytes else []
         self.gated = limits.discard == "new" and bool(limits.msgs or limits.bytes or limits.per_subject)
         # Subjects are untrusted text of any length; their labels take the width they need from the columns.
         names = [*self.named, f"{len(self.rest)} more"]
@@ -67,55 +67,61 @@ class Large:
             label_width = max(text_width(f"{n} {v}", "t12") + 12 for n, v in self.blades) + LABEL
             lead = stream.first > limits.first
             self.x0 = max(self.x0, label_width - (40 if lead else 0))
-        self.belt = belt_of(stream, self.x0, self.at.right, len(self.blades))
+        self.belt = layout_belt(stream, self.x0, self.at.right, len(self.blades))
         self.row = Row(state, stream, self.belt, 17.0 if self.at is SLIM else 0.0)
         rows = max(1, len(self.named) + bool(self.rest))
         self.bottom = SHELF + self.at.step * (rows - 1) + self.at.under
         self.height = self.bottom
 
-    def shelf(self, subject: str) -> float:
+    def shelf_y(self, subject: str) -> float:
         """Return the centre y of the shelf that holds a subject's messages."""
         if subject in self.named:
             return SHELF + self.at.step * self.named.index(subject)
         return SHELF + self.at.step * len(self.named) if self.rest else SHELF
 
-    def everything(self) -> list[Mark]:
+    def draw(self) -> list[Mark]:
         """Return all marks in drawing order, and set `height`."""
-        marks = [self.frame(), *self.boards(), *self.messages(), *self.edges(), *self.answers()]
+        marks = [
+            self.draw_header(),
+            *self.draw_shelves(),
+            *self.draw_messages(),
+            *self.draw_edges(),
+            *self.draw_answers(),
+        ]
         y = self.bottom + 18
         low = y + 16 * max(0, len(self.blades) - 1)
-        if self.window():
+        if self.shows_window():
             under = y + 16 * max(0, len(self.blades) - 2)  # the blades' labels
-            marks += self.window_marks(under + 20)
+            marks += self.draw_window(under + 20)
             low = max(low, under + 30)
         narrow = self.at is SLIM
-        gauges, gauge_low = ([], 0.0) if narrow else self.gauges(y)
+        gauges, gauge_low = ([], 0.0) if narrow else self.draw_gauges(y)
         marks += gauges
         readers: list[Mark] = []
         if self.stream.readers or self.stream.limits.retention == "workqueue":
             # Consumer status goes under the gauges, or in a narrow scene under each cursor.
             start = max(low + 30, gauge_low + 10)
             status_x = self.x0 if narrow else self.at.notes
-            readers, low = reader_rows(self.row, start, LABEL, self.x0 - LABEL - 8, status_x)
+            readers, low = draw_consumers(self.row, start, LABEL, self.x0 - LABEL - 8, status_x)
         if narrow:
-            gauges, gauge_low = self.gauges(low + 30)
+            gauges, gauge_low = self.draw_gauges(low + 30)
             readers += gauges
         self.height = max(low, gauge_low) + 16
         return marks + readers
 
-    def frame(self) -> Mark:
+    def draw_header(self) -> Mark:
         """Return the stream's mark: its per-subject limit or retention, discard policy and purge action."""
         stream, limits = self.stream, self.stream.limits
         pen = Pen(f"stream/{stream.name}")
         each = f"{format_int(limits.per_subject)} per subject" if limits.per_subject else ""
-        pen.label("per", LABEL, 142, each or KINDS.get(limits.retention, ""), "t11 ink3")
-        if runs := self.discards():
+        pen.label("per", LABEL, 142, each or RETENTION_LABELS.get(limits.retention, ""), "t11 ink3")
+        if runs := self.discard_runs():
             pen.label("discard", self.discard_end(), 142, runs)
-        title = f"{short_name(stream.name, 40)}: {limits_in_words(stream)}; {size_of(stream)}."
+        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_size(stream)}."
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
         return pen.group(title, actions=actions, state={"messages": stream.messages, "bytes": stream.bytes})
 
-    def discards(self) -> list[tuple[str, str]]:
+    def discard_runs(self) -> list[tuple[str, str]]:
         """Return the discard policy as text runs, e.g. "discard old"; [] without a count or size limit."""
         limits = self.stream.limits
         if not (limits.msgs or limits.bytes or limits.per_subject):
@@ -125,13 +131,13 @@ class Large:
 
     def discard_end(self) -> float:
         """Return the x at which the discard label ends: at the gate, or left of a blade in the way."""
-        end, size = self.at.right + 2, text_width("".join(t for t, _ in self.discards()), "t12 w6")
+        end, size = self.at.right + 2, text_width("".join(t for t, _ in self.discard_runs()), "t12 w6")
         for x in sorted(self.belt.blades, reverse=True):
             if end - size - 4 < x + 4 and x - 4 < end:
                 end = round(x - 10, 2)
         return end
 
-    def boards(self) -> list[Mark]:
+    def draw_shelves(self) -> list[Mark]:
         """Return a mark for each subject's shelf, with its name, message count and purge action."""
         stream, right, max_width = self.stream, self.at.right + 4, self.x0 - LABEL - 8
         limit = stream.limits.per_subject
@@ -144,7 +150,7 @@ class Large:
         marks: list[Mark] = []
         for subject in [*self.named, *([""] if self.rest else [])]:
             is_named = subject in self.named
-            y = self.shelf(subject) if is_named else SHELF + self.at.step * len(self.named)
+            y = self.shelf_y(subject) if is_named else SHELF + self.at.step * len(self.named)
             key = f"shelf/{stream.name}/{subject}" if is_named else f"shelf/{stream.name}"
             n = (
                 stream.subjects.get(subject, 0)
@@ -161,9 +167,9 @@ class Large:
                 pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= limit else "ink2"))
                 x = LABEL + text_width(f"{format_int(limit)} of {format_int(limit)}", "t11 w6") + 8
                 if limit <= int((self.x0 - 8 - x) / 7):
-                    pen.add(*glyphs.pips(f"{key}/pip", x, y + 6.5, n, limit))
+                    pen.add(*glyphs.draw_pips(f"{key}/pip", x, y + 6.5, n, limit))
                 elif self.x0 - 12 - x > 16:
-                    pen.add(*glyphs.bar(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
+                    pen.add(*glyphs.draw_gauge(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
             else:
                 pen.label("size", LABEL, y + 15, pluralize(n, "message"), "t11 num ink2")
             title = f"{short_name(subject, 80) if is_named else caption}: {pluralize(n, 'message')}"
@@ -173,15 +179,15 @@ class Large:
             marks.append(pen.group(title, state={"messages": n}, actions=actions))
         return marks
 
-    def messages(self) -> list[Mark]:
+    def draw_messages(self) -> list[Mark]:
         """Return the marks of stored and removed messages, gaps and collapsed ranges, each on its shelf."""
         stream, row = self.stream, self.row
         marks: list[Mark] = []
-        rows = [self.shelf(s) for s in self.named]
+        rows = [self.shelf_y(s) for s in self.named]
         rows += [SHELF + self.at.step * len(self.named)] if self.rest else []
         taken: list[tuple[float, float, float]] = []
         signs: list[tuple[float, float, float]] = []  # occupied space above the slots
-        text = "".join(t for t, _ in self.discards())
+        text = "".join(t for t, _ in self.discard_runs())
         if text:
             signs.append((self.discard_end() - text_width(text, "t12 w6"), self.discard_end() + 39, SHELF))
         for x in self.belt.blades:
@@ -190,78 +196,78 @@ class Large:
         ghosts: dict[float, list[tuple[Column, float, str]]] = {}  # by shelf
         for c in self.belt.columns:
             if c.kind == "slot":
-                y = self.shelf(stream.slots[c.first].subject)
-                marks.append(row.slot(c, y))
+                y = self.shelf_y(stream.slots[c.first].subject)
+                marks.append(row.draw_slot(c, y))
                 taken.append((c.x - c.w / 2, c.x + c.w / 2, y))
                 if stream.slots[c.first].twice:
-                    over = y - row.high / 2 - 5.8
-                    marks.append(glyphs.twin(f"{row.key(c.first)}/twice", c.x, over, 3.5, 3.6, 1.25))
+                    over = y - row.height / 2 - 5.8
+                    marks.append(glyphs.draw_equals(f"{row.key(c.first)}/twice", c.x, over, 3.5, 3.6, 1.25))
                     signs.append((c.x - 5, c.x + 5, y))
             elif c.kind == "gone":
-                gone = row.known.get(c.first)
-                y = self.shelf(gone.subject if gone is not None else "")
-                marks.append(row.ghost(c, y))
+                gone = row.removed.get(c.first)
+                y = self.shelf_y(gone.subject if gone is not None else "")
+                marks.append(row.draw_ghost(c, y))
                 taken.append((c.x - c.w / 2, c.x + c.w / 2, y))
-                text = self.reason(c, gone)
+                text = self.format_reason(c, gone)
                 on_shelf = ghosts.setdefault(y, [])
                 if on_shelf and on_shelf[-1][2] == text:
                     on_shelf.pop()  # label only the last of a run with the same reason
                 on_shelf.append((c, y, text))
             elif c.kind == "gap":
                 # A gap with several subjects spans all shelves.
-                names = {row.known[s].subject for s in range(c.first, c.last + 1) if s in row.known}
-                spans = [self.shelf(names.pop())] if len(names) == 1 else rows or [SHELF]
-                marks.append(row.gap(c, spans[0], spans[-1]))
+                names = {row.removed[s].subject for s in range(c.first, c.last + 1) if s in row.removed}
+                spans = [self.shelf_y(names.pop())] if len(names) == 1 else rows or [SHELF]
+                marks.append(row.draw_gap(c, spans[0], spans[-1]))
                 band = [(c.x - c.w / 2, c.x + c.w / 2, y) for y in spans]
                 taken += band
                 signs += band[1:]
             else:
-                marks += self.undrawn(c)
+                marks += self.draw_collapsed(c)
                 taken += [(c.x - c.w / 2, c.x + c.w / 2, y) for y in rows]
-        due = next_to_fall(stream)
-        if due is not None and (falling := self.falling(due, taken, signs)) is not None:
+        due = next_to_expire(stream)
+        if due is not None and (falling := self.draw_countdown(due, taken, signs)) is not None:
             marks.append(falling)
         flat = [g for on_shelf in ghosts.values() for g in on_shelf]
-        marks += place_reasons(row, flat, taken, signs, _above)
+        marks += place_reasons(row, flat, taken, signs, _reason_style)
         return marks
 
-    def reason(self, column: Column, gone: Gone | None) -> str:
+    def format_reason(self, column: Column, gone: Gone | None) -> str:
         """Return the short reason shown beside a removed message; "" if unknown or evident from a blade."""
         if gone is None or (
             gone.why in {name for name, _ in self.blades} and column.first < self.stream.first
         ):
             return ""
-        successor = made_room(self.stream, gone)
+        successor = displaced_by(self.stream, gone)
         text = (
             f"{column.first} made room for {successor}"
             if successor
-            else SHORT.get(gone.why, short_name(gone.why, 14))
+            else SHORT_REASONS.get(gone.why, short_name(gone.why, 14))
         )
         return f"≈ {text}" if gone.guessed and text else text
 
-    def undrawn(self, column: Column) -> list[Mark]:
+    def draw_collapsed(self, column: Column) -> list[Mark]:
         """Return the marks of a collapsed column: a "not drawn" label, and a histogram on each shelf."""
-        pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.hidden(column)
+        pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.count_collapsed(column)
         text = f"{format_int(column.first)} to {format_int(column.last)} not drawn"
         pen.label("words", column.x, 160, text, "t11 ink3 middle")
         marks: list[Mark] = [
             pen.group(f"{text}: {pluralize(hidden, 'message')}.", state={"messages": hidden})
         ]
         for subject in self.named:
-            y = self.shelf(subject) + 17.5
-            marks += self.row.histogram(column, y, {subject}, f"{pen.key}/{subject}")
+            y = self.shelf_y(subject) + 17.5
+            marks += self.row.draw_histogram(column, y, {subject}, f"{pen.key}/{subject}")
         if self.rest:
             y = SHELF + self.at.step * len(self.named) + 17.5
-            marks += self.row.histogram(column, y, set(self.rest), f"{pen.key}/")
+            marks += self.row.draw_histogram(column, y, set(self.rest), f"{pen.key}/")
         return marks
 
-    def hidden(self, column: Column) -> int:
+    def count_collapsed(self, column: Column) -> int:
         """Return the number of stored messages that a collapsed column stands for."""
         stream = self.stream
         tracked = sum(column.first <= s <= column.last for s in stream.slots)
         return tracked + sum(r.count for r in stream.ranges if column.first <= r.first <= column.last)
 
-    def falling(
+    def draw_countdown(
         self, slot: Slot, taken: list[tuple[float, float, float]], signs: list[tuple[float, float, float]]
     ) -> Mark | None:
         """Return a label with the time until `slot` expires, or None if the slot is not drawn or it does not
@@ -272,8 +278,8 @@ class Large:
         column = next((c for c in self.belt.columns if c.kind == "slot" and c.first == slot.seq), None)
         if column is None:
             return None
-        text = time_of(max(0.0, self.stream.expires(slot) - self.state.now))
-        y, x = self.shelf(slot.subject), column.x + column.w / 2 + 5
+        text = format_duration(max(0.0, self.stream.expires(slot) - self.state.now))
+        y, x = self.shelf_y(slot.subject), column.x + column.w / 2 + 5
         end = x + text_width(text, "t12 w6")
         key = f"{self.row.key(slot.seq)}/left"
         if all(not (cy == y and a < end + 3 and x - 2 < b) for a, b, cy in taken) and end < self.at.right:
@@ -291,7 +297,7 @@ class Large:
 
     # --- edges -------------------------------------------------------------------------------
 
-    def edges(self) -> list[Mark]:
+    def draw_edges(self) -> list[Mark]:
         """Return the marks at the stream's ends: limit blades, the gate, and the first and last sequence."""
         stream, belt, marks = self.stream, self.belt, Pen()
         y = self.bottom + 18
@@ -306,7 +312,7 @@ class Large:
             title += f" To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
             marks.add(pen.group(title, state={"limit": limit, "value": value}))
         if self.gated:
-            marks.add(self.gate())
+            marks.add(self.draw_gate())
         if stream.messages:
             first, last = format_int(stream.first), format_int(stream.last)
             size = text_width(f"first {first}", "t12 w6")
@@ -323,10 +329,10 @@ class Large:
                 marks.label(f"last/{stream.name}", belt.left, y, runs)
         return marks.marks
 
-    def gate(self) -> Mark:
+    def draw_gate(self) -> Mark:
         """Return the "discard new" gate: a bar with an opening at each shelf that would accept a message."""
         stream, pen = self.stream, Pen(f"gate/{self.stream.name}")
-        rows = [(s, self.shelf(s)) for s in self.named] or [("", SHELF)]
+        rows = [(s, self.shelf_y(s)) for s in self.named] or [("", SHELF)]
         if self.rest:
             rows.append(("", SHELF + self.at.step * len(self.named)))
         parts, top = [], TOP
@@ -343,20 +349,20 @@ class Large:
 
     # --- publish acks ------------------------------------------------------------------------
 
-    def newest(self) -> dict[float, Answer]:
+    def latest_answers(self) -> dict[float, Answer]:
         """Return the latest publish ack on each shelf, keyed by the shelf's y."""
         latest: dict[float, Answer] = {}
         for answer in self.stream.answers.values():
             if answer.subject in self.named or self.rest:
-                y = self.shelf(answer.subject)
+                y = self.shelf_y(answer.subject)
                 if y not in latest or answer.t >= latest[y].t:
                     latest[y] = answer
         return latest
 
-    def answers(self) -> list[Mark]:
+    def draw_answers(self) -> list[Mark]:
         """Return a mark for each shelf's latest publish ack; an arrow marks the last stored message."""
         marks: list[Mark] = []
-        answers = self.newest()
+        answers = self.latest_answers()
         latest = max((a.t for a in answers.values()), default=0.0)
         narrow = self.at is SLIM
         for y, answer in answers.items():
@@ -364,8 +370,8 @@ class Large:
             pen = Pen(key)
             x, line = (self.x0 + 4, y + ASIDE) if narrow else (self.at.sign, y)
             if answer.what == "stored":
-                pen.add(*glyphs.hand(key, "acked", x, line, 1, 8))
-                name, detail = f"stored as {format_int(answer.seq)}", self.stored(answer)
+                pen.add(*glyphs.draw_ack_state(key, "acked", x, line, 1, 8))
+                name, detail = f"stored as {format_int(answer.seq)}", self.describe_stored(answer)
                 fresh = self.state.mode == "live" and answer.t >= self.state.now - RECENTLY
                 shut = self.gated and not self.stream.lets_in(answer.subject)  # closed since
                 if (
@@ -375,12 +381,12 @@ class Large:
                     arrow = f"M{x - 9:g} {y:g}H{self.at.right + 6:g}"
                     pen.path("way", arrow, "edge ink none", 1.25, arrow=True)
             elif answer.what == "duplicate":
-                pen.add(glyphs.twin(f"{key}/sign", x, line, 5, 5.2, 2))
+                pen.add(glyphs.draw_equals(f"{key}/sign", x, line, 5, 5.2, 2))
                 name, detail = f"duplicate of {format_int(answer.seq)}", "same Nats-Msg-Id"
             else:
-                pen.add(*glyphs.cross(key, x, line))
+                pen.add(*glyphs.draw_cross(key, x, line))
                 name = "refused" if answer.count == 1 else f"refused {format_int(answer.count)} times"
-                detail = f"error {answer.code}, {limit_of(answer)}"
+                detail = f"error {answer.code}, {refusal_reason(answer)}"
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
             x += text_width(name_, "t13 w6") + 8 if narrow else 0
@@ -392,31 +398,31 @@ class Large:
             marks.append(pen.group(title, state=details, light=light))
         return marks
 
-    def stored(self, answer: Answer) -> str:
+    def describe_stored(self, answer: Answer) -> str:
         """Return a remark on a stored message: what it displaced, why it is gone, who sent it, or ""."""
-        displaced = [g.seq for g in self.stream.gone[-20:] if made_room(self.stream, g) == answer.seq]
+        displaced = [g.seq for g in self.stream.gone[-20:] if displaced_by(self.stream, g) == answer.seq]
         if displaced:
             return f"{format_int(displaced[-1])} made room"
         if answer.seq not in self.stream.slots:
-            fate = fate_of(self.stream, answer.seq)
+            fate = describe_removal(self.stream, answer.seq)
             return "gone" if fate == "gone" else f"gone: {fate}"
         return f"from {short_name(answer.client)}" if answer.client else ""
 
     # --- gauges ------------------------------------------------------------------------------
 
-    def window(self) -> bool:
+    def shows_window(self) -> bool:
         """Return whether to draw the duplicate window: messages exist, and ids or a custom window too."""
         return self.stream.limits.window > 0 and bool(self.stream.slots) and (
-            self.stream.ids or self.stream.limits.window != WINDOW)  # fmt: skip
+            self.stream.ids or self.stream.limits.window != DEFAULT_WINDOW)  # fmt: skip
 
-    def window_marks(self, y: float) -> list[Mark]:
+    def draw_window(self, y: float) -> list[Mark]:
         """Return a bracket at `y` along the messages in the duplicate window; only a label if none are."""
         stream, pen = self.stream, Pen(f"window/{self.stream.name}")
         since = self.state.now - stream.limits.window
         inside = [c for c in self.belt.columns if c.kind == "slot" and stream.slots[c.first].t >= since]
-        text = f"duplicate window {time_of(stream.limits.window)}"
+        text = f"duplicate window {format_duration(stream.limits.window)}"
         title = "A second message with an id of the last "
-        title += f"{time_of(stream.limits.window)} is not stored."
+        title += f"{format_duration(stream.limits.window)} is not stored."
         half = text_width(text, "t12") / 2 + 8
         if not inside:
             text += ": over for all"
@@ -435,7 +441,7 @@ class Large:
         pen.label("words", x, y + 10, text, f"t12 ink2{anchor}")
         return [pen.group(title)]
 
-    def gauges(self, y: float) -> tuple[list[Mark], float]:
+    def draw_gauges(self, y: float) -> tuple[list[Mark], float]:
         """Return gauges for the stream's message, byte and consumer limits, and the y below them."""
         stream, limits = self.stream, self.stream.limits
         rows: list[tuple[str, str, str, float, str]] = []
@@ -447,13 +453,13 @@ class Large:
         else:
             rows.append(("messages", format_int(n), "", -1, "max-msgs"))
         if limits.bytes:
-            used, max_bytes = bytes_of(stream.bytes).split(), bytes_of(limits.bytes).split()
+            used, max_bytes = format_bytes(stream.bytes).split(), format_bytes(limits.bytes).split()
             size = used[0] if used[1] == max_bytes[1] else " ".join(used)
             rows.append(
                 ("bytes", size, f" of {' '.join(max_bytes)}", stream.bytes / limits.bytes, "max-bytes")
             )
         else:
-            rows.append(("bytes", bytes_of(stream.bytes), "", -1, "max-bytes"))
+            rows.append(("bytes", format_bytes(stream.bytes), "", -1, "max-bytes"))
         if limits.consumers:
             k, max_consumers = len(stream.readers), limits.consumers
             rows.append(
@@ -472,7 +478,7 @@ class Large:
             runs = [(value, "t12 num w6 end"), *([(suffix, "t12 num ink2")] if suffix else [])]
             pen.label("value", self.at.notes + GAUGE, y, runs)
             if share >= 0:
-                pen.add(*glyphs.bar(f"{pen.key}/bar", self.at.notes, y + 6, GAUGE, share))
+                pen.add(*glyphs.draw_gauge(f"{pen.key}/bar", self.at.notes, y + 6, GAUGE, share))
             limit = f"{value}{suffix}" if suffix else f"{value}, no limit"
             line = f"To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
             marks.append(pen.group(f"{name}: {limit}. {line}", state={name: value}))
@@ -492,7 +498,7 @@ class Large:
         flights: list[Flight] = []
         if self.state.mode != "live":
             return flights
-        for y, answer in self.newest().items():
+        for y, answer in self.latest_answers().items():
             if answer.t < self.state.now - RECENTLY:
                 continue
             name = self.stream.name

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_int
 from natslab.drawing.scene import Action, Legend, Scene
-from natslab.views._contract import Table, blank
+from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
 from natslab.views.stream.plan import Column
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.words import CARDS, describe, headline_of, table_of, table_rows
+from natslab.views.stream.words import MAX_CARDS, describe, make_table, table_rows, timed_headline
 
 TITLE = "Stream"
 SOURCES = "seen in stream state and publish answers"
@@ -17,20 +17,20 @@ SOURCES = "seen in stream state and publish answers"
 
 def draw(state: State) -> Scene:
     """Return the scene of stored and removed messages: one stream in detail, or several as cards."""
-    scene = blank(state, "stream", TITLE, SOURCES, headline_of(state), describe(state)[1])
+    scene = blank_scene(state, "stream", TITLE, SOURCES, timed_headline(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)
     shown = state.shown
     if not shown:
         return scene
     if len(shown) == 1 and shown[0].exists:
         large = Large(state, shown[0])
-        scene.marks = large.everything()
+        scene.marks = large.draw()
         scene.height = large.height
         scene.flights = large.flights()
         columns = {shown[0].name: large.belt.columns}
     else:
         cards = Cards(state)
-        scene.marks, scene.height = cards.everything(), cards.height
+        scene.marks, scene.height = cards.draw(), cards.height
         columns = cards.columns
     scene.legend = _legend(state, columns)
     return scene
@@ -44,17 +44,17 @@ def table(state: State) -> Table:
         rows = list(table_rows(shown[0], Large(state, shown[0]).belt.columns, True))
     elif shown:
         cards = Cards(state)
-        cards.everything()
+        cards.draw()
         if len(shown) > 1:
             total = format_int(sum(s.messages for s in shown))
             rows.append(("streams", ["all", f"{len(shown)} streams", "", f"{total} messages", ""]))
-        for stream in shown[:CARDS]:
+        for stream in shown[:MAX_CARDS]:
             rows += table_rows(stream, cards.columns.get(stream.name, []), False)
-        if len(shown) > CARDS:
-            rest = shown[CARDS:]
+        if len(shown) > MAX_CARDS:
+            rest = shown[MAX_CARDS:]
             total = format_int(sum(s.messages for s in rest))
             rows.append(("more/streams", [f"{len(rest)} more", "", "", f"{total} messages", ""]))
-    return table_of(rows)
+    return make_table(rows)
 
 
 def _controls(state: State) -> list[Action]:
@@ -74,7 +74,7 @@ def _controls(state: State) -> list[Action]:
 
 def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
     """Return the legend entries, with counts, for the message states present in the shown streams."""
-    shown = [s for s in state.shown[:CARDS] if s.exists]
+    shown = [s for s in state.shown[:MAX_CARDS] if s.exists]
     kept = sum(s.messages for s in shown)
     aging = any(s.limits.age or any(slot.ttl > 0 for slot in s.slots.values()) for s in shown)
     entries = (
@@ -84,7 +84,7 @@ def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
     )
     if any(c.kind == "gone" for drawn in columns.values() for c in drawn):
         entries.append(Legend("ghost", "square", "gone", sum(s.came - s.messages for s in shown)))
-    entries += _handed(shown, columns)
+    entries += _delivery_legend(shown, columns)
     refused = sum(s.refused for s in shown)
     if refused:
         entries.append(Legend("dead fill", "cross", "refused", refused))
@@ -94,7 +94,7 @@ def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
     return entries
 
 
-def _handed(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legend]:
+def _delivery_legend(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legend]:
     """Return the legend entries for the drawn work queue ack icons and interest tabs."""
     entries: list[Legend] = []
     waiting = acked = exhausted = tabs = 0

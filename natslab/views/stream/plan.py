@@ -12,17 +12,17 @@ from natslab.views.stream.state import Gone, Stream
 # Measures of the single-stream scene, in pixels.
 LABEL, END = 24.0, 876.0
 TOP, SHELF = 132.0, 178.0  # top of blade and gate, centre of the first shelf
-SHELVES = 6  # further subjects share the last shelf
+MAX_SHELVES = 6  # further subjects share the last shelf
 PITCH, TIGHT, BOX = 38.0, 26.25, 26.0
 BLADE = 12.0  # width reserved for a blade
-READERS = 6
-REST = 3.4  # width of a collapsed column, in ordinary columns
+MAX_READERS = 6
+COLLAPSED_UNITS = 3.4  # width of a collapsed column, in ordinary columns
 LEAD = 3  # removed messages still drawn on the left
 CARD = 414.0
-COLUMNS = 24
+MAX_COLUMNS = 24
 
 
-class Places(NamedTuple):
+class Coords(NamedTuple):
     """The coordinates of the single-stream scene; in a narrow one the notes are below the shelves."""
 
     name: float  # maximum width of a subject
@@ -36,8 +36,8 @@ class Places(NamedTuple):
     under: float  # from the last shelf to the ends of blades and gate
 
 
-WIDE = Places(168.0, 659.0, 671.0, 687.0, END, 695.0, 712.0, 48.0, 34.0)
-SLIM = Places(92.0, 430.0, 442.0, LABEL, NARROW - LABEL, 0.0, 466.0, 72.0, 58.0)
+WIDE = Coords(168.0, 659.0, 671.0, 687.0, END, 695.0, 712.0, 48.0, 34.0)
+SLIM = Coords(92.0, 430.0, 442.0, LABEL, NARROW - LABEL, 0.0, 466.0, 72.0, 58.0)
 GAUGE = 189.0  # width of the gauges and of a consumer's status
 ASIDE = 37.0  # from a shelf to its publish ack below, when narrow
 
@@ -75,12 +75,12 @@ class Belt(NamedTuple):
         return max(x, self.left - 3)
 
 
-def gone_at(stream: Stream) -> dict[int, Gone]:
+def removed_by_seq(stream: Stream) -> dict[int, Gone]:
     """Return the removal records that cover a single message, keyed by sequence."""
     return {g.seq: g for g in stream.gone if g.seq == g.last}
 
 
-def columns_of(stream: Stream, max_columns: int, lead: int = LEAD) -> list[Column]:
+def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[Column]:
     """Return a stream's unplaced columns, fitted to about `max_columns` by collapsing the middle.
 
     The oldest few and the newest messages get their own columns, after up to `lead` removed ones.
@@ -94,44 +94,44 @@ def columns_of(stream: Stream, max_columns: int, lead: int = LEAD) -> list[Colum
         head = [Column("rest", a, b)]
     oldest = head[0].first if head else kept[0] if kept else stream.last_seq + 1
     before = oldest - start if stream.came <= max_columns else max(0, min(lead, oldest - start))
-    runs = _runs(kept, stream.last_seq) if kept or head else []
+    runs = _find_gaps(kept, stream.last_seq) if kept or head else []
     if not kept and not head:
         before = min(max_columns, oldest - start)
         # Nothing is stored, so show only removed messages.
         return [Column("gone", s, s) for s in range(oldest - before, oldest)]
-    budget = max_columns - before - (int(REST + 1) if head else 0)
+    budget = max_columns - before - (int(COLLAPSED_UNITS + 1) if head else 0)
     if len(kept) + len(runs) > budget:
         leading = [] if head else kept[:3]
-        cost = len(leading) + (0 if head else int(REST + 1))
+        cost = len(leading) + (0 if head else int(COLLAPSED_UNITS + 1))
         keep = max(1, budget - cost)
         newest = kept[len(leading) :][-keep:]
-        while len(newest) > 1 and len(newest) + len(_runs(newest, stream.last_seq)) > keep:
+        while len(newest) > 1 and len(newest) + len(_find_gaps(newest, stream.last_seq)) > keep:
             newest = newest[1:]
         hidden = [s for s in kept if s not in leading and s < newest[0]]
         if hidden or head:
             a = head[0].first if head else hidden[0]
             b = max(hidden[-1] if hidden else 0, head[0].last if head else 0)
-            head = [*_columns(leading, leading[-1] if leading else 0, 0), Column("rest", a, b)]
+            head = [*_build_columns(leading, leading[-1] if leading else 0, 0), Column("rest", a, b)]
             kept = newest
-        runs = _runs(kept, stream.last_seq)
+        runs = _find_gaps(kept, stream.last_seq)
     spare = max(0, budget - len(kept) - len(runs))
-    body = _columns(kept, stream.last_seq, spare)
+    body = _build_columns(kept, stream.last_seq, spare)
     return [Column("gone", s, s) for s in range(oldest - before, oldest)] + head + body
 
 
-def _runs(kept: list[int], last: int) -> list[tuple[int, int]]:
+def _find_gaps(kept: list[int], last: int) -> list[tuple[int, int]]:
     """Return the (first, last) ranges missing from the sorted `kept` sequences, up to `last`."""
     ends = [*kept[1:], last + 1]
     return [(a + 1, b - 1) for a, b in zip(kept, ends, strict=True) if b - a > 1] if kept else []
 
 
-def _columns(kept: list[int], last: int, spare: int) -> list[Column]:
+def _build_columns(kept: list[int], last: int, spare: int) -> list[Column]:
     """Return sorted columns for the `kept` sequences and the gaps among them, up to sequence `last`.
 
     Gaps are expanded to one column per message, newest first, using at most `spare` extra columns.
     """
     columns: list[Column] = [Column("slot", s, s) for s in kept]
-    for a, b in reversed(_runs(kept, last)):
+    for a, b in reversed(_find_gaps(kept, last)):
         single = min(b - a, spare) if b == last else b - a if b - a <= spare else 0
         spare -= single
         if single == b - a:
@@ -142,13 +142,13 @@ def _columns(kept: list[int], last: int, spare: int) -> list[Column]:
     return sorted(columns, key=lambda c: c.first)
 
 
-def belt_of(stream: Stream, x0: float, right: float, blades: int, lead: int = LEAD) -> Belt:
+def layout_belt(stream: Stream, x0: float, right: float, blades: int, lead: int = LEAD) -> Belt:
     """Return the stream's columns placed between `x0` and `right`, with space for `blades` limit markers."""
     seq_width = text_width(str(max(1, stream.last_seq)), "t11 num")
     available = right - x0 - BLADE * blades
-    max_columns = max(4, min(COLUMNS, int(available / max(22.0, seq_width + 4.4))))
-    columns = columns_of(stream, max_columns, lead)
-    units = sum(REST if c.kind == "rest" else 1 for c in columns) or 1
+    max_columns = max(4, min(MAX_COLUMNS, int(available / max(22.0, seq_width + 4.4))))
+    columns = choose_columns(stream, max_columns, lead)
+    units = sum(COLLAPSED_UNITS if c.kind == "rest" else 1 for c in columns) or 1
     pitch = min(max(PITCH, seq_width + 8), available / units)
     box = min(max(BOX if pitch > 32 else 22.0, seq_width + 5), pitch - (4.25 if pitch > TIGHT - 0.5 else 2.4))
     oldest = next((c for c in columns if c.kind != "gone"), None)
@@ -161,7 +161,7 @@ def belt_of(stream: Stream, x0: float, right: float, blades: int, lead: int = LE
             edges = [x + BLADE * i + (BLADE - pitch + box) / 2 for i in range(blades)]
             x += BLADE * blades
             left = x
-        w = pitch * REST if c.kind == "rest" else pitch
+        w = pitch * COLLAPSED_UNITS if c.kind == "rest" else pitch
         placed.append(c._replace(x=x + w / 2 - (pitch - box) / 2, w=w - pitch + box))
         x += w
     if not left:
@@ -170,18 +170,18 @@ def belt_of(stream: Stream, x0: float, right: float, blades: int, lead: int = LE
     return Belt(placed, edges, left, x - (pitch - box), pitch, box)
 
 
-def shelves_of(stream: Stream) -> tuple[list[str], list[str]]:
+def assign_shelves(stream: Stream) -> tuple[list[str], list[str]]:
     """Return the subjects with their own shelf, in order of appearance, and those that share the last one."""
     subjects = stream.shelves()
-    if len(subjects) <= SHELVES:
+    if len(subjects) <= MAX_SHELVES:
         return subjects, []
     last_publish = {a.subject: a.t for a in stream.answers.values()}
     rank = sorted(subjects, key=lambda s: (-stream.subjects.get(s, 0), -last_publish.get(s, 0.0)))
-    top = set(rank[: SHELVES - 1])
+    top = set(rank[: MAX_SHELVES - 1])
     return [s for s in subjects if s in top], [s for s in subjects if s not in top]
 
 
-def spread(stream: Stream, column: Column, subjects: set[str] | None, bins: int) -> list[int]:
+def count_per_bin(stream: Stream, column: Column, subjects: set[str] | None, bins: int) -> list[int]:
     """Return the message counts of a collapsed column in `bins` equal ranges of its sequences.
 
     Only `subjects` are counted, or all if that is None. A Range's messages are spread evenly over it.

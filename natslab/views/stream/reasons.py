@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab.views.stream.state import Gone, Slot, Stream
 
 #: Short labels, drawn beside a removed message.
-SHORT = {
+SHORT_REASONS = {
     "max_age": "max_age",
     "max_msgs": "max_msgs",
     "max_bytes": "max_bytes",
@@ -25,7 +25,7 @@ SHORT = {
     "restart": "restart",
 }
 #: Phrases that complete "4 messages ...".
-LONG = {
+LONG_REASONS = {
     "max_age": "fell to max_age",
     "max_msgs": "fell to max_msgs",
     "max_bytes": "fell to max_bytes",
@@ -49,10 +49,10 @@ LIMITS = ("max_age", "max_msgs", "max_bytes", "max_msgs_per_subject")
 
 
 #: Full clauses, for table rows.
-WHOLE = {"no interest": "it had no consumer", "consumer deleted": "its consumer was deleted"}
+TABLE_REASONS = {"no interest": "it had no consumer", "consumer deleted": "its consumer was deleted"}
 
 
-def guess(stream: Stream, slot: Slot, now: float) -> str:
+def guess_reason(stream: Stream, slot: Slot, now: float) -> str:
     """Return the likely reason why `slot` was removed, from the stream's limits and acks; "" if unclear."""
     limits, readers = stream.limits, list(stream.readers.values())
     due = stream.expires(slot)
@@ -77,7 +77,7 @@ def guess(stream: Stream, slot: Slot, now: float) -> str:
     return ""
 
 
-def made_room(stream: Stream, gone: Gone) -> int:
+def displaced_by(stream: Stream, gone: Gone) -> int:
     """Return the sequence of the message that pushed `gone` over a message count limit; 0 if unknown."""
     if gone.seq != gone.last:
         return 0

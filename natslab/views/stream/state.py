@@ -10,16 +10,16 @@ from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
 
 # Limits on what is stored individually; counts are unbounded.
-SLOTS = 5_000  # messages, of all streams together
-LEAST = 250  # per stream, however many streams there are
-GONE = 300  # removal records per stream
-TEXTS = 200  # messages of one stream whose payload is remembered
+MAX_SLOTS = 5_000  # messages, of all streams together
+MIN_SLOTS = 250  # per stream, however many streams there are
+MAX_GONE = 300  # removal records per stream
+MAX_TEXTS = 200  # messages of one stream whose payload is remembered
 BLOCK = 1_000  # sequences per range when slots are merged
-RANGES = 400
-SUBJECTS = 1_000
-ANSWERS = 200
-HANDS = 500  # per consumer
-WINDOW = 120.0  # the server's default duplicate window in seconds
+MAX_RANGES = 400
+MAX_SUBJECTS = 1_000
+MAX_ANSWERS = 200
+MAX_DELIVERIES = 500  # per consumer
+DEFAULT_WINDOW = 120.0  # the server's default duplicate window in seconds
 
 
 class Limits(msgspec.Struct, omit_defaults=True):
@@ -36,7 +36,7 @@ class Limits(msgspec.Struct, omit_defaults=True):
     age: float = 0.0
     per_subject: int = 0
     consumers: int = 0
-    window: float = WINDOW
+    window: float = DEFAULT_WINDOW
     first: int = 1  # its initial sequence
     sealed: bool = False
     mirror: str = ""
@@ -211,7 +211,9 @@ class Stream(msgspec.Struct, omit_defaults=True):
     @property
     def removed(self) -> dict[int, str]:
         """The removal reason of each recently removed message, by sequence."""
-        return {seq: g.why for g in self.gone for seq in range(g.seq, g.last + 1) if g.last - g.seq < GONE}
+        return {
+            seq: g.why for g in self.gone for seq in range(g.seq, g.last + 1) if g.last - g.seq < MAX_GONE
+        }
 
     @property
     def per_subject(self) -> dict[str, int]:

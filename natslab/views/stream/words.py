@@ -6,15 +6,15 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import SENTENCE, first_short, join_note, sanitize_text, short_name
-from natslab.views._contract import Table, new_stream, silent, unheard
-from natslab.views.stream.plan import READERS, SHELVES, Column, shelves_of
-from natslab.views.stream.reasons import LONG, WHOLE, made_room
+from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
+from natslab.views.stream.plan import MAX_READERS, MAX_SHELVES, Column, assign_shelves
+from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS, displaced_by
 from natslab.views.stream.state import Answer, Gone, Reader, Slot, State, Stream
 
-CARDS = 8  # streams that are drawn when there are several
-KINDS = {"limits": "limits", "workqueue": "work queue", "interest": "interest"}
+MAX_CARDS = 8  # streams that are drawn when there are several
+RETENTION_LABELS = {"limits": "limits", "workqueue": "work queue", "interest": "interest"}
 #: Error codes with a clearer label than the server's description.
-CODES = {
+ERROR_LABELS = {
     10077: "max_msgs",
     10054: "max_msg_size",
     10166: "no TTL allowed",
@@ -23,7 +23,7 @@ CODES = {
 }
 
 
-def time_of(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Return a duration in a natural unit: "250 ms", "1.4 s", "60 s", "5 min", "24 h", "7 d"."""
     if seconds < 0.9995 and round(1000 * seconds) < 1000:
         return f"{1000 * seconds:.0f} ms"
@@ -34,7 +34,7 @@ def time_of(seconds: float) -> str:
     return f"{seconds:.1f} s" if seconds < 9.95 and seconds % 1 else f"{seconds:.0f} s"
 
 
-def bytes_of(n: float) -> str:
+def format_bytes(n: float) -> str:
     """Return a byte count in binary units: "300 B", "9.8 KiB", "4 MiB"."""
     for unit in ("B", "KiB", "MiB", "GiB"):
         if n < 1000 or unit == "GiB":
@@ -43,17 +43,17 @@ def bytes_of(n: float) -> str:
     return f"{n:.1f} {unit}" if n < 99.95 and round(n, 1) % 1 and unit != "B" else f"{n:.0f} {unit}"
 
 
-def limit_of(answer: Answer) -> str:
+def refusal_reason(answer: Answer) -> str:
     """Return a short reason for a refused publish: the limit that it hit, or else the error text."""
     error = answer.error.lower()
     for part, name in (("per subject", "max per subject"), ("maximum messages", "max_msgs"),
                        ("maximum bytes", "max_bytes"), ("consumer", "max_consumers")):  # fmt: skip
         if part in error:
             return name
-    return CODES.get(answer.code, short_name(answer.error, 60))
+    return ERROR_LABELS.get(answer.code, short_name(answer.error, 60))
 
 
-def name_of(stream: Stream, max_length: int = 18) -> str:
+def display_name(stream: Stream, max_length: int = 18) -> str:
     """Return the stream's name, sanitised and shortened to `max_length` characters."""
     return short_name(stream.name, max_length)
 
@@ -63,60 +63,62 @@ def name_of(stream: Stream, max_length: int = 18) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (what is stored and what was removed, without times) and an explanatory note."""
-    sentence, pieces = _said(state)
+    sentence, pieces = _summarize(state)
     note = join_note(pieces)
     return sentence, note
 
 
-def headline_of(state: State) -> str:
+def timed_headline(state: State) -> str:
     """Return the scene's headline, with the time left added if it mentions the next message to expire."""
     sentence = describe(state)[0]
     shown = state.shown
     if len(shown) != 1:
         return sentence
     stream = shown[0]
-    due = next_to_fall(stream)
+    due = next_to_expire(stream)
     if due is None or not sentence.endswith(f"message {format_int(due.seq)} falls off."):
         return sentence
-    timed = f"{sentence[:-1]} in {time_of(max(0.0, stream.expires(due) - state.now))}."
+    timed = f"{sentence[:-1]} in {format_duration(max(0.0, stream.expires(due) - state.now))}."
     return timed if len(timed) <= SENTENCE else sentence
 
 
-def _said(state: State) -> tuple[str, Iterator[str]]:
+def _summarize(state: State) -> tuple[str, Iterator[str]]:
     """Return the headline, and an iterator of candidate sentences for the note, most important first."""
     shown = state.shown
     if not shown:
-        return _nothing(state)
+        return _describe_empty(state)
     if len(shown) > 1:
-        return _several(shown), _notes_of_all(state, shown)
+        return _describe_streams(shown), _notes_for_streams(state, shown)
     stream = shown[0]
     if not stream.exists:
-        return f"{name_of(stream)} {ended(stream)}, and its messages with it.", iter(
-            [f"Make one: {new_stream(stream.name)}"]
+        return f"{display_name(stream)} {describe_end(stream)}, and its messages with it.", iter(
+            [f"Make one: {stream_add_command(stream.name)}"]
         )
-    return _one(stream), _notes(state, stream)
+    return _describe_stream(stream), _notes(state, stream)
 
 
-def ended(stream: Stream) -> str:
+def describe_end(stream: Stream) -> str:
     """Return how a stream ceased to exist: "was deleted" or "went with the server's memory"."""
     return "went with the server's memory" if stream.lost else "was deleted"
 
 
-def _nothing(state: State) -> tuple[str, Iterator[str]]:
+def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
     """Return the headline and note sentences for when there is no stream to show."""
-    if unheard(state):
-        return unheard(state), iter(["Streams appear here when one is up."])
+    if describe_outage(state):
+        return describe_outage(state), iter(["Streams appear here when one is up."])
     name = state.of[0] if state.of else "ORDERS"
     if state.of:
         return f"There is no stream called {join_names([short_name(o, 24) for o in state.of])}.", iter(
-            [f"Make one: {new_stream(name)}"]
+            [f"Make one: {stream_add_command(name)}"]
         )
-    return "No stream yet: nothing that is published is kept.", iter([f"Make one: {new_stream(name)}"])
+    return "No stream yet: nothing that is published is kept.", iter(
+        [f"Make one: {stream_add_command(name)}"]
+    )
 
 
-def _one(stream: Stream) -> str:
+def _describe_stream(stream: Stream) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
-    name, n, total = name_of(stream), stream.messages, stream.came
+    name, n, total = display_name(stream), stream.messages, stream.came
     if not total:
         kept = (
             join_names([short_name(s, 24) for s in stream.limits.subjects[:3]])
@@ -125,14 +127,14 @@ def _one(stream: Stream) -> str:
         )
         return f"{name} is empty: it waits for {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
-        return _full(stream)
+        return _describe_full(stream)
     gone = {why: k for why, k in stream.gap_reasons().most_common() if k > 0}
     if not n:
         if len(gone) == 1:
             (why, k) = next(iter(gone.items()))
-            return f"{name} is empty: {_all(k)} {_gone(why, k)}."
+            return f"{name} is empty: {_format_all(k)} {_reason_predicate(why, k)}."
         return first_short(
-            f"{name} is empty: {_list(gone)}.",
+            f"{name} is empty: {_format_reasons(gone)}.",
             f"{name} is empty: {pluralize(total, 'message')} came and went.",
         )
     if not gone:
@@ -140,24 +142,28 @@ def _one(stream: Stream) -> str:
             return f"{name} holds {pluralize(n, 'job')}; none is acked yet."
         if stream.limits.retention == "interest":
             if any(r.settled(seq) for r in stream.readers.values() for seq in stream.slots):
-                return f"{name} keeps {_all(n)}: every consumer must be done with a message first."
-            return f"{name} keeps {_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
-        return f"{name} keeps {_all(n)} that came." if n > 1 else f"{name} keeps the one message that came."
+                return f"{name} keeps {_format_all(n)}: every consumer must be done with a message first."
+            return f"{name} keeps {_format_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
+        return (
+            f"{name} keeps {_format_all(n)} that came."
+            if n > 1
+            else f"{name} keeps the one message that came."
+        )
     start = f"{name} keeps {format_int(n)} of {format_int(total)}"
     return first_short(
-        f"{start}: {_list(gone)}.",
+        f"{start}: {_format_reasons(gone)}.",
         f"{start}: {pluralize(total - n, 'message')} went for {spell_number(len(gone))} reasons.",
     )
 
 
-def _all(n: int) -> str:
+def _format_all(n: int) -> str:
     """Return "all 5 messages", "both messages" or "its message", depending on `n`."""
     return f"all {format_int(n)} messages" if n > 2 else "both messages" if n == 2 else "its message"
 
 
-def _gone(why: str, n: int) -> str:
+def _reason_predicate(why: str, n: int) -> str:
     """Return the predicate for `n` messages removed for reason `why`, such as "are purged" or "rolled up"."""
-    phrase = LONG.get(why, short_name(why, 20))
+    phrase = LONG_REASONS.get(why, short_name(why, 20))
     if n == 1:
         phrase = phrase.replace("their", "its")
     if why in ("acked", "terminated", "deleted", "purged") and n:
@@ -165,43 +171,43 @@ def _gone(why: str, n: int) -> str:
     return phrase
 
 
-def _list(gone: dict[str, int]) -> str:
+def _format_reasons(gone: dict[str, int]) -> str:
     """Return removal counts by reason as text, e.g. "4 fell to max_msgs, 2 deleted"."""
-    phrases = {why: LONG.get(why, short_name(why, 20)) for why in gone}
+    phrases = {why: LONG_REASONS.get(why, short_name(why, 20)) for why in gone}
     return ", ".join(
         f"{format_int(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
         for why, k in gone.items()
     )
 
 
-def _full(stream: Stream) -> str:
+def _describe_full(stream: Stream) -> str:
     """Return the headline for a full stream with discard "new": its size, what it refuses, and until when."""
-    name = name_of(stream)
+    name = display_name(stream)
     size = f"{format_int(stream.messages)} of {format_int(stream.limits.msgs)}"
     if stream.full == "max_bytes":
-        size = f"{bytes_of(stream.bytes)} of {bytes_of(stream.limits.bytes)}"
+        size = f"{format_bytes(stream.bytes)} of {format_bytes(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
     shut = [s for s in (shut or stream.per_subject) if not stream.lets_in(s)]
     refusal = f"refuses {short_name(shut[0], 24)}" if shut else "refuses every new subject"
     if not stream.limits.per_subject and stream.refused == 0:
         refusal = "refuses what comes next"
-    due = next_to_fall(stream)
+    due = next_to_expire(stream)
     until = f" until message {format_int(due.seq)} falls off" if due is not None else " until a message goes"
     start = f"{name} is full, {size}: it {refusal}"
     return first_short(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
 
 
-def _several(streams: list[Stream]) -> str:
+def _describe_streams(streams: list[Stream]) -> str:
     """Return the headline for several streams: each one's message count, or the total if that is too long."""
-    parts = [f"{name_of(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
-             else f"{name_of(s, 14)} {ended(s)}" for s in streams]  # fmt: skip
+    parts = [f"{display_name(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
+             else f"{display_name(s, 14)} {describe_end(s)}" for s in streams]  # fmt: skip
     total = f"{len(streams)} streams keep {pluralize(sum(s.messages for s in streams), 'message')}."
     return first_short(f"{', '.join(parts)}.", total)
 
 
-def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
+def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
     """Yield note sentences for several streams: outages, retention, origins, and streams not shown."""
-    yield _down(state, streams)
+    yield _describe_stale(state, streams)
     if (
         len({s.came for s in streams}) == 1
         and len({s.limits.retention for s in streams}) > 1
@@ -209,35 +215,37 @@ def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
     ):
         yield "As many messages came to each; its retention policy decides what it keeps."
     for s in streams:
-        yield from _origin(s)
-    if len(streams) > CARDS:
-        hidden = len(streams) - CARDS
+        yield from _origin_notes(s)
+    if len(streams) > MAX_CARDS:
+        hidden = len(streams) - MAX_CARDS
         yield f"{hidden} more {'is' if hidden == 1 else 'are'} not shown: %natslab view stream NAME"
 
 
-def _down(state: State, streams: list[Stream]) -> str:
+def _describe_stale(state: State, streams: list[Stream]) -> str:
     """Return a sentence that the streams' data is stale because a server or leader is unavailable, or ""."""
     existing = [stream for stream in streams if stream.exists]
-    outage = unheard(state) or silent(state, [s.place for s in existing], [s.name for s in existing])
+    outage = describe_outage(state) or describe_staleness(
+        state, [s.place for s in existing], [s.name for s in existing]
+    )
     noun = "the stream" if len(streams) == 1 else "the streams"
     return outage and f"{outage.removesuffix('.').partition(':')[0]}: this is what {noun} held."
 
 
-def _origin(stream: Stream) -> Iterator[str]:
+def _origin_notes(stream: Stream) -> Iterator[str]:
     """Yield a sentence on the streams that this one mirrors or sources, if any."""
     if stream.limits.mirror:
-        yield f"{name_of(stream)} is a mirror of {short_name(stream.limits.mirror)}."
+        yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
-        yield f"{name_of(stream)} copies from {join_names([short_name(s) for s in stream.limits.sources[:4]])}."
+        yield f"{display_name(stream)} copies from {join_names([short_name(s) for s in stream.limits.sources[:4]])}."
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
     """Yield note sentences for a single stream, most important first; the first may be empty."""
     limits = stream.limits
-    yield _down(state, [stream])
-    yield from _origin(stream)
+    yield _describe_stale(state, [stream])
+    yield from _origin_notes(stream)
     displaced = [
-        (g, made_room(stream, g)) for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"
+        (g, displaced_by(stream, g)) for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"
     ]
     for gone, successor in displaced[:1]:
         if not successor:
@@ -250,12 +258,12 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
             lead = f"A shelf of {format_int(limits.per_subject)} keeps its newest"
             arrival = f"message {format_int(successor)} came to {subject}"
             yield f"{lead}: {arrival}, message {format_int(gone.seq)} made room."
-    gap, duplicate, refused = newest_of(stream)
+    gap, duplicate, refused = latest_incidents(stream)
     if duplicate is not None:
         yield f"A second message with the id of {format_int(duplicate.seq)} was not stored."
     if refused is not None and not (stream.full and limits.discard == "new"):
-        yield f"{short_name(refused.subject, 30)} was refused: {limit_of(refused)}, error {refused.code}."
-    yield from _policy(stream)
+        yield f"{short_name(refused.subject, 30)} was refused: {refusal_reason(refused)}, error {refused.code}."
+    yield from _retention_notes(stream)
     if gap is not None:
         yield f"{format_int(gap.seq)} was deleted: no message gets that number again."
     if stream.by_events:
@@ -279,7 +287,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
         yield "It keeps them whether or not anybody reads."
 
 
-def newest_of(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None]:
+def latest_incidents(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None]:
     """Return the latest (deletion that left a gap, duplicate, refusal) of a stream; each may be None."""
     gap = next((g for g in reversed(stream.gone) if g.why == "deleted" and g.seq > stream.first), None)
     answers = list(reversed(stream.answers.values()))
@@ -287,7 +295,7 @@ def newest_of(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None
     return gap, duplicate, next((a for a in answers if a.what == "refused"), None)
 
 
-def _policy(stream: Stream) -> Iterator[str]:
+def _retention_notes(stream: Stream) -> Iterator[str]:
     """Yield a sentence on what a work queue or interest stream's messages wait for; none for limits."""
     limits, readers = stream.limits, list(stream.readers.values())
     names = join_names([short_name(r.name) for r in readers[:4]]) if readers else ""
@@ -295,7 +303,7 @@ def _policy(stream: Stream) -> Iterator[str]:
         if not readers and stream.messages:
             yield "A work queue keeps its jobs until a consumer acks them; it has none."
         elif stream.messages and readers:
-            yield f"{queue_of(stream)}."
+            yield f"{describe_jobs(stream)}."
     elif limits.retention == "interest":
         if not readers:
             yield "Nobody is interested: what comes is answered and not kept."
@@ -307,10 +315,12 @@ def _policy(stream: Stream) -> Iterator[str]:
             yield f"A slot falls when the last of {len(readers)} consumers has acked."
 
 
-def queue_of(stream: Stream) -> str:
+def describe_jobs(stream: Stream) -> str:
     """Return what a work queue's messages wait for, e.g. "2 jobs wait for an ack, 3 for a pull"."""
     slots = stream.slots.values()
-    unacked, exhausted, unmatched = (sum(f(stream, s) for s in slots) for f in (waits, given_up, unwanted))
+    unacked, exhausted, unmatched = (
+        sum(f(stream, s) for s in slots) for f in (awaits_ack, is_exhausted, is_unwanted)
+    )
     due = stream.messages - unacked - exhausted - unmatched
     counts = [
         (unacked, "for an ack"),
@@ -333,24 +343,24 @@ def queue_of(stream: Stream) -> str:
     )
 
 
-def waits(stream: Stream, slot: Slot) -> bool:
+def awaits_ack(stream: Stream, slot: Slot) -> bool:
     """Return whether a message has been delivered, and is neither settled nor exhausted."""
-    return not given_up(stream, slot) and any(
+    return not is_exhausted(stream, slot) and any(
         slot.seq in r.hands and not r.settled(slot.seq) for r in stream.readers.values()
     )
 
 
-def given_up(stream: Stream, slot: Slot) -> bool:
+def is_exhausted(stream: Stream, slot: Slot) -> bool:
     """Return whether a message reached max_deliver at some consumer without being acked."""
     return any(r.hands[slot.seq].state == "exhausted" for r in stream.readers.values() if slot.seq in r.hands)
 
 
-def unwanted(stream: Stream, slot: Slot) -> bool:
+def is_unwanted(stream: Stream, slot: Slot) -> bool:
     """Return whether no consumer's filters match the message's subject."""
     return not any(r.wants(slot.subject) for r in stream.readers.values())
 
 
-def next_to_fall(stream: Stream) -> Slot | None:
+def next_to_expire(stream: Stream) -> Slot | None:
     """Return the stored message that max_age or its TTL removes first, or None if none expires."""
     aging = bool(stream.limits.age)
     due = [s for s in stream.slots.values() if s.ttl > 0 or (aging and s.ttl == 0)]
@@ -360,23 +370,23 @@ def next_to_fall(stream: Stream) -> Slot | None:
 # --- the table --------------------------------------------------------------------------------
 
 
-def size_of(stream: Stream) -> str:
+def format_size(stream: Stream) -> str:
     """Return a stream's size against its limits, e.g. "16 of 16 messages, 9.8 KiB of 32 KiB"."""
     limits = stream.limits
     messages = pluralize(stream.messages, "message")
     if limits.msgs:
         messages = f"{format_int(stream.messages)} of {pluralize(limits.msgs, 'message')}"
-    size = bytes_of(stream.bytes)
-    return f"{messages}, {size} of {bytes_of(limits.bytes)}" if limits.bytes else f"{messages}, {size}"
+    size = format_bytes(stream.bytes)
+    return f"{messages}, {size} of {format_bytes(limits.bytes)}" if limits.bytes else f"{messages}, {size}"
 
 
-def limits_in_words(stream: Stream) -> str:
+def format_limits(stream: Stream) -> str:
     """Return a stream's retention, limits and origins as text, e.g. "limits, max_msgs 5, discard old"."""
     limits = stream.limits
-    parts = [KINDS.get(limits.retention, limits.retention)]
+    parts = [RETENTION_LABELS.get(limits.retention, limits.retention)]
     parts += [f"max_msgs {format_int(limits.msgs)}"] if limits.msgs else []
-    parts += [f"max_bytes {bytes_of(limits.bytes)}"] if limits.bytes else []
-    parts += [f"max_age {time_of(limits.age)}"] if limits.age else []
+    parts += [f"max_bytes {format_bytes(limits.bytes)}"] if limits.bytes else []
+    parts += [f"max_age {format_duration(limits.age)}"] if limits.age else []
     parts += [f"{format_int(limits.per_subject)} per subject"] if limits.per_subject else []
     if limits.msgs or limits.bytes or limits.per_subject:
         parts.append(f"discard {limits.discard}" + (" per subject" if limits.per_subject_too else ""))
@@ -385,11 +395,11 @@ def limits_in_words(stream: Stream) -> str:
     return ", ".join(parts)
 
 
-def answer_of(answer: Answer) -> str:
+def format_answer(answer: Answer) -> str:
     """Return a publish result as text: "stored as 5", "duplicate of 5" or "refused: error …"."""
     if answer.what == "refused":
         times = f" {format_int(answer.count)} times" if answer.count > 1 else ""
-        return f"refused{times}: error {answer.code}, {limit_of(answer)}"
+        return f"refused{times}: error {answer.code}, {refusal_reason(answer)}"
     return (
         f"stored as {format_int(answer.seq)}"
         if answer.what == "stored"
@@ -397,22 +407,22 @@ def answer_of(answer: Answer) -> str:
     )
 
 
-def fate_of(stream: Stream, seq: int) -> str:
+def describe_removal(stream: Stream, seq: int) -> str:
     """Return a short phrase on why message `seq` was removed, with "≈" if guessed; "gone" if unknown."""
     gone = next((g for g in reversed(stream.gone) if g.seq <= seq <= g.last), None)
     if gone is None:
         return "gone"
-    successor = made_room(stream, gone)
+    successor = displaced_by(stream, gone)
     prefix = "≈ " if gone.guessed and gone.why else ""
     if successor:
         return f"{prefix}made room for {format_int(successor)}"
     if gone.why.startswith("new "):
-        size = bytes_of(gone.limit) if gone.why == "new max_bytes" else format_int(gone.limit)
+        size = format_bytes(gone.limit) if gone.why == "new max_bytes" else format_int(gone.limit)
         return f"{prefix}over the new limit" + (f" of {size}" if gone.limit else "")
-    return prefix + (WHOLE.get(gone.why, gone.why) or "gone")
+    return prefix + (TABLE_REASONS.get(gone.why, gone.why) or "gone")
 
 
-def reader_of(reader: Reader, short: bool = False) -> str:
+def format_position(reader: Reader, short: bool = False) -> str:
     """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor."""
     parts = [f"at {format_int(reader.delivered)}"]
     if reader.ack != "none":
@@ -423,7 +433,7 @@ def reader_of(reader: Reader, short: bool = False) -> str:
     return ", ".join(parts) + (", paused" if reader.paused else "")
 
 
-def slot_words(stream: Stream, slot: Slot) -> str:
+def describe_slot_status(stream: Stream, slot: Slot) -> str:
     """Return a stored message's status at each consumer, plus any duplicates or marker; "" if none."""
     parts = []
     for reader in stream.readers.values():
@@ -453,42 +463,48 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     if not stream.exists:
         yield (
             f"stream/{stream.name}",
-            [name, "stream", "", "gone" if stream.lost else "deleted", ended(stream) if stream.lost else ""],
+            [
+                name,
+                "stream",
+                "",
+                "gone" if stream.lost else "deleted",
+                describe_end(stream) if stream.lost else "",
+            ],
         )
         return
     why = ", ".join(
-        f"{format_int(n)} {LONG.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0
+        f"{format_int(n)} {LONG_REASONS.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0
     )
     totals = (
         f"{format_int(stream.came)} came, {format_int(stream.came - stream.messages)} went; "
         if stream.came
         else ""
     )
-    deleted, duplicate, refused = newest_of(stream)
-    due = next_to_fall(stream)
+    deleted, duplicate, refused = latest_incidents(stream)
+    due = next_to_expire(stream)
     why += f"; {format_int(due.seq)} falls off next" if due is not None else ""
     why += f"; newest deleted {format_int(deleted.seq)}" if deleted is not None else ""
-    why += f"; {answer_of(duplicate)}" if duplicate is not None else ""
-    why += f"; {answer_of(refused)}" if refused is not None else ""
+    why += f"; {format_answer(duplicate)}" if duplicate is not None else ""
+    why += f"; {format_answer(refused)}" if refused is not None else ""
     ends = f"next {format_int(stream.last + 1)}; "
     if stream.messages:
         ends = f"first {format_int(stream.first)}, last {format_int(stream.last)}; "
     if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
-        why += f"; {queue_of(stream)}"
+        why += f"; {describe_jobs(stream)}"
     why = why.removeprefix("; ")
     mismatch = f"; the slots say {format_int(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
-        name, limits_in_words(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
-        size_of(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
+        name, format_limits(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
+        format_size(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
     ]  # fmt: skip
     if large:
-        named, rest = shelves_of(stream)
+        named, rest = assign_shelves(stream)
         for subject in named:
             answer = stream.answers.get(subject)
             n = stream.subjects.get(subject, 0)
             limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}", answer_of(answer) if answer else "",
+                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}", format_answer(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
@@ -498,26 +514,26 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         if c.kind == "slot" and c.first in stream.slots:
             slot = stream.slots[c.first]
             yield f"msg/{stream.name}/{c.first}", [
-                name, str(c.first), sanitize_text(slot.subject), "kept", slot_words(stream, slot)]  # fmt: skip
+                name, str(c.first), sanitize_text(slot.subject), "kept", describe_slot_status(stream, slot)]  # fmt: skip
         elif c.kind == "gone":
             subject = gone[c.first].subject if c.first in gone else ""
             yield (
                 f"msg/{stream.name}/{c.first}",
-                [name, str(c.first), sanitize_text(subject), "gone", fate_of(stream, c.first)],
+                [name, str(c.first), sanitize_text(subject), "gone", describe_removal(stream, c.first)],
             )
         else:
             span = f"{format_int(c.first)} to {format_int(c.last)}"
-            state = ["not drawn", ""] if c.kind == "rest" else ["gone", fate_of(stream, c.last)]
+            state = ["not drawn", ""] if c.kind == "rest" else ["gone", describe_removal(stream, c.last)]
             yield f"{c.kind}/{stream.name}/{c.first}", [name, span, "", *state]
-    for reader in list(stream.readers.values())[:READERS]:
+    for reader in list(stream.readers.values())[:MAX_READERS]:
         filters = ", ".join(sanitize_text(f) for f in reader.filters)
-        cells = [name, "consumer", sanitize_text(reader.name), reader_of(reader), filters]
+        cells = [name, "consumer", sanitize_text(reader.name), format_position(reader), filters]
         yield f"reader/{stream.name}/{reader.name}", cells
-    if len(stream.readers) > READERS:
-        yield f"reader/{stream.name}", [name, "consumer", f"{len(stream.readers) - READERS} more", "", ""]
+    if len(stream.readers) > MAX_READERS:
+        yield f"reader/{stream.name}", [name, "consumer", f"{len(stream.readers) - MAX_READERS} more", "", ""]
 
 
-def table_of(rows: list[tuple[str, list[str]]]) -> Table:
+def make_table(rows: list[tuple[str, list[str]]]) -> Table:
     """Return the stream view's Table from (mark key, cells) pairs."""
     return Table(
         columns=["stream", "what", "subject", "state", "why"],
@@ -526,4 +542,12 @@ def table_of(rows: list[tuple[str, list[str]]]) -> Table:
     )
 
 
-__all__ = ["CARDS", "SHELVES", "answer_of", "describe", "headline_of", "table_of", "table_rows"]
+__all__ = [
+    "MAX_CARDS",
+    "MAX_SHELVES",
+    "describe",
+    "format_answer",
+    "make_table",
+    "table_rows",
+    "timed_headline",
+]

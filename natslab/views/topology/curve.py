@@ -33,7 +33,7 @@ class Curve:
         """The curve's start and end points."""
         return self.points[0], self.points[3]
 
-    def part(self, x: float) -> float:
+    def t_at_x(self, x: float) -> float:
         """Return the parameter t (0 to 1) at which the curve reaches `x`; x must be monotonic along it."""
         low, high = 0.0, 1.0
         rising = self.points[3][0] >= self.points[0][0]
@@ -47,18 +47,18 @@ class Curve:
 
     def path(self, t0: float = 0.0, t1: float = 1.0) -> str:
         """Return the SVG path of the curve between the parameters `t0` and `t1`."""
-        a, b, c, d = self._piece(t0, t1)
-        if self._flat:
+        a, b, c, d = self._subcurve(t0, t1)
+        if self._is_straight:
             return f"M{px(a[0])} {px(a[1])}L{px(d[0])} {px(d[1])}"
         return f"M{px(a[0])} {px(a[1])}C{px(b[0])} {px(b[1])} {px(c[0])} {px(c[1])} {px(d[0])} {px(d[1])}"
 
     @property
-    def _flat(self) -> bool:
+    def _is_straight(self) -> bool:
         """Whether the control points lie on the line between the ends."""
         (ax, ay), (bx, by), (cx, cy), (dx, dy) = self.points
         return all(abs((dx - ax) * (y - ay) - (dy - ay) * (x - ax)) < 0.5 for x, y in ((bx, by), (cx, cy)))
 
-    def _piece(self, t0: float, t1: float) -> tuple[Point, Point, Point, Point]:
+    def _subcurve(self, t0: float, t1: float) -> tuple[Point, Point, Point, Point]:
         """Return the four control points of the part of the curve between `t0` and `t1`."""
 
         def blossom(r: float, s: float, t: float) -> Point:
@@ -77,7 +77,7 @@ class Elbow:
     def __init__(self, a: Point, d: Point, *, flip: bool = False) -> None:
         self.a, self.corner, self.d = a, (d[0], a[1]), d
         self.flip = flip
-        self.across, self.down = abs(d[0] - a[0]), abs(d[1] - a[1])
+        self.width, self.height = abs(d[0] - a[0]), abs(d[1] - a[1])
 
     @property
     def ends(self) -> tuple[Point, Point]:
@@ -86,25 +86,25 @@ class Elbow:
 
     def at(self, t: float) -> Point:
         """Return the point at the fraction `t` (0 to 1) of the line's length, honouring `flip`."""
-        return self._at(1 - t if self.flip else t)
+        return self._unflipped_at(1 - t if self.flip else t)
 
-    def _at(self, t: float) -> Point:
+    def _unflipped_at(self, t: float) -> Point:
         """Return the point at the fraction `t` of the way from `a` to `d`, ignoring `flip`."""
-        distance, (x, y) = t * (self.across + self.down), self.a
-        if distance <= self.across:
+        distance, (x, y) = t * (self.width + self.height), self.a
+        if distance <= self.width:
             return x + (distance if self.d[0] > x else -distance), y
-        distance -= self.across
+        distance -= self.width
         return self.d[0], y + (distance if self.d[1] > y else -distance)
 
-    def part(self, x: float) -> float:
+    def t_at_x(self, x: float) -> float:
         """Return the fraction (0 to 1) of the line's length at which it reaches `x`."""
-        t = min(self.across, abs(x - self.a[0])) / max(1.0, self.across + self.down)
+        t = min(self.width, abs(x - self.a[0])) / max(1.0, self.width + self.height)
         return 1 - t if self.flip else t
 
     def path(self, t0: float = 0.0, t1: float = 1.0) -> str:
         """Return the SVG path of the line between the fractions `t0` and `t1` of its length."""
         if self.flip:
             t0, t1 = 1 - t1, 1 - t0
-        turn = self.across / max(1.0, self.across + self.down)
+        turn = self.width / max(1.0, self.width + self.height)
         middle = [self.corner] if t0 < turn < t1 else []
-        return points_path([self._at(t0), *middle, self._at(t1)])
+        return points_path([self._unflipped_at(t0), *middle, self._unflipped_at(t1)])

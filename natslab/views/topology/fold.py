@@ -11,14 +11,14 @@ from natslab.tape.event import Conn, Event, Hop, Leader, Link, Quorum, Server, S
 from natslab.tape.overview import Overview
 from natslab.views._contract import fold_common
 from natslab.views.topology.state import (
-    ACCOUNTS,
-    CLIENTS,
-    FLOWN,
-    OWN,
-    SAMPLES,
-    SERVERS,
-    STREAMS,
-    WIRES,
+    INTERNAL_ACCOUNTS,
+    MAX_ACCOUNTS,
+    MAX_CLIENTS,
+    MAX_SAMPLES,
+    MAX_SERVERS,
+    MAX_STEPS,
+    MAX_STREAMS,
+    MAX_WIRES,
     Account,
     Client,
     Meta,
@@ -27,45 +27,45 @@ from natslab.views.topology.state import (
     State,
     Step,
     Wire,
+    find_wire,
     leader_of,
-    wire_of,
 )
 
 META = "_meta_"
-LINKS = {"routez": "route", "gatewayz": "gateway", "leafz": "leafnode"}
+LINK_TYPES = {"routez": "route", "gatewayz": "gateway", "leafz": "leafnode"}
 #: Prefixes of the internal subjects that every leafnode subscribes to.
-MACHINERY = ("$", "_INBOX", "_NATSLAB", "_GR_", "_R_")
-SUBJECTS = 40
+INTERNAL_PREFIXES = ("$", "_INBOX", "_NATSLAB", "_GR_", "_R_")
+MAX_SUBJECTS = 40
 
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Server):
-        _server(state, event)
+        _handle_server(state, event)
     elif isinstance(event, Link):
-        _link(state, event)
+        _handle_link(state, event)
     elif isinstance(event, Conn):
-        _conn(state, event)
+        _handle_connection(state, event)
     elif isinstance(event, Hop):
-        _hop(state, event)
+        _handle_hop(state, event)
     elif isinstance(event, Leader):
         if event.group == META:
-            _leader(state, event)
+            _handle_leader(state, event)
     elif isinstance(event, Quorum):
         if event.group == META:
-            _meta(state, event.place).lost = event.lost
+            _ensure_meta(state, event.place).lost = event.lost
     elif isinstance(event, Store):
-        _store(state, event)
+        _handle_store(state, event)
     elif isinstance(event, Snap):
-        _snap(state, event)
+        _handle_snapshot(state, event)
 
 
-def _server(state: State, event: Server) -> None:
+def _handle_server(state: State, event: Server) -> None:
     """Add or update a server; drop its reports once it stops, and its clients once it is removed."""
     node = state.nodes.get(event.name)
     if node is None:
-        if event.state == "removed" or len(state.nodes) >= SERVERS:
+        if event.state == "removed" or len(state.nodes) >= MAX_SERVERS:
             return
         node = state.nodes[event.name] = Node(name=event.name, since=event.t)
     if event.state != node.state:
@@ -88,7 +88,7 @@ def _server(state: State, event: Server) -> None:
             del state.wires[key]
 
 
-def _link(state: State, event: Link) -> None:
+def _handle_link(state: State, event: Link) -> None:
     """Add, update or remove a managed link; when it becomes blocked, save the leaf's stream sequences."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
@@ -97,7 +97,7 @@ def _link(state: State, event: Link) -> None:
     wire = state.wires.get(key)
     if wire is None:
         reverse = state.wires.pop(f"{event.b}>{event.a}", None)
-        if len(state.wires) >= WIRES:
+        if len(state.wires) >= MAX_WIRES:
             return
         wire = state.wires[key] = Wire(a=event.a, b=event.b, since=event.t)
         if reverse is not None:
@@ -112,16 +112,16 @@ def _link(state: State, event: Link) -> None:
     wire.delay, wire.connected, wire.why = event.delay, event.connected, event.why
 
 
-def _conn(state: State, event: Conn) -> None:
+def _handle_connection(state: State, event: Conn) -> None:
     """Add, update or remove a client from a connection event, ignoring the lab's internal accounts."""
-    if event.account in OWN and not state.foreign:
+    if event.account in INTERNAL_ACCOUNTS and not state.foreign:
         return
     client = state.clients.get(event.client)
     if event.state == "closed":
         state.clients.pop(event.client, None)
         return
     if client is None:
-        if len(state.clients) >= CLIENTS and not state.foreign:  # polling has its own limit
+        if len(state.clients) >= MAX_CLIENTS and not state.foreign:  # polling has its own limit
             return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     client.own = client.own or event.no > 0
@@ -131,23 +131,23 @@ def _conn(state: State, event: Conn) -> None:
     client.since, client.told, client.listed = event.t, True, False
 
 
-def _meta(state: State, server: str) -> Meta:
+def _ensure_meta(state: State, server: str) -> Meta:
     """Return the meta group of a server's JetStream domain, creating it if needed."""
     node = state.nodes.get(server)
     domain = node.domain if node is not None else next(iter(state.meta), "")
     return state.meta.setdefault(domain, Meta())
 
 
-def _leader(state: State, event: Leader) -> None:
+def _handle_leader(state: State, event: Leader) -> None:
     """Record the meta group's new leader and term, unless the event's term is outdated."""
-    meta = _meta(state, event.leader or event.place)
+    meta = _ensure_meta(state, event.leader or event.place)
     if event.term and event.term < meta.term:
         return
     meta.leader, meta.told, meta.led = event.leader, True, meta.led or bool(event.leader)
     meta.term = max(meta.term, event.term, *(term for term, _ in meta.said.values()), 0)
 
 
-def _store(state: State, event: Store) -> None:
+def _handle_store(state: State, event: Store) -> None:
     """Update the last sequence of a server's stream from a stored message.
 
     A message stored before a link was blocked may be reported afterwards; it then raises the link's baseline.
@@ -157,7 +157,7 @@ def _store(state: State, event: Store) -> None:
         return
     name = event.stream.removesuffix(f"@{node.domain}")
     streams = state.kept.setdefault(event.place, {})
-    if name in streams or len(streams) < STREAMS:
+    if name in streams or len(streams) < MAX_STREAMS:
         streams[name] = max(streams.get(name, 0), event.seq)
     for wire in state.wires.values():
         if wire.a == event.place and wire.blocked and event.t < wire.shut and name in streams:
@@ -167,58 +167,58 @@ def _store(state: State, event: Store) -> None:
 # --- reports of the servers -------------------------------------------------------------------
 
 
-def _snap(state: State, event: Snap) -> None:
+def _handle_snapshot(state: State, event: Snap) -> None:
     """Apply a monitoring report (connz, routez, raft, jsz, varz, accountz, ...) to the state."""
     data = event.data
     if event.what == "connz":
-        _connections(state, event)
-    elif event.what in LINKS:
-        _links(state, event)
+        _apply_connz(state, event)
+    elif event.what in LINK_TYPES:
+        _apply_link_report(state, event)
     elif event.what == "wire":
-        wire = wire_of(state, str(data.get("a", "")), str(data.get("b", "")))
+        wire = find_wire(state, str(data.get("a", "")), str(data.get("b", "")))
         if wire is not None:
-            ab, ba = _int(data, "ab_msgs"), _int(data, "ba_msgs")
+            ab, ba = _get_int(data, "ab_msgs"), _get_int(data, "ba_msgs")
             if wire.a != data.get("a"):
                 ab, ba = ba, ab
-            _count(wire, "wire", Sample(event.t, ab, ba))
+            _add_sample(wire, "wire", Sample(event.t, ab, ba))
     elif event.what == "raft":
         if data.get("group") == META and event.place in state.nodes:
             leader = str(data.get("leader") or "")
             if data.get("state") == "LEADER":
                 leader = event.place
-            meta = _meta(state, event.place)
+            meta = _ensure_meta(state, event.place)
             if data.get("gone"):
                 meta.said.pop(event.place, None)
                 return
-            meta.said[event.place] = (_int(data, "term"), leader)
+            meta.said[event.place] = (_get_int(data, "term"), leader)
             meta.led = meta.led or bool(leader)
             if leader and leader == leader_of(state, state.nodes[event.place].domain):
                 meta.lost = False
     elif event.what == "jsz":
         streams = data.get("streams") or []
         state.kept[event.place] = {
-            str(s.get("name", "")): _int(s, "last_seq") for s in streams if isinstance(s, dict)
+            str(s.get("name", "")): _get_int(s, "last_seq") for s in streams if isinstance(s, dict)
         }
     elif event.what == "varz":
         state.has_varz = True
         if event.place in state.nodes:
             state.nodes[event.place].says = str((data.get("cluster") or {}).get("name", ""))
-            state.nodes[event.place].leafnodes = _int(data, "leafnodes")
+            state.nodes[event.place].leafnodes = _get_int(data, "leafnodes")
     elif event.what == "overview" and state.foreign:
         troubles = msgspec.convert(data, Overview).troubles
         rules = ("route down", "gateway down", "leafnode down")
         state.broken_links = sorted({finding.server for finding in troubles if finding.rule in rules})
     elif event.what == "accountz":
-        _account(state, data)
+        _apply_accountz(state, data)
 
 
-def _int(data: dict[str, Any], name: str) -> int:
+def _get_int(data: dict[str, Any], name: str) -> int:
     """Return `data[name]` as an int; 0 if it is missing or not a number."""
     value = data.get(name)
     return int(value) if isinstance(value, (int, float)) else 0
 
 
-def _connections(state: State, event: Snap) -> None:
+def _apply_connz(state: State, event: Snap) -> None:
     """Add the clients in a server's connz report and remove those that it no longer lists.
 
     The report lags slightly, so it does not move a client that is known from connection events.
@@ -227,7 +227,7 @@ def _connections(state: State, event: Snap) -> None:
     for row in event.data.get("connections") or []:
         label = str(row.get("client", ""))
         client = state.clients.get(label)
-        if client is None and label and len(state.clients) < CLIENTS:
+        if client is None and label and len(state.clients) < MAX_CLIENTS:
             client = state.clients[label] = Client(label=label, place=event.place, since=event.t)
         if client is not None and not client.told:
             client.place = event.place
@@ -241,29 +241,31 @@ def _connections(state: State, event: Snap) -> None:
             del state.clients[label]
 
 
-def _links(state: State, event: Snap) -> None:
+def _apply_link_report(state: State, event: Snap) -> None:
     """Update links, their counters and leafnode subjects from a routez, gatewayz or leafz report."""
-    kind, server = LINKS[event.what], event.place
+    kind, server = LINK_TYPES[event.what], event.place
     by_peer: dict[str, list[dict[str, Any]]] = {}
     for link in event.data.get("links") or []:
         if link.get("to") and link["to"] != server:
             by_peer.setdefault(str(link["to"]), []).append(link)
     for peer, links in by_peer.items():
-        wire = wire_of(state, server, peer)
+        wire = find_wire(state, server, peer)
         if wire is None:
-            if len(state.wires) >= WIRES:
+            if len(state.wires) >= MAX_WIRES:
                 continue
             a, b = sorted((server, peer), key=natural_key)
             wire = state.wires[f"{a}>{b}"] = Wire(a=a, b=b, type=kind, since=event.t)
         wire.said[server] = True
-        sent, received = (sum(_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
+        sent, received = (sum(_get_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
         # Use the counters of one end only: `wire.a`, as long as it reports the link.
         if wire.meter != "wire" and (server == wire.a or not wire.said.get(wire.a)):
             ab, ba = (sent, received) if server == wire.a else (received, sent)
-            _count(wire, server, Sample(event.t, ab, ba))
+            _add_sample(wire, server, Sample(event.t, ab, ba))
         if kind == "leafnode":
             subjects = {str(s) for link in links for s in link.get("subjects") or []}
-            wire.subjects[server] = sorted(s for s in subjects if not s.startswith(MACHINERY))[:SUBJECTS]
+            wire.subjects[server] = sorted(s for s in subjects if not s.startswith(INTERNAL_PREFIXES))[
+                :MAX_SUBJECTS
+            ]
             wire.account = str(links[0].get("account") or wire.account)
     state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural_key)
     for wire in state.wires.values():
@@ -272,20 +274,24 @@ def _links(state: State, event: Snap) -> None:
             wire.said[server] = False
 
 
-def _count(wire: Wire, meter: str, sample: Sample) -> None:
+def _add_sample(wire: Wire, meter: str, sample: Sample) -> None:
     """Append a counter sample to a link, discarding older ones if the source changed or was reset."""
     last = wire.samples[-1] if wire.samples else sample
     # A new connection restarts its counters at zero.
     if meter != wire.meter or sample.ab < last.ab or sample.ba < last.ba or sample.t < last.t:
         wire.samples = []
     wire.meter = meter
-    wire.samples = [*wire.samples[1 - SAMPLES :], sample]
+    wire.samples = [*wire.samples[1 - MAX_SAMPLES :], sample]
 
 
-def _account(state: State, data: dict[str, Any]) -> None:
+def _apply_accountz(state: State, data: dict[str, Any]) -> None:
     """Store an account's imports from an accountz report, ignoring the lab's internal accounts."""
     name = str(data.get("account_name", ""))
-    if not name or name in OWN or (name not in state.accounts and len(state.accounts) >= ACCOUNTS):
+    if (
+        not name
+        or name in INTERNAL_ACCOUNTS
+        or (name not in state.accounts and len(state.accounts) >= MAX_ACCOUNTS)
+    ):
         return
     account = state.accounts.setdefault(name, Account(name=name))
     account.imports = [
@@ -303,24 +309,24 @@ def _account(state: State, data: dict[str, Any]) -> None:
 # --- traced messages --------------------------------------------------------------------------
 
 
-def _hop(state: State, event: Hop) -> None:
+def _handle_hop(state: State, event: Hop) -> None:
     """Record a traced message's hop (from a client, between servers, to a client) in `state.steps`."""
     key = f"{event.id} {event.place}"
     if event.step == "in" and event.via == "client":
         state.depths[key] = 1
-        _step(state, event, f"client/{event.client}", event.place, 0)
+        _add_step(state, event, f"client/{event.client}", event.place, 0)
     elif event.step == "egress" and not event.error:
         depth = state.depths.get(key, 1)
         if event.via in ("route", "gateway", "leafnode"):
             state.depths[f"{event.id} {event.client}"] = depth + 1
-            _step(state, event, event.place, event.client, depth)
+            _add_step(state, event, event.place, event.client, depth)
         elif event.via == "client":
-            _step(state, event, event.place, f"client/{event.client}", depth)
-    while len(state.depths) > FLOWN:
+            _add_step(state, event, event.place, f"client/{event.client}", depth)
+    while len(state.depths) > MAX_STEPS:
         del state.depths[next(iter(state.depths))]
 
 
-def _step(state: State, event: Hop, a: str, b: str, depth: int) -> None:
+def _add_step(state: State, event: Hop, a: str, b: str, depth: int) -> None:
     """Append a step from `a` to `b` to `state.steps`, keeping only the newest ones."""
     state.steps.append(Step(event.id, event.n, event.t, a, b, depth))
-    del state.steps[:-FLOWN]
+    del state.steps[:-MAX_STEPS]

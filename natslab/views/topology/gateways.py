@@ -8,31 +8,31 @@ from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import sanitize_text, text_width
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.plan import NOTE, Box
-from natslab.views.topology.seen import Seen, bundles, rate
+from natslab.views.topology.seen import Seen, gateway_bundles, total_rates
 from natslab.views.topology.state import Wire
-from natslab.views.topology.walls import LABEL, Walls, heal, wall
-from natslab.views.topology.wires import Rates, changes, lost, width_of
-from natslab.views.topology.words import word_of
+from natslab.views.topology.walls import LABEL_RISE, Walls, draw_wall, heal_action
+from natslab.views.topology.wires import Rates, draw_cross, fault_actions, stroke_width
+from natslab.views.topology.words import blocked_state
 
-APART = 8.0  # px between each of the two lines and the axis
+LINE_OFFSET = 8.0  # px between each of the two lines and the axis
 
 
-def gateways(topo: Seen, walls: Walls) -> list[Mark]:
+def draw_gateways(topo: Seen, walls: Walls) -> list[Mark]:
     """Return one mark per pair of clusters joined by gateways, adding any walls to `walls`."""
     core = [b for b in topo.plan.boxes if b.side == "core"]
     marks: list[Mark] = []
-    for a, b, wires in bundles(topo):
+    for a, b, wires in gateway_bundles(topo):
         left = next(box for box in core if box.group is a)
         right = next(box for box in core if box.group is b)
         adjacent = core.index(right) - core.index(left) == 1
-        marks.append(_pair(topo, walls, left, right, wires, adjacent))
+        marks.append(_draw_pair(topo, walls, left, right, wires, adjacent))
     return marks
 
 
-def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent: bool) -> Mark:
+def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent: bool) -> Mark:
     """Return the gateway mark for two clusters; add a wall if they are adjacent and fully blocked."""
     key = f"gw/{a.group.name}>{b.group.name}"
-    rates = rate(topo, *wires)
+    rates = total_rates(topo, *wires)
     connected, blocked = sum(w.there for w in wires), [w for w in wires if w.blocked]
     classes, dash = "edge ink2", ""
     if any(w.state == "delayed" for w in wires):
@@ -41,16 +41,18 @@ def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent:
         classes, dash = "edge line", "4 4"
     all_blocked = bool(blocked) and len(blocked) == len(wires)
     if adjacent:
-        marks = _lines(key, a, b, wires, rates, f"{classes} none", dash, all_blocked)
+        marks = _draw_adjacent(key, a, b, wires, rates, f"{classes} none", dash, all_blocked)
     else:
-        marks = _below(key, a, b, wires, rates, f"{classes} none", dash or "7 5" * all_blocked)
+        marks = _draw_distant(key, a, b, wires, rates, f"{classes} none", dash or "7 5" * all_blocked)
     if all_blocked and adjacent:
         x = round((a.end + b.x) / 2, 2)
         y = a.top + 4, a.axis + 42
-        walls.marks.append(wall(f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL, _ends(a, b)))
-    title = (
-        f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: {_said(wires)}."
-    )
+        walls.marks.append(
+            draw_wall(
+                f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL_RISE, _cluster_names(a, b)
+            )
+        )
+    title = f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: {_format_status(wires)}."
     if rates is not None:
         from_, back = (pluralize(round(r), "message") for r in rates)
         title += f" {from_} per second from {sanitize_text(a.group.name)}, {back} back."
@@ -59,16 +61,16 @@ def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent:
         marks=marks,
         title=title,
         state={"connections": connected},
-        actions=_actions(wires, _ends(a, b)),
+        actions=_build_actions(wires, _cluster_names(a, b)),
         classes="menu" if any(w.laid for w in wires) else "",
     )
 
 
-def _said(wires: list[Wire]) -> str:
+def _format_status(wires: list[Wire]) -> str:
     """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections"."""
     blocked = [w for w in wires if w.blocked]
     if blocked and len(blocked) < len(wires):
-        return f"{len(blocked)} of {len(wires)} {word_of(blocked)}"
+        return f"{len(blocked)} of {len(wires)} {blocked_state(blocked)}"
     slow = next((w for w in wires if w.state == "delayed"), None)
     if slow is not None:
         return f"+{format_interval(slow.delay)} each way"
@@ -76,53 +78,55 @@ def _said(wires: list[Wire]) -> str:
     return pluralize(connected, "connection") if connected else "no connection"
 
 
-def _ends(a: Box, b: Box) -> tuple[str, str]:
+def _cluster_names(a: Box, b: Box) -> tuple[str, str]:
     """Return the cluster names of two panels, for use as command arguments."""
     return a.group.name, b.group.name
 
 
-def _actions(wires: list[Wire], ends: tuple[str, str]) -> list[Action]:
+def _build_actions(wires: list[Wire], ends: tuple[str, str]) -> list[Action]:
     """Return Heal if any gateway link is not open, else Cut, Hold and Delay; [] for unmanaged links."""
     changed = [w for w in wires if w.state != "open"]
     if changed:
-        return [heal(changed, ends)]
-    return changes(*ends) if any(w.laid for w in wires) else []
+        return [heal_action(changed, ends)]
+    return fault_actions(*ends) if any(w.laid for w in wires) else []
 
 
-def _lines(
+def _draw_adjacent(
     key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str, all_blocked: bool
 ) -> list[Mark]:
     """Return two lines, one per direction, with rates and status in the gap between adjacent panels."""
     x0, x1 = a.end + 4, b.x - 4
     x = round((x0 + x1) / 2, 2)
     pen = Pen(key)
-    for i, y in enumerate((a.axis - APART, a.axis + APART)):
+    for i, y in enumerate((a.axis - LINE_OFFSET, a.axis + LINE_OFFSET)):
         per_second = None if rates is None else rates[i]
-        width = max(2.0, width_of((per_second or 0.0, 0.0)))
+        width = max(2.0, stroke_width((per_second or 0.0, 0.0)))
         pieces = [(x0, x - 14), (x + 7, x1)] if all_blocked else [(x0, x1)]
         d = "".join(f"M{p:g} {y:g}H{q:g}" for p, q in pieces)
         pen.path(f"way{i}", d, classes, width, dash=dash)
-        if all_blocked and word_of(wires) == "cut":
-            pen.add(lost(f"{key}/cross{i}", x - 10, y))
+        if all_blocked and blocked_state(wires) == "cut":
+            pen.add(draw_cross(f"{key}/cross{i}", x - 10, y))
         if per_second is not None and round(per_second) > 0:
             text = f"← {format_int(round(per_second))}" if i else f"{format_int(round(per_second))} →"
             baseline = y + 19 if i else y - 11
             pen.label(f"rate{i}", x, baseline, text, "t12 w6 num middle")
     pen.label("word", x, a.title, "gateways", "t12 middle")
-    if text_width(_said(wires), "t11") <= x1 - x0 + 4:
-        pen.label("note", x, a.title + NOTE, _said(wires), "t11 ink3 middle")
+    if text_width(_format_status(wires), "t11") <= x1 - x0 + 4:
+        pen.label("note", x, a.title + NOTE, _format_status(wires), "t11 ink3 middle")
     return pen.marks
 
 
-def _below(key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str) -> list[Mark]:
+def _draw_distant(
+    key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str
+) -> list[Mark]:
     """Return one labelled curve that joins two non-adjacent panels below those between them."""
     y = a.bottom
     curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
-    text = word_of(wires) if all(w.blocked for w in wires) else _said(wires)
+    text = blocked_state(wires) if all(w.blocked for w in wires) else _format_status(wires)
     if rates is not None and round(sum(rates)) > 0:
         text = f"{format_int(round(rates[0]))} →, ← {format_int(round(rates[1]))}"
     x, low = curve.at(0.5)
     return [
-        path(f"{key}/way", curve.path(), classes, max(2.0, width_of(rates)), dash=dash),
+        path(f"{key}/way", curve.path(), classes, max(2.0, stroke_width(rates)), dash=dash),
         label(f"{key}/rate", x, low - 7, text, "t11 ink2 num middle"),
     ]

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.dot import quoted
-from natslab.views.topology.labels import standing
-from natslab.views.topology.seen import Seen, rate, seen
+from natslab.views.topology.labels import format_link_state
+from natslab.views.topology.seen import Seen, build_topology, total_rates
 from natslab.views.topology.state import State
 
 
 def dot(state: State) -> str:
     """Return DOT source with clusters as subgraphs, servers as nodes and links as edges."""
-    topo = seen(state)
+    topo = build_topology(state)
     lines = ["graph topology {", "  rankdir=LR; node [shape=circle];"]
     for i, group in enumerate(topo.groups):
         lines.append(f"  subgraph cluster_{i} {{ label={quoted(group.name)};")
@@ -21,15 +21,15 @@ def dot(state: State) -> str:
             style = "" if node.live else ", style=dashed"
             lines.append(f"    {quoted(node.name)} [label={quoted(*label)}{style}];")
         lines.append("  }")
-    lines += [_edge(topo, i) for i in range(len(topo.wires))]
+    lines += [_format_edge(topo, i) for i in range(len(topo.wires))]
     return "\n".join([*lines, "}"]) + "\n"
 
 
-def _edge(topo: Seen, i: int) -> str:
+def _format_edge(topo: Seen, i: int) -> str:
     """Return the DOT line for link number `i`, labelled with its fault or its message rate."""
     wire = topo.wires[i]
-    rates = rate(topo, wire)
-    text = standing(wire) if wire.state != "open" else format_int(round(sum(rates))) if rates else ""
+    rates = total_rates(topo, wire)
+    text = format_link_state(wire) if wire.state != "open" else format_int(round(sum(rates))) if rates else ""
     style = (
         "dashed"
         if wire.type == "leafnode" or wire.blocked or not wire.there

@@ -7,30 +7,30 @@ from collections.abc import Iterable
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views.topology.seen import Seen, hub_of
-from natslab.views.topology.sides import Group, in_reach, voters
+from natslab.views.topology.sides import Group, count_reachable, count_voters
 from natslab.views.topology.state import Node, Wire
 
-LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
+LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
 
-def named(names: list[str], limit: int = 4) -> str:
+def format_names(names: list[str], limit: int = 4) -> str:
     """Return names as a phrase, with those beyond `limit` counted, e.g. "n1, n2 and 3 more"."""
     shown = [short_name(n, 20) for n in names[:limit]]
     omitted = len(names) - len(shown)
     return join_names([*shown, f"{omitted} more"] if omitted > 0 else shown)
 
 
-def inside(group: Group, name: str) -> str:
+def local_name(group: Group, name: str) -> str:
     """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1"."""
     return sanitize_text((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
 
 
-def versions(nodes: Iterable[Node]) -> list[str]:
+def server_versions(nodes: Iterable[Node]) -> list[str]:
     """Return the sorted distinct nats-server versions of the servers that are not removed."""
     return sorted({node.version for node in nodes if node.version and node.state != "removed"})
 
 
-def title_of(group: Group) -> tuple[str, str]:
+def panel_title(group: Group) -> tuple[str, str]:
     """Return a panel's title and its suffix, which is "domain" if the title is a domain, else ""."""
     if group.cluster:
         return sanitize_text(group.name), ""
@@ -39,7 +39,7 @@ def title_of(group: Group) -> tuple[str, str]:
     return ("leafnode" if group.leaf else "server"), ""
 
 
-def notes_of(topo: Seen, group: Group) -> list[str]:
+def panel_notes(topo: Seen, group: Group) -> list[str]:
     """Return the notes under a panel's title (size, meta leader, domain, ...), most important first."""
     if not group.cluster:
         if group.leaf:
@@ -58,23 +58,23 @@ def notes_of(topo: Seen, group: Group) -> list[str]:
         )
     notes = [pluralize(len(group.nodes), "server")]
     if not group.leaf and not topo.state.of and any(w.type == "gateway" and w.blocked for w in topo.wires):
-        votes = in_reach(group, [g for g in topo.groups if not g.leaf], topo.wires)
-        count = voters(group.domain, topo.groups)
+        votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
+        count = count_voters(group.domain, topo.groups)
         if votes < count and any(node.live for node in group.nodes):
             notes = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
     if any(n.cluster != group.name for n in group.nodes):
         verb = "says" if len(group.nodes) == 1 else "say"
-        notes.insert(0, f"{named(group.names)} {verb} cluster {sanitize_text(group.name)}")
-    if versions(group.nodes)[1:]:
+        notes.insert(0, f"{format_names(group.names)} {verb} cluster {sanitize_text(group.name)}")
+    if server_versions(group.nodes)[1:]:
         notes.append("mixed versions")
     if topo.leads(group):
-        notes.append(f"{inside(group, topo.leads(group))} leads meta")
+        notes.append(f"{local_name(group, topo.leads(group))} leads meta")
     if group.domain and group.domain != group.name:
         notes.append(f"domain {sanitize_text(group.domain)}")
     return notes
 
 
-def standing(wire: Wire) -> str:
+def format_link_state(wire: Wire) -> str:
     """Return a link's state: "open", "not connected", "cut", "held" or e.g. "delayed 200 ms"."""
     if wire.state == "delayed":
         return f"delayed {format_interval(wire.delay)}"
@@ -83,10 +83,10 @@ def standing(wire: Wire) -> str:
     return "open" if wire.there else "not connected"
 
 
-def totals(topo: Seen) -> str:
+def format_totals(topo: Seen) -> str:
     """Return the number of servers and of connected links per type, e.g. "3 servers, 3 routes"."""
     counts = [pluralize(len(topo.nodes), "server")]
-    for type_, noun in LINKS.items():
+    for type_, noun in LINK_NOUNS.items():
         if any(w.type == type_ for w in topo.wires):
             counts.append(pluralize(sum(w.there and w.type == type_ for w in topo.wires), noun))
     return ", ".join(counts)

@@ -8,21 +8,21 @@ from natslab._util.text import command, pluralize
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text, walk
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views._contract import blank
-from natslab.views.topology.gateways import gateways
-from natslab.views.topology.labels import totals
+from natslab.views._contract import blank_scene
+from natslab.views.topology.gateways import draw_gateways
+from natslab.views.topology.labels import format_totals
 from natslab.views.topology.plan import CLIENTS, LABELS, TOP
-from natslab.views.topology.planes import planes
-from natslab.views.topology.seen import Seen, seen, up_of
-from natslab.views.topology.servers import clients, panel, server
+from natslab.views.topology.planes import draw_planes
+from natslab.views.topology.seen import Seen, build_topology, subjects_to_hub
+from natslab.views.topology.servers import draw_clients, draw_panel, draw_server
 from natslab.views.topology.state import State
 from natslab.views.topology.walls import Walls
-from natslab.views.topology.wires import wires
-from natslab.views.topology.words import words_of
+from natslab.views.topology.wires import draw_links
+from natslab.views.topology.words import summarize
 
 TITLE = "Topology"
 #: Captions for the rates on the links, longest first; the first that fits is used.
-RATE = (
+RATE_CAPTIONS = (
     "at the wires: messages a second, the servers' own talk included; thicker = ten times more",
     "at the wires: messages a second, the servers' own talk included",
     "messages a second, the servers' own included",
@@ -30,22 +30,22 @@ RATE = (
     "messages/s",
 )
 #: Caption for the subjects under a leafnode link.
-ASKED = "under wires: what passes, → towards who asks for it"
+SUBJECTS_CAPTION = "under wires: what passes, → towards who asks for it"
 SOURCES = "seen in the servers' own reports"
 
 
 def draw(state: State) -> Scene:
     """Return the scene: servers in a row, ordered by name, with their links, clients and accounts."""
-    topo = seen(state)
-    sentence, note = words_of(topo)
-    scene = blank(state, "topology", TITLE, SOURCES, sentence, note)
+    topo = build_topology(state)
+    sentence, note = summarize(topo)
+    scene = blank_scene(state, "topology", TITLE, SOURCES, sentence, note)
     scene.width = topo.plan.width
     if not topo.nodes:
         if state.of:
             text, max_width = f"looked for: {short_name(state.of[0], 60)}", topo.plan.right - LABELS
             scene.marks = [label("nothing/", LABELS, 124, text, "t11 ink3", max_width=max_width)]
         return scene
-    scene.sentence = _runs(topo, scene.sentence)
+    scene.sentence = _style_subjects(topo, scene.sentence)
     plan, walls = topo.plan, Walls(topo)
     marks: list[Mark] = []
     if plan.outline is not None:
@@ -53,24 +53,24 @@ def draw(state: State) -> Scene:
         title = "A supercluster: clusters that are joined by gateways."
         marks.append(rect("outline", x, y, w, h, "edge line none", 18, title=title))
     drawn = [(box, node) for box in plan.boxes for node in box.nodes]
-    marks += [panel(topo, box) for box in plan.boxes]
+    marks += [draw_panel(topo, box) for box in plan.boxes]
     for box, node in drawn:
-        marks += clients(topo, box, node)
-    links = [*gateways(topo, walls), *wires(topo, walls)]
-    marks += [*walls.marks, *links, *walls.over, *(server(topo, box, node) for box, node in drawn)]
-    foot = _foot(topo, links)
-    below, bottom = planes(topo, max([m.y for m in foot] or [plan.bottom]) + 12)
-    scene.marks = [*marks, *_heads(topo), *foot, *below]
+        marks += draw_clients(topo, box, node)
+    links = [*draw_gateways(topo, walls), *draw_links(topo, walls)]
+    marks += [*walls.marks, *links, *walls.labels, *(draw_server(topo, box, node) for box, node in drawn)]
+    foot = _draw_footer(topo, links)
+    below, bottom = draw_planes(topo, max([m.y for m in foot] or [plan.bottom]) + 12)
+    scene.marks = [*marks, *_draw_row_labels(topo), *foot, *below]
     scene.height = round(bottom, 2)
-    scene.flights = _flights(topo)
-    scene.legend = _legend(topo)
-    scene.controls = _controls(topo)
+    scene.flights = _draw_flights(topo)
+    scene.legend = _build_legend(topo)
+    scene.controls = _build_controls(topo)
     return scene
 
 
-def _runs(topo: Seen, sentence: list[tuple[str, str]]) -> list[tuple[str, str]]:
+def _style_subjects(topo: Seen, sentence: list[tuple[str, str]]) -> list[tuple[str, str]]:
     """Return the headline's text runs with the subjects of blocked leafnode links set in monospace."""
-    subjects = sorted({s for w in topo.wires for s in up_of(w) if w.blocked}, key=len, reverse=True)
+    subjects = sorted({s for w in topo.wires for s in subjects_to_hub(w) if w.blocked}, key=len, reverse=True)
     if not subjects:
         return sentence
     pattern = "|".join(re.escape(s) for s in subjects)
@@ -82,16 +82,18 @@ def _runs(topo: Seen, sentence: list[tuple[str, str]]) -> list[tuple[str, str]]:
     return runs
 
 
-def _heads(topo: Seen) -> list[Mark]:
+def _draw_row_labels(topo: Seen) -> list[Mark]:
     """Return the client and server counts that label the rows, or one totals line if space is short."""
     count = topo.count
-    clients_text, summary = pluralize(count, "client"), totals(topo)
+    clients_text, summary = pluralize(count, "client"), format_totals(topo)
     title = f"{clients_text[0].upper()}{clients_text[1:]} of the learner's account."
     title += " The lab's own two connections are not drawn."
     if topo.state.foreign:
         title = f"{clients_text} that these logins see; natslab's own are not drawn."
     if not topo.plan.labels:
-        return [label("total/", LABELS, topo.plan.bottom + 16, _whole(topo), "t11 ink3", title=title)]
+        return [
+            label("total/", LABELS, topo.plan.bottom + 16, _format_summary(topo), "t11 ink3", title=title)
+        ]
     servers, y = pluralize(len(topo.nodes), "server"), topo.plan.boxes[0].axis + 4
     return [
         label("clients/", LABELS, CLIENTS, clients_text if count else "no client", "t11 ink3", title=title),
@@ -99,47 +101,49 @@ def _heads(topo: Seen) -> list[Mark]:
     ]
 
 
-def _foot(topo: Seen, links: list[Mark]) -> list[Text]:
+def _draw_footer(topo: Seen, links: list[Mark]) -> list[Text]:
     """Return the captions under the panels, which explain rates and subjects and name omitted groups."""
     marks: list[Text] = []
     y = topo.plan.bottom + 16
     has_rates = any(m.key.endswith(("/rate", "/rate0", "/rate1")) for m in walk(links))
     right = topo.plan.right
     if has_rates:
-        taken = 0.0 if topo.plan.labels else text_width(_whole(topo), "t11") + 20
-        text = next((w for w in RATE if text_width(w, "t11") <= right - LABELS - taken), RATE[-1])
+        taken = 0.0 if topo.plan.labels else text_width(_format_summary(topo), "t11") + 20
+        text = next(
+            (w for w in RATE_CAPTIONS if text_width(w, "t11") <= right - LABELS - taken), RATE_CAPTIONS[-1]
+        )
         marks.append(label("foot/rate", topo.plan.right, y, text, "t11 ink3 end"))
         right -= text_width(text, "t11") + 20
     left = LABELS
     if not topo.plan.labels:  # the totals take up the left side
-        left += text_width(_whole(topo), "t11") + 24
+        left += text_width(_format_summary(topo), "t11") + 24
     rest = [short_name(g.name, 20) for g in topo.plan.rest]
     if rest and right - left > 90:
         text = f"not drawn: {', '.join(rest)}"
         marks.append(label("foot/rest", left, y, text, "t11 ink3", max_width=right - left))
     if any("/subject" in m.key for m in walk(links)):
         # Beside the other captions if it fits, otherwise below them.
-        fits = not rest and topo.plan.labels and right - left > text_width(ASKED, "t11")
-        marks.append(label("foot/asked", LABELS, y if fits else y + 16, ASKED, "t11 ink3"))
+        fits = not rest and topo.plan.labels and right - left > text_width(SUBJECTS_CAPTION, "t11")
+        marks.append(label("foot/asked", LABELS, y if fits else y + 16, SUBJECTS_CAPTION, "t11 ink3"))
     if not marks and not topo.plan.labels:
         marks.append(label("foot/", topo.plan.right, y, "", "t11 ink3 end"))
     return marks
 
 
-def _whole(topo: Seen) -> str:
+def _format_summary(topo: Seen) -> str:
     """Return the totals of servers, links and clients as one line, shortened to fit the footer."""
-    max_width = min(520.0, topo.plan.right - LABELS - text_width(RATE[-1], "t11") - 20)
-    return fit(f"{totals(topo)}; {pluralize(topo.count, 'client')}", max_width, "t11")
+    max_width = min(520.0, topo.plan.right - LABELS - text_width(RATE_CAPTIONS[-1], "t11") - 20)
+    return fit(f"{format_totals(topo)}; {pluralize(topo.count, 'client')}", max_width, "t11")
 
 
-def _flights(topo: Seen) -> list[Flight]:
+def _draw_flights(topo: Seen) -> list[Flight]:
     """Return a Flight for each recent hop of a traced message whose two ends are drawn."""
     state, plan = topo.state, topo.plan
     recent = [s for s in state.steps if s.t >= state.now - RECENTLY]
     max_depth: dict[str, int] = {}
     for step in recent:
         max_depth[step.id] = max(max_depth.get(step.id, 0), step.depth)
-    spots = _spots(topo)
+    spots = _endpoint_positions(topo)
     flights = []
     for step in recent:
         a, b = spots.get(step.a), spots.get(step.b)
@@ -160,23 +164,23 @@ def _flights(topo: Seen) -> list[Flight]:
                 r=4.5,
                 group=f"msg/{step.id}",
                 delay=round(step.depth / (max_depth[step.id] + 1), 2),
-                title=f"A message from {_said(step.a)} to {_said(step.b)}.",
+                title=f"A message from {_endpoint_name(step.a)} to {_endpoint_name(step.b)}.",
             )
         )
     return flights
 
 
-def _said(key: str) -> str:
+def _endpoint_name(key: str) -> str:
     """Return the display name of a hop's end, which is a server name or "client/<label>"."""
     return short_name(key.removeprefix("client/"), 30)
 
 
-def _spots(topo: Seen) -> dict[str, tuple[float, float]]:
+def _endpoint_positions(topo: Seen) -> dict[str, tuple[float, float]]:
     """Map each drawn server's name and each "client/<label>" to its position in the picture."""
     spots = dict(topo.plan.places)
     for box in topo.plan.boxes:
         for node in box.nodes:
-            for mark in clients(topo, box, node):
+            for mark in draw_clients(topo, box, node):
                 if isinstance(mark, Group) and mark.key.startswith("client/"):
                     spots[mark.key] = (mark.x, mark.y)
             x = topo.plan.places[node.name][0]
@@ -186,7 +190,7 @@ def _spots(topo: Seen) -> dict[str, tuple[float, float]]:
     return spots
 
 
-def _legend(topo: Seen) -> list[Legend]:
+def _build_legend(topo: Seen) -> list[Legend]:
     """Return the legend entries with their counts, omitting those with a count of 0."""
     wires = topo.wires
     count = {t: sum(w.there and w.type == t for w in wires) for t in ("route", "gateway", "leafnode")}
@@ -208,7 +212,7 @@ def _legend(topo: Seen) -> list[Legend]:
     return [entry for entry in entries if entry.count != 0]
 
 
-def _controls(topo: Seen) -> list[Action]:
+def _build_controls(topo: Seen) -> list[Action]:
     """Return the buttons that apply to the lab now: add a server, heal all, restart a down server."""
     actions = []
     if any(g.cluster and not g.leaf for g in topo.groups) and any(w.laid for w in topo.wires):

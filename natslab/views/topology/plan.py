@@ -10,7 +10,7 @@ from natslab._util.text import natural_key
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.views.topology.curve import Curve, Elbow
-from natslab.views.topology.sides import Group, between
+from natslab.views.topology.sides import Group, links_between
 from natslab.views.topology.state import Node, State, Wire
 
 LABELS, LEFT = 24.0, 112.0  # x of the row labels; x of everything else
@@ -19,11 +19,11 @@ TOP, AXIS = 198.0, 70.0  # top of the panels; from there to the servers' centres
 MARGIN = 12.0  # from a cluster to the outline of its supercluster
 ROW = 100.0  # vertical gap between panels, which holds the clients
 PITCH = (46.0, 58.0, 170.0)  # server to server: when crowded, normal minimum, maximum
-GATEWAY, TETHER, APART = (100.0, 150.0), (112.0, 170.0), (56.0, 120.0)  # gaps: (min, max)
-CLOSE = 60.0  # minimum gap between clusters in a narrow picture
-BOWS = 5  # in larger clusters the curved links have no space for rates
-LONE = 140.0  # the width of a panel with one server
-CORE, LEAFS, GROUPS = 7, 6, 3  # drawn: servers per cluster, leafnodes, clusters
+GATEWAY_GAP, LEAF_GAP, PLAIN_GAP = (100.0, 150.0), (112.0, 170.0), (56.0, 120.0)  # gaps: (min, max)
+NARROW_GAP = 60.0  # minimum gap between clusters in a narrow picture
+MAX_LABELLED = 5  # in larger clusters the curved links have no space for rates
+SINGLE_WIDTH = 140.0  # the width of a panel with one server
+MAX_SERVERS, MAX_LEAFS, MAX_CLUSTERS = 7, 6, 3  # drawn: servers per cluster, leafnodes, clusters
 LANE, LINES, LINE = 80.0, 4, 15.0  # client names: column width, lines per column, line pitch
 
 
@@ -114,30 +114,32 @@ class Plan(msgspec.Struct):
         )
 
 
-def plan_of(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
+def plan_topology(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
     """Return the widest-spaced layout that fits, dropping row labels, servers or panels if necessary."""
     leafs = [g for g in groups if g.leaf]
     core = [g for g in groups if not g.leaf]
-    rest = core[GROUPS:] + leafs[LEAFS:]
-    boxes = [Box(g, _drawn(state, g), "core") for g in core[:GROUPS]]
-    beside = [Box(g, _drawn(state, g), "left", i) for i, g in enumerate(leafs[:LEAFS])]
+    rest = core[MAX_CLUSTERS:] + leafs[MAX_LEAFS:]
+    boxes = [Box(g, _nodes_to_draw(state, g), "core") for g in core[:MAX_CLUSTERS]]
+    beside = [Box(g, _nodes_to_draw(state, g), "left", i) for i, g in enumerate(leafs[:MAX_LEAFS])]
     supercluster = any(w.type == "gateway" for w in wires)
     narrow = state.width != WIDTH and not any(a.imports for a in state.accounts.values())
-    narrow = narrow and _width([*boxes, *beside], PITCH[0], wires, supercluster, True) <= NARROW - 2 * LABELS
+    narrow = (
+        narrow and _min_width([*boxes, *beside], PITCH[0], wires, supercluster, True) <= NARROW - 2 * LABELS
+    )
     if not narrow:
         for i, box in enumerate(beside):
             box.side, box.row = "right" if i % 2 else "left", i // 2
         if supercluster:
-            _beside_their_hubs(beside, boxes, wires)
+            _assign_leaf_sides(beside, boxes, wires)
     boxes += beside
     width = NARROW if narrow else WIDTH
     right, labels = width - LABELS, not narrow
     while not narrow:
-        need = _width(boxes, PITCH[1], wires, supercluster)
+        need = _min_width(boxes, PITCH[1], wires, supercluster)
         if need <= right - LEFT:
             break
         labels = False
-        if need <= right - LABELS or _width(boxes, PITCH[0], wires, supercluster) <= right - LABELS:
+        if need <= right - LABELS or _min_width(boxes, PITCH[0], wires, supercluster) <= right - LABELS:
             break
         largest = max((b for b in boxes), key=lambda b: len(b.nodes))
         if len(largest.nodes) < 3:
@@ -150,35 +152,35 @@ def plan_of(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
         (
             p
             for p in range(int(PITCH[2]), int(PITCH[0]), -1)
-            if _width(boxes, p, wires, supercluster, narrow) <= available
+            if _min_width(boxes, p, wires, supercluster, narrow) <= available
         ),
         PITCH[0],
     )
-    return _place(boxes, float(pitch), start, width, wires, supercluster, labels, rest)
+    return _position_boxes(boxes, float(pitch), start, width, wires, supercluster, labels, rest)
 
 
-def _beside_their_hubs(leafs: list[Box], core: list[Box], wires: list[Wire]) -> None:
+def _assign_leaf_sides(leafs: list[Box], core: list[Box], wires: list[Wire]) -> None:
     """Set each leafnode panel's side and row to be next to its hub; use one side if both do not fit."""
-    sides = ["left" if between(wires, leaf.group, core[0].group) else "right" for leaf in leafs]
+    sides = ["left" if links_between(wires, leaf.group, core[0].group) else "right" for leaf in leafs]
     for choice in (sides, sides[:1] * len(sides)):
         for i, (leaf, side) in enumerate(zip(leafs, choice, strict=True)):
             leaf.side, leaf.row = side, choice[:i].count(side)
-        if _width([*core, *leafs], PITCH[0], wires, True) <= WIDTH - 2 * LABELS:
+        if _min_width([*core, *leafs], PITCH[0], wires, True) <= WIDTH - 2 * LABELS:
             return
 
 
-def _drawn(state: State, group: Group) -> list[Node]:
+def _nodes_to_draw(state: State, group: Group) -> list[Node]:
     """Return a group's servers to draw, including removed ones that hold a place before the last one."""
-    alive = group.nodes[:CORE]
+    alive = group.nodes[:MAX_SERVERS]
     if not group.cluster or not alive:
         return alive
     removed = [n for n in state.nodes.values() if n.state == "removed" and n.cluster == group.name]
     last = natural_key(alive[-1].name)
     kept = [n for n in removed if natural_key(n.name) < last]
-    return sorted([*alive, *kept], key=lambda n: natural_key(n.name))[:CORE]
+    return sorted([*alive, *kept], key=lambda n: natural_key(n.name))[:MAX_SERVERS]
 
 
-def _pad(pitch: float) -> float:
+def _padding(pitch: float) -> float:
     """Return the distance from a panel's edge to the centre of its outermost server."""
     return 52.0 if pitch >= 84 else 40.0
 
@@ -186,43 +188,43 @@ def _pad(pitch: float) -> float:
 def _box_width(box: Box, pitch: float) -> float:
     """Return a panel's width when its servers are `pitch` px apart."""
     if len(box.nodes) == 1:
-        return LONE
-    return max(2 * _pad(pitch) + pitch * (len(box.nodes) - 1), 130.0)
+        return SINGLE_WIDTH
+    return max(2 * _padding(pitch) + pitch * (len(box.nodes) - 1), 130.0)
 
 
-def _line(boxes: list[Box]) -> list[Box]:
+def _top_row(boxes: list[Box]) -> list[Box]:
     """Return the panels of the top row, from left to right."""
     first = [b for b in boxes if b.row == 0]
     return [b for side in ("left", "core", "right") for b in first if b.side == side]
 
 
-def _gap(a: Box, b: Box, wires: list[Wire], narrow: bool) -> tuple[float, float]:
+def _gap_range(a: Box, b: Box, wires: list[Wire], narrow: bool) -> tuple[float, float]:
     """Return the minimum and maximum gap between two adjacent panels, in pixels."""
     if a.side != b.side:
-        return TETHER
+        return LEAF_GAP
     min_gap, max_gap = (
-        GATEWAY if any(w.type == "gateway" for w in between(wires, a.group, b.group)) else APART
+        GATEWAY_GAP if any(w.type == "gateway" for w in links_between(wires, a.group, b.group)) else PLAIN_GAP
     )
-    return (min(min_gap, CLOSE) if narrow else min_gap), max_gap
+    return (min(min_gap, NARROW_GAP) if narrow else min_gap), max_gap
 
 
-def _width(
+def _min_width(
     boxes: list[Box], pitch: float, wires: list[Wire], supercluster: bool, narrow: bool = False
 ) -> float:
     """Return the width that the top row of panels needs with minimal gaps."""
-    top_row = _line(boxes)
-    gaps = sum(_gap(a, b, wires, narrow)[0] for a, b in pairwise(top_row))
+    top_row = _top_row(boxes)
+    gaps = sum(_gap_range(a, b, wires, narrow)[0] for a, b in pairwise(top_row))
     return sum(_box_width(b, pitch) for b in top_row) + gaps + (2 * MARGIN if supercluster else 0)
 
 
-def bow(count: int, distance: int) -> float:
+def sag_depth(count: int, distance: int) -> float:
     """Return how many px a link sags between servers `distance` places apart, in a cluster of `count`."""
     if distance < 2:
         return 0.0
-    return 52.0 + 32 * (distance - 2) if count <= BOWS else 46.0 + 16 * (distance - 2)
+    return 52.0 + 32 * (distance - 2) if count <= MAX_LABELLED else 46.0 + 16 * (distance - 2)
 
 
-def _place(
+def _position_boxes(
     boxes: list[Box],
     pitch: float,
     start: float,
@@ -233,10 +235,10 @@ def _place(
     rest: list[Group],
 ) -> Plan:
     """Set the position and size of every panel in place, and return the complete layout."""
-    top_row = _line(boxes)
+    top_row = _top_row(boxes)
     narrow = width != WIDTH
-    gaps = [_gap(a, b, wires, narrow) for a, b in pairwise(top_row)]
-    free = width - LABELS - start - _width(boxes, pitch, wires, supercluster, narrow)
+    gaps = [_gap_range(a, b, wires, narrow) for a, b in pairwise(top_row)]
+    free = width - LABELS - start - _min_width(boxes, pitch, wires, supercluster, narrow)
     grown = [min(max_gap - min_gap, free / len(gaps)) for min_gap, max_gap in gaps] if gaps else []
     grown = [max(0.0, g) for g in grown]
     x = start + max(0.0, free - sum(grown)) / 2
@@ -244,7 +246,7 @@ def _place(
         # Centre a single panel, as far as the row labels allow.
         x = max(start, (width - _box_width(top_row[0], pitch)) / 2) if top_row else start
     r = R if pitch >= 84 else 20.0 if pitch >= 56 else 17.0
-    sag = max([bow(len(b.nodes), len(b.nodes) - 1) for b in top_row] or [0.0])
+    sag = max([sag_depth(len(b.nodes), len(b.nodes) - 1) for b in top_row] or [0.0])
     extra = 16.0 if any(b.group.leaf for b in boxes) else 0.0  # a line for a leafnode's stored messages
     title = TOP + AXIS + max(R + 38 + extra, sag + 34 if sag else 0.0)
     places: dict[str, tuple[float, float]] = {}
@@ -286,14 +288,14 @@ def _place(
     return Plan(boxes, places, r, pitch, labels, outline, bottom, rest, width)
 
 
-def curve_of(plan: Plan, wire: Wire) -> Curve | Elbow | None:
+def link_curve(plan: Plan, wire: Wire) -> Curve | Elbow | None:
     """Return the line of a link from `wire.a` to `wire.b`, or None if either server is not drawn."""
     a, b = plan.places.get(wire.a), plan.places.get(wire.b)
     box_a, box_b = plan.box(wire.a), plan.box(wire.b)
     if a is None or b is None or box_a is None or box_b is None:
         return None
     if box_a.row != box_b.row:
-        return _elbow(plan, box_a, box_b, a, b)
+        return _build_elbow(plan, box_a, box_b, a, b)
     flip = a[0] > b[0]
     if flip:
         a, b = b, a
@@ -302,16 +304,16 @@ def curve_of(plan: Plan, wire: Wire) -> Curve | Elbow | None:
     if steps == 1:
         curve = Curve.straight((a[0] + ra, a[1]), (b[0] - rb, b[1]))
     else:
-        count = len(box_a.nodes) if box_a is box_b else BOWS
+        count = len(box_a.nodes) if box_a is box_b else MAX_LABELLED
         sa, sb = ra * 0.72, rb * 0.72
-        low = a[1] + (bow(count, steps) - 0.25 * sa) * 4 / 3
+        low = a[1] + (sag_depth(count, steps) - 0.25 * sa) * 4 / 3
         lean = min(0.3 * (b[0] - a[0]), 60.0)
         start, end = (a[0] + sa, a[1] + sa), (b[0] - sb, b[1] + sb)
         curve = Curve(start, (start[0] + lean, low), (end[0] - lean, low), end)
     return Curve(*reversed(curve.points)) if flip else curve
 
 
-def _elbow(plan: Plan, box_a: Box, box_b: Box, a: Point, b: Point) -> Elbow:
+def _build_elbow(plan: Plan, box_a: Box, box_b: Box, a: Point, b: Point) -> Elbow:
     """Return the elbow from a leafnode in a lower row to the bottom of its hub's panel."""
     upper, lower = (box_a, box_b) if box_a.row < box_b.row else (box_b, box_a)
     up, low = (a, b) if upper is box_a else (b, a)

@@ -6,9 +6,9 @@ import msgspec
 
 from natslab._util.text import natural_key
 from natslab.drawing.text import sanitize_text
-from natslab.views.topology.plan import Plan, plan_of
-from natslab.views.topology.sides import Group, between, groups_of, shown_of
-from natslab.views.topology.state import OWN, Client, Node, State, Wire, leader_of
+from natslab.views.topology.plan import Plan, plan_topology
+from natslab.views.topology.sides import Group, filter_topology, group_nodes, links_between
+from natslab.views.topology.state import INTERNAL_ACCOUNTS, Client, Node, State, Wire, leader_of
 
 
 class Seen(msgspec.Struct):
@@ -39,14 +39,14 @@ class Seen(msgspec.Struct):
         return sum(len(self.clients(n.name)) for n in self.nodes)
 
 
-def seen(state: State) -> Seen:
+def build_topology(state: State) -> Seen:
     """Return the visible servers and links of `state`, grouped and laid out."""
-    nodes, wires = shown_of(state)
-    groups = groups_of(nodes, wires)
-    return Seen(state, nodes, wires, groups, plan_of(state, groups, wires))
+    nodes, wires = filter_topology(state)
+    groups = group_nodes(nodes, wires)
+    return Seen(state, nodes, wires, groups, plan_topology(state, groups, wires))
 
 
-def bundles(topo: Seen) -> list[tuple[Group, Group, list[Wire]]]:
+def gateway_bundles(topo: Seen) -> list[tuple[Group, Group, list[Wire]]]:
     """Return (left cluster, right cluster, links) for each pair of clusters joined by gateways.
 
     The links are oriented from left to right.
@@ -55,13 +55,13 @@ def bundles(topo: Seen) -> list[tuple[Group, Group, list[Wire]]]:
     pairs = []
     for i, a in enumerate(core):
         for b in core[i + 1 :]:
-            wires = [w for w in between(topo.wires, a, b) if w.type == "gateway"]
+            wires = [w for w in links_between(topo.wires, a, b) if w.type == "gateway"]
             if wires:
-                pairs.append((a, b, [_turned(w, a) for w in wires]))
+                pairs.append((a, b, [_orient_from(w, a) for w in wires]))
     return pairs
 
 
-def _turned(wire: Wire, a: Group) -> Wire:
+def _orient_from(wire: Wire, a: Group) -> Wire:
     """Return `wire`, or a reversed copy of it, so that its `a` end is in the group `a`."""
     if wire.a in a.names:
         return wire
@@ -69,7 +69,7 @@ def _turned(wire: Wire, a: Group) -> Wire:
     return msgspec.structs.replace(wire, a=wire.b, b=wire.a, samples=samples)
 
 
-def singles(topo: Seen) -> list[Wire]:
+def single_links(topo: Seen) -> list[Wire]:
     """Return the links drawn individually: those between drawn servers, except bundled gateways."""
     box = {node.name: b for b in topo.plan.boxes for node in b.nodes}
     drawn = [w for w in topo.wires if w.a in box and w.b in box]
@@ -77,14 +77,14 @@ def singles(topo: Seen) -> list[Wire]:
             or box[w.a] is box[w.b]]  # fmt: skip
 
 
-def accounts_of(state: State) -> list[str]:
+def account_names(state: State) -> list[str]:
     """Return the sorted names of the user's accounts, or [] if there are fewer than two."""
     names = set(state.accounts) | {c.account for c in state.clients.values()}
-    names -= {*OWN, ""}
+    names -= {*INTERNAL_ACCOUNTS, ""}
     return sorted(names, key=natural_key) if len(names) > 1 else []
 
 
-def rate(topo: Seen, *wires: Wire) -> tuple[float, float] | None:
+def total_rates(topo: Seen, *wires: Wire) -> tuple[float, float] | None:
     """Return the links' summed messages per second (a to b, b to a); None if none is open and measured."""
     live = {n.name for n in topo.nodes if n.live}
     open_ = [w for w in wires if w.there and not w.blocked and {w.a, w.b} <= live]
@@ -92,17 +92,17 @@ def rate(topo: Seen, *wires: Wire) -> tuple[float, float] | None:
     return (sum(r[0] for r in rates), sum(r[1] for r in rates)) if rates else None
 
 
-def up_of(wire: Wire) -> list[str]:
+def subjects_to_hub(wire: Wire) -> list[str]:
     """Return the subjects on a leafnode link that the hub subscribes to, sanitised for display."""
     return [sanitize_text(s) for s in wire.subjects.get(wire.a, [])]
 
 
-def down_of(wire: Wire) -> list[str]:
+def subjects_to_leaf(wire: Wire) -> list[str]:
     """Return the subjects on a leafnode link that the leaf subscribes to, sanitised for display."""
     return [sanitize_text(s) for s in wire.subjects.get(wire.b, [])]
 
 
-def waiting(state: State, wire: Wire) -> int:
+def count_stored_since(state: State, wire: Wire) -> int:
     """Return how many messages a leafnode stored since its link was blocked; -1 if open or unknown."""
     if not wire.blocked or wire.a not in state.kept:
         return -1
@@ -111,4 +111,4 @@ def waiting(state: State, wire: Wire) -> int:
 
 def hub_of(topo: Seen, leaf: Group) -> Group | None:
     """Return the first other group that a leafnode has a link to, or None."""
-    return next((g for g in topo.groups if g is not leaf and between(topo.wires, leaf, g)), None)
+    return next((g for g in topo.groups if g is not leaf and links_between(topo.wires, leaf, g)), None)

@@ -8,23 +8,23 @@ from natslab.drawing.scene import Action, Mark, Path
 from natslab.drawing.shapes import cross, translate_path
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve
-from natslab.views.topology.labels import inside, notes_of, title_of, versions
+from natslab.views.topology.labels import local_name, panel_notes, panel_title, server_versions
 from natslab.views.topology.plan import CLIENTS, LANE, LINE, LINES, NOTE, TOP, Box
 from natslab.views.topology.seen import Seen
 from natslab.views.topology.state import Client, Node
 
-DOT, DOTS, ACROSS = 2.7, 8.0, 4  # a client's dot: radius, pitch, maximum dots per row and rows
-FAN = 7  # up to this many clients of a single server get a line each
+DOT, DOT_PITCH, ACROSS = 2.7, 8.0, 4  # a client's dot: radius, pitch, maximum dots per row and rows
+MAX_FAN = 7  # up to this many clients of a single server get a line each
 
 
-def panel(topo: Seen, box: Box) -> Mark:
+def draw_panel(topo: Seen, box: Box) -> Mark:
     """Return the panel of a cluster or single server: its background, title and notes."""
     pen, max_width = Pen(f"group/{box.group.name}"), box.w - 30
-    title, suffix = title_of(box.group)
+    title, suffix = panel_title(box.group)
     runs = [(fit(title, max_width, "t14 w6"), "t14 w6")]
     if suffix and text_width(f" {suffix}", "t11") + text_width(title, "t14 w6") <= max_width:
         runs.append((f" {suffix}", "t11 ink3"))
-    notes = notes_of(topo, box.group)
+    notes = panel_notes(topo, box.group)
     if box.hidden:
         notes.insert(1, f"{box.hidden} not drawn")
     all_notes = ", ".join(notes)
@@ -37,13 +37,13 @@ def panel(topo: Seen, box: Box) -> Mark:
     return pen.group(f"{kind} {sanitize_text(box.group.name)}" + (f": {all_notes}." if all_notes else "."))
 
 
-def server(topo: Seen, box: Box, node: Node) -> Mark:
+def draw_server(topo: Seen, box: Box, node: Node) -> Mark:
     """Return a server's mark: its named circle, leader badge, state symbol, tooltip and actions."""
     x, y = topo.plan.places[node.name]
-    r, pen, name = topo.plan.radius(node.name), Pen(f"srv/{node.name}"), inside(box.group, node.name)
+    r, pen, name = topo.plan.radius(node.name), Pen(f"srv/{node.name}"), local_name(box.group, node.name)
     if node.state == "removed":
         pen.circle("ring", 0, 0, r, "ghost")
-        _name(pen, name, r, "ink3")
+        _draw_name(pen, name, r, "ink3")
         return pen.group(f"{sanitize_text(node.name)} was removed from the cluster.", x=x, y=y)
     leads = topo.leads(box.group) == node.name
     off = node.state in ("down", "starting")
@@ -51,14 +51,14 @@ def server(topo: Seen, box: Box, node: Node) -> Mark:
     if leads:
         pen.circle("leads", 0, 0, r + 6, "edge ink base-panel", 1.5)
     pen.circle("ring", 0, 0, r, styles.get(node.state, "edge ink base-ground"), 2, dash="5 4" if off else "")
-    _name(pen, name, r, "ink3" if off else "ink")
+    _draw_name(pen, name, r, "ink3" if off else "ink")
     if leads:
         offset = round((r + 6) * 0.707, 2)
         pen.circle("badge", offset, -offset, 9, "fill ink")
         pen.label("L", offset, -offset + 4, "L", "t11 w6 on middle")
     if node.state != "up":
-        _sign(pen, node, r)
-    elif node.version and versions(topo.nodes)[1:]:
+        _draw_state(pen, node, r)
+    elif node.version and server_versions(topo.nodes)[1:]:
         pen.label(
             "word",
             0,
@@ -80,13 +80,13 @@ def server(topo: Seen, box: Box, node: Node) -> Mark:
     if node.domain:
         details["domain"] = sanitize_text(node.domain)
     wires = [w.key for w in topo.wires if node.name in (w.a, w.b)]
-    light, menu = [*wires, *(f"client/{c.label}" for c in clients[:40])], actions(topo, node)
+    light, menu = [*wires, *(f"client/{c.label}" for c in clients[:40])], server_actions(topo, node)
     return pen.group(
         f"{title}. {client_text}.", x=x, y=y, classes="menu", state=details, actions=menu, light=light
     )
 
 
-def _name(pen: Pen, name: str, r: float, ink: str) -> None:
+def _draw_name(pen: Pen, name: str, r: float, ink: str) -> None:
     """Add a server's name to `pen` in the largest font that fits a circle of radius `r`."""
     max_width = 2 * r - 8
     size = next((s for s in ("t14", "t13", "t12", "t11") if text_width(name, f"{s} w6") <= max_width), "t11")
@@ -98,9 +98,9 @@ def _name(pen: Pen, name: str, r: float, ink: str) -> None:
     pen.label("name", 0, base, text, f"{size} w6 {ink} middle")
 
 
-def _sign(pen: Pen, node: Node, r: float) -> None:
+def _draw_state(pen: Pen, node: Node, r: float) -> None:
     """Add a server's state to `pen`: a word below its circle, and a badge if it is down or frozen."""
-    pen.label("word", 0, r + 15, _WORDS.get(node.state, node.state), "t11 ink2 middle")
+    pen.label("word", 0, r + 15, _STATE_LABELS.get(node.state, node.state), "t11 ink2 middle")
     if node.state in ("down", "frozen"):
         offset = round(r * 0.72, 2)
         pen.circle("sign", offset, offset, 9, "fill ink")
@@ -112,10 +112,10 @@ def _sign(pen: Pen, node: Node, r: float) -> None:
         pen.path("cross", d, "edge ground round", 2)
 
 
-_WORDS = {"lame duck": "leaving"}
+_STATE_LABELS = {"lame duck": "leaving"}
 
 
-def actions(topo: Seen, node: Node) -> list[Action]:
+def server_actions(topo: Seen, node: Node) -> list[Action]:
     """Return the menu actions that apply to a server: kill, freeze, thaw, restart, cut off, heal."""
     name = node.name
     kill = Action(command("natslab kill", name), "Kill", "K", "✕")
@@ -139,7 +139,7 @@ def actions(topo: Seen, node: Node) -> list[Action]:
 # --- clients ----------------------------------------------------------------------------------
 
 
-def clients(topo: Seen, box: Box, node: Node) -> list[Mark]:
+def draw_clients(topo: Seen, box: Box, node: Node) -> list[Mark]:
     """Return the marks of a server's clients above it: names if they fit, else dots with a count."""
     members = topo.clients(node.name)
     if not members or node.state == "removed":
@@ -147,16 +147,16 @@ def clients(topo: Seen, box: Box, node: Node) -> list[Mark]:
     x, y = topo.plan.places[node.name]
     baseline = CLIENTS if box.row == 0 else box.top - TOP + CLIENTS
     top = y - topo.plan.radius(node.name) - (6 if topo.leads(box.group) == node.name else 0)
-    if len(topo.nodes) == 1 and len(members) <= FAN:
-        return _fan(members, x, baseline, top, topo.plan.width - 60.0)
+    if len(topo.nodes) == 1 and len(members) <= MAX_FAN:
+        return _draw_fan(members, x, baseline, top, topo.plan.width - 60.0)
     stem = path(f"stem/{node.name}", f"M{x:g} {baseline + 9:g}V{top:g}", "edge line")
     max_width = topo.plan.room(node.name)
     if len(members) <= LINES * int(max_width // LANE):
-        return [stem, *_names(members, x, baseline, max_width)]
-    return [stem, *_dots(node.name, members, x, baseline, max_width)]
+        return [stem, *_draw_names(members, x, baseline, max_width)]
+    return [stem, *_draw_dots(node.name, members, x, baseline, max_width)]
 
 
-def _fan(members: list[Client], x: float, baseline: float, top: float, max_width: float) -> list[Mark]:
+def _draw_fan(members: list[Client], x: float, baseline: float, top: float, max_width: float) -> list[Mark]:
     """Return the clients of the only server spread in a row, each with its own line to the server."""
     pitch = min(132.0, max_width / len(members))
     marks: list[Mark] = []
@@ -165,11 +165,13 @@ def _fan(members: list[Client], x: float, baseline: float, top: float, max_width
         line = Curve((client_x, baseline), (client_x, baseline + 34), (x, top - 44), (x, top))
         classes = "edge line none" + (" dash" if client.lost else "")
         marks.append(path(f"stem/{client.label}", line.path(), classes))
-        marks.append(_client(client, client_x, baseline, fit(client.label, pitch - 12, "t12"), above=True))
+        marks.append(
+            _draw_client(client, client_x, baseline, fit(client.label, pitch - 12, "t12"), above=True)
+        )
     return [*(m for m in marks if isinstance(m, Path)), *(m for m in marks if not isinstance(m, Path))]
 
 
-def _names(members: list[Client], x: float, baseline: float, max_width: float) -> list[Mark]:
+def _draw_names(members: list[Client], x: float, baseline: float, max_width: float) -> list[Mark]:
     """Return the clients as named dots in columns, centred on `x` and stacked up from `baseline`."""
     lanes = -(-len(members) // LINES)
     name_width = min(170.0, max_width / lanes) - 22
@@ -180,12 +182,14 @@ def _names(members: list[Client], x: float, baseline: float, max_width: float) -
     marks: list[Mark] = []
     for column, names, w in zip(columns, texts, widths, strict=True):
         for i, (client, text) in enumerate(zip(column, names, strict=True)):
-            marks.append(_client(client, left + DOT, baseline - LINE * (len(column) - 1 - i) - 4, text))
+            marks.append(_draw_client(client, left + DOT, baseline - LINE * (len(column) - 1 - i) - 4, text))
         left += w + 16
     return marks
 
 
-def _dots(server_: str, members: list[Client], x: float, baseline: float, max_width: float) -> list[Mark]:
+def _draw_dots(
+    server_: str, members: list[Client], x: float, baseline: float, max_width: float
+) -> list[Mark]:
     """Return the clients as a block of dots with their count; only one row if there are too many."""
     per_row = ACROSS if max_width >= 56 else ACROSS - 1
     shown = members if len(members) <= ACROSS * per_row else members[:per_row]
@@ -193,18 +197,18 @@ def _dots(server_: str, members: list[Client], x: float, baseline: float, max_wi
     number = format_int(len(members))
     # In a narrow space, centre the dots and the number together.
     label_width = text_width(number, "t11") + 9 if max_width < 84 else 0.0
-    left = x - (label_width + (per_row - 1) * DOTS) / 2
+    left = x - (label_width + (per_row - 1) * DOT_PITCH) / 2
     marks: list[Mark] = [
-        _client(c, left + DOTS * (i % per_row), baseline - 4 - DOTS * (i // per_row))
+        _draw_client(c, left + DOT_PITCH * (i % per_row), baseline - 4 - DOT_PITCH * (i // per_row))
         for i, c in enumerate(shown)
     ]
     names = ", ".join(short_name(c.label, 20) for c in members[:8]) + (", …" if len(members) > 8 else "")
     pen = Pen(f"clients/{server_}")
-    pen.label("n", left + DOTS * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
+    pen.label("n", left + DOT_PITCH * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
     return [*marks, pen.group(f"{pluralize(len(members), 'client')} of {sanitize_text(server_)}: {names}.")]
 
 
-def _client(client: Client, x: float, y: float, text: str = "", *, above: bool = False) -> Mark:
+def _draw_client(client: Client, x: float, y: float, text: str = "", *, above: bool = False) -> Mark:
     """Return a client's dot, hollow if it is disconnected, with `text` beside or above it."""
     classes, width = ("edge ink3 none", 1.5) if client.lost else ("fill ink2", 1.0)
     pen = Pen(f"client/{client.label}")

@@ -29,7 +29,7 @@ class Group(msgspec.Struct):
         return next((node.domain for node in self.nodes if node.domain), "")
 
 
-def shown_of(state: State) -> tuple[list[Node], list[Wire]]:
+def filter_topology(state: State) -> tuple[list[Node], list[Wire]]:
     """Return the sorted servers and links that pass `state.of`; a named server brings its neighbours."""
     nodes = {name: node for name, node in state.nodes.items() if node.state != "removed"}
     wires = [w for w in state.wires.values() if w.a in nodes and w.b in nodes]
@@ -44,11 +44,11 @@ def shown_of(state: State) -> tuple[list[Node], list[Wire]]:
     )
 
 
-def groups_of(nodes: list[Node], wires: list[Wire]) -> list[Group]:
+def group_nodes(nodes: list[Node], wires: list[Wire]) -> list[Group]:
     """Return the servers grouped into clusters and single servers, by name, with leafnodes last."""
     groups: dict[str, Group] = {}
     for node in nodes:
-        cluster = _cluster(node, nodes, wires)
+        cluster = _cluster_name(node, nodes, wires)
         key = f"cluster {cluster}" if cluster else f"server {node.name}"
         group = groups.setdefault(key, Group(cluster or node.name, [], bool(cluster)))
         group.nodes.append(node)
@@ -60,7 +60,7 @@ def groups_of(nodes: list[Node], wires: list[Wire]) -> list[Group]:
     return sorted(groups.values(), key=lambda g: (g.leaf, natural_key(g.name)))
 
 
-def _cluster(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
+def _cluster_name(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
     """Return a server's configured cluster, or the one it reports if it has no route into the former."""
     if not node.cluster or node.says in ("", node.cluster):
         return node.cluster
@@ -69,7 +69,7 @@ def _cluster(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
     return node.cluster if any(node.name in ends and ends & others for ends in routes) else node.says
 
 
-def parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
+def connected_parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
     """Return `names` split into the sets that blocked links separate, largest first."""
     remaining, components = list(names), []
     neighbours: dict[str, set[str]] = {name: set() for name in remaining}
@@ -88,25 +88,27 @@ def parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
     return sorted(components, key=lambda p: (-len(p), natural_key(p[0])))
 
 
-def sides_of(group: Group, wires: list[Wire]) -> list[list[str]]:
+def partitions_of(group: Group, wires: list[Wire]) -> list[list[str]]:
     """Return the running servers of a cluster, split into partitions by cut or held routes."""
     alive = [node.name for node in group.nodes if node.live]
-    return parts(alive, [w for w in wires if w.type == "route"])
+    return connected_parts(alive, [w for w in wires if w.type == "route"])
 
 
-def between(wires: list[Wire], a: Group, b: Group) -> list[Wire]:
+def links_between(wires: list[Wire], a: Group, b: Group) -> list[Wire]:
     """Return the links that join the groups `a` and `b`, in either direction."""
     in_a, in_b = set(a.names), set(b.names)
     return [w for w in wires if (w.a in in_a and w.b in in_b) or (w.a in in_b and w.b in in_a)]
 
 
-def in_reach(group: Group, groups: list[Group], wires: list[Wire]) -> int:
+def count_reachable(group: Group, groups: list[Group], wires: list[Wire]) -> int:
     """Return how many running servers a cluster reaches over at most one gateway, including its own."""
-    reachable = [g for g in groups if g is group or any(not w.blocked for w in between(wires, group, g))]
+    reachable = [
+        g for g in groups if g is group or any(not w.blocked for w in links_between(wires, group, g))
+    ]
     return sum(node.live for g in reachable for node in g.nodes)
 
 
-def voters(domain: str, groups: list[Group]) -> int:
+def count_voters(domain: str, groups: list[Group]) -> int:
     """Return the number of clustered servers in a JetStream domain, i.e. its meta group's size."""
     return sum(node.domain == domain for group in groups if group.cluster for node in group.nodes)
 
@@ -116,5 +118,5 @@ def sides(state: State, cluster: str = "") -> list[list[str]]:
 
     An intact cluster has one partition; the result is [] if there is no such cluster.
     """
-    groups = [g for g in groups_of(*shown_of(state)) if g.cluster and cluster in ("", g.name)]
-    return sides_of(groups[0], list(state.wires.values())) if groups else []
+    groups = [g for g in group_nodes(*filter_topology(state)) if g.cluster and cluster in ("", g.name)]
+    return partitions_of(groups[0], list(state.wires.values())) if groups else []

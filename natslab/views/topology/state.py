@@ -7,14 +7,14 @@ import msgspec
 from natslab.views._contract import ViewState
 
 # Limits on how many of each are tracked.
-SERVERS, WIRES, CLIENTS, ACCOUNTS, STREAMS = 64, 400, 2_000, 40, 1_000
-SAMPLES = 8  # counter samples kept per link
-WINDOW = 1.2  # seconds over which message rates are averaged
-FRESH = 3.0  # seconds after which a rate is stale
-FLOWN = 60  # steps of traced messages that are kept
+MAX_SERVERS, MAX_WIRES, MAX_CLIENTS, MAX_ACCOUNTS, MAX_STREAMS = 64, 400, 2_000, 40, 1_000
+MAX_SAMPLES = 8  # counter samples kept per link
+RATE_WINDOW = 1.2  # seconds over which message rates are averaged
+RATE_MAX_AGE = 3.0  # seconds after which a rate is stale
+MAX_STEPS = 60  # steps of traced messages that are kept
 
 #: The accounts of the lab itself.
-OWN = ("SYS", "LAB")
+INTERNAL_ACCOUNTS = ("SYS", "LAB")
 
 
 class Node(msgspec.Struct, omit_defaults=True):
@@ -81,10 +81,10 @@ class Wire(msgspec.Struct, omit_defaults=True):
 
     def rates(self, now: float) -> tuple[float, float] | None:
         """Return the messages per second (a to b, b to a); None without two recent samples."""
-        if len(self.samples) < 2 or now - self.samples[-1].t > FRESH:
+        if len(self.samples) < 2 or now - self.samples[-1].t > RATE_MAX_AGE:
             return None
         last = self.samples[-1]
-        first = next((s for s in self.samples[:-1] if s.t >= last.t - WINDOW), self.samples[-2])
+        first = next((s for s in self.samples[:-1] if s.t >= last.t - RATE_WINDOW), self.samples[-2])
         elapsed = last.t - first.t
         if elapsed <= 0:
             return None
@@ -161,19 +161,19 @@ class State(ViewState, kw_only=True):
     @property
     def routes(self) -> dict[str, list[str]]:
         """For each server, the sorted names of the servers that it reports a route to."""
-        return self._reported("routez")
+        return self._reported_peers("routez")
 
     @property
     def gateways(self) -> dict[str, list[str]]:
         """For each server, the sorted names of the servers that it reports a gateway connection to."""
-        return self._reported("gatewayz")
+        return self._reported_peers("gatewayz")
 
     @property
     def leafs(self) -> dict[str, list[str]]:
         """For each server, the sorted names of the servers that it reports a leafnode connection to."""
-        return self._reported("leafz")
+        return self._reported_peers("leafz")
 
-    def _reported(self, endpoint: str) -> dict[str, list[str]]:
+    def _reported_peers(self, endpoint: str) -> dict[str, list[str]]:
         """Map each server to the peers in its "routez", "gatewayz" or "leafz" report, if it sent one."""
         return {name: peers[endpoint] for name, peers in self.reports.items() if endpoint in peers}
 
@@ -194,7 +194,7 @@ def start(of: tuple[str, ...] = ()) -> State:
     return State(of=of)
 
 
-def wire_of(state: State, a: str, b: str) -> Wire | None:
+def find_wire(state: State, a: str, b: str) -> Wire | None:
     """Return the link between two servers in either direction, or None."""
     return state.wires.get(f"{a}>{b}") or state.wires.get(f"{b}>{a}")
 

@@ -7,17 +7,26 @@ from collections.abc import Iterator
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table
-from natslab.views.topology.labels import named, standing, totals
-from natslab.views.topology.seen import Seen, accounts_of, bundles, rate, seen, singles, up_of, waiting
-from natslab.views.topology.sides import Group, in_reach, sides_of, voters
+from natslab.views.topology.labels import format_link_state, format_names, format_totals
+from natslab.views.topology.seen import (
+    Seen,
+    account_names,
+    build_topology,
+    count_stored_since,
+    gateway_bundles,
+    single_links,
+    subjects_to_hub,
+    total_rates,
+)
+from natslab.views.topology.sides import Group, count_reachable, count_voters, partitions_of
 from natslab.views.topology.state import Node, State, Wire
-from natslab.views.topology.words import left_of, there_are, word_of, words_of
+from natslab.views.topology.words import blocked_state, count_meta_servers, describe_available, summarize
 
 
 def table(state: State) -> Table:
     """Return a table with a row per server, gateway bundle, link and account, and a totals row."""
     result = Table(columns=["what", "kind", "state", "clients", "per second", "note"], rows=[], keys=[])
-    topo = seen(state)
+    topo = build_topology(state)
 
     def add_row(key: str, *cells: str) -> None:
         result.rows.append([sanitize_text(c) for c in cells])
@@ -25,47 +34,47 @@ def table(state: State) -> Table:
 
     if not topo.nodes:
         if state.of and state.nodes:
-            add_row("nothing/", state.of[0], "", "not there", "", "", there_are(state))
+            add_row("nothing/", state.of[0], "", "not there", "", "", describe_available(state))
         return result
 
     for box in topo.plan.boxes:
         for node in box.nodes:
             clients = format_int(len(topo.clients(node.name))) if node.state != "removed" else ""
-            notes = "; ".join(_facts(topo, box.group, node))
-            add_row(f"srv/{node.name}", node.name, _kind(box.group), node.state, clients, "", notes)
-    for a, b, wires in bundles(topo):
+            notes = "; ".join(_server_notes(topo, box.group, node))
+            add_row(f"srv/{node.name}", node.name, _format_kind(box.group), node.state, clients, "", notes)
+    for a, b, wires in gateway_bundles(topo):
         connected = sum(w.there for w in wires)
-        name, pace = f"{a.name} – {b.name}", _pace(topo, *wires)
+        name, pace = f"{a.name} – {b.name}", _format_rates(topo, *wires)
         note = pluralize(connected, "connection")
-        add_row(f"gw/{a.name}>{b.name}", name, "gateways", _stands(wires), "", pace, note)
-    for wire in singles(topo):
-        add_row(wire.key, f"{wire.a} – {wire.b}", wire.type, standing(wire), "", _pace(topo, wire),
-            ", ".join(_notes(state, wire)))  # fmt: skip
-    for name in accounts_of(state):
+        add_row(f"gw/{a.name}>{b.name}", name, "gateways", _format_gateways(wires), "", pace, note)
+    for wire in single_links(topo):
+        add_row(wire.key, f"{wire.a} – {wire.b}", wire.type, format_link_state(wire), "", _format_rates(topo, wire),
+            ", ".join(_link_notes(state, wire)))  # fmt: skip
+    for name in account_names(state):
         count = sum(c.account == name for c in state.clients.values())
-        add_row(f"acct/{name}", name, "account", "", format_int(count), "", _imports(state, name))
-    add_row("total/", "all", "", "", format_int(topo.count), "", ", ".join(_all(topo)))
+        add_row(f"acct/{name}", name, "account", "", format_int(count), "", _format_imports(state, name))
+    add_row("total/", "all", "", "", format_int(topo.count), "", ", ".join(_total_notes(topo)))
     return result
 
 
-def _stands(wires: list[Wire]) -> str:
+def _format_gateways(wires: list[Wire]) -> str:
     """Return the state of a gateway bundle: "1 of 4 cut", its delay, "open" or "not connected"."""
     blocked, slow = [w for w in wires if w.blocked], [w for w in wires if w.state == "delayed"]
     if blocked:
-        return f"{len(blocked)} of {len(wires)} {word_of(blocked)}"
+        return f"{len(blocked)} of {len(wires)} {blocked_state(blocked)}"
     if slow:
-        return standing(slow[0])
+        return format_link_state(slow[0])
     return "open" if any(w.there for w in wires) else "not connected"
 
 
-def _kind(group: Group) -> str:
+def _format_kind(group: Group) -> str:
     """Return the "kind" cell for a group's servers: "server of <cluster>", "leafnode" or "server"."""
     if group.cluster:
         return f"server of {group.name}"
     return "leafnode" if group.leaf else "server"
 
 
-def _facts(topo: Seen, group: Group, node: Node) -> Iterator[str]:
+def _server_notes(topo: Seen, group: Group, node: Node) -> Iterator[str]:
     """Yield the notes for a server's row: meta leadership, reported cluster, leafnodes, domain, clients."""
     if topo.leads(group) == node.name:
         yield "leads meta"
@@ -77,46 +86,46 @@ def _facts(topo: Seen, group: Group, node: Node) -> Iterator[str]:
         yield f"domain {node.domain}"
     names = [c.label for c in topo.clients(node.name)]
     if names and node.state != "removed":
-        yield named(names)
+        yield format_names(names)
 
 
-def _notes(state: State, wire: Wire) -> Iterator[str]:
+def _link_notes(state: State, wire: Wire) -> Iterator[str]:
     """Yield the notes for a link's row: subjects sent to the hub, stored messages, why it is down."""
-    subjects = up_of(wire)
+    subjects = subjects_to_hub(wire)
     if subjects:
         prefix = f"{len(subjects)} subjects like " if len(subjects) > 4 else ""
         yield f"{prefix}{join_names(subjects[:4])} to {wire.b}"
     if 2 < len(subjects) < 5:
         yield pluralize(len(subjects), "subject")
-    if waiting(state, wire) > 0:
-        yield f"{format_int(waiting(state, wire))} stored since"
+    if count_stored_since(state, wire) > 0:
+        yield f"{format_int(count_stored_since(state, wire))} stored since"
     if wire.why:
         yield wire.why
 
 
-def _pace(topo: Seen, *wires: Wire) -> str:
+def _format_rates(topo: Seen, *wires: Wire) -> str:
     """Return the links' messages per second as "12 →, 3 ←"; "" if they are not measured."""
-    rates = rate(topo, *wires)
+    rates = total_rates(topo, *wires)
     if rates is None:
         return ""
     forward, back = (format_int(round(r)) for r in rates)
     return f"{forward} →, {back} ←"
 
 
-def _imports(state: State, name: str) -> str:
+def _format_imports(state: State, name: str) -> str:
     """Return an account's first four imports as comma-separated text; "" if it has none."""
     account = state.accounts.get(name)
     imports = account.imports[:4] if account is not None else []
     return ", ".join(f"{kind} {subject} of {exporter}" for kind, exporter, subject, _ in imports)
 
 
-def _all(topo: Seen) -> Iterator[str]:
+def _total_notes(topo: Seen) -> Iterator[str]:
     """Yield the notes for the totals row, including every headline number that is in no other row."""
-    yield totals(topo)
+    yield format_totals(topo)
     hidden = [n.name for n in topo.nodes if n.name not in topo.plan.places]
     if hidden:
         yield f"{pluralize(len(hidden), 'server')} not drawn: {join_names(hidden)}"
-        yield " ".join(words_of(topo))
+        yield " ".join(summarize(topo))
     clusters = [g for g in topo.groups if g.cluster]
     blocked = [w for w in topo.wires if w.blocked]
     if len(clusters) > 1:
@@ -124,15 +133,15 @@ def _all(topo: Seen) -> Iterator[str]:
     if clusters and len(topo.groups) > 1:
         yield ", ".join(f"{len(group.nodes)} in {group.name}" for group in clusters)
     for group in clusters:
-        sides = sides_of(group, topo.wires)
+        sides = partitions_of(group, topo.wires)
         if len(sides) > 1:
             sizes = join_names([str(len(s)) for s in sides])
-            yield f"{group.name} in {len(sides)} parts: {sizes} of {voters(group.domain, topo.groups)}"
+            yield f"{group.name} in {len(sides)} parts: {sizes} of {count_voters(group.domain, topo.groups)}"
         elif any(w.type == "gateway" for w in blocked):
-            votes = in_reach(group, [g for g in topo.groups if not g.leaf], topo.wires)
+            votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
             yield f"{group.name} reaches {votes}"
     for domain in sorted({g.domain for g in clusters}):
-        alive, count = left_of(topo, domain)
+        alive, count = count_meta_servers(topo, domain)
         if alive < count or any(w.type == "gateway" for w in blocked):
             yield f"{alive} of {count} in the meta group"
     routes = [w for w in topo.wires if w.type == "route"]
@@ -143,7 +152,7 @@ def _all(topo: Seen) -> Iterator[str]:
     if routes_known and connected < size * (size - 1) // 2:
         yield f"{connected} of {size * (size - 1) // 2} routes"
     if blocked:
-        yield f"{pluralize(len(blocked), 'wire')} {word_of(blocked)}"
+        yield f"{pluralize(len(blocked), 'wire')} {blocked_state(blocked)}"
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
         yield f"{pluralize(lost, 'client')} without a server"

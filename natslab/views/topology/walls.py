@@ -9,24 +9,24 @@ from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.text import short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
-from natslab.views.topology.plan import Box, bow
+from natslab.views.topology.plan import Box, sag_depth
 from natslab.views.topology.seen import Seen
-from natslab.views.topology.sides import sides_of
+from natslab.views.topology.sides import partitions_of
 from natslab.views.topology.state import Wire
-from natslab.views.topology.words import word_of
+from natslab.views.topology.words import blocked_state
 
-LABEL = 46.0  # px from a wall's label down to the top of the panels
+LABEL_RISE = 46.0  # px from a wall's label down to the top of the panels
 
 
-def since(now: float, wires: list[Wire]) -> str:
+def format_age(now: float, wires: list[Wire]) -> str:
     """Return the time since the links' last change: "just now", "4 s ago" if cut, "for 4 s" if held."""
     age = now - max((w.since for w in wires), default=now)
     if age < 0.95:
         return "just now"
-    return f"{format_elapsed(age)} ago" if word_of(wires) == "cut" else f"for {format_elapsed(age)}"
+    return f"{format_elapsed(age)} ago" if blocked_state(wires) == "cut" else f"for {format_elapsed(age)}"
 
 
-def wall(
+def draw_wall(
     key: str,
     now: float,
     x: float,
@@ -39,22 +39,22 @@ def wall(
 
     `ends` names the two clusters if `wires` are all the links between them.
     """
-    status = word_of(wires)
+    status = blocked_state(wires)
     names = join_names([f"{short_name(w.a, 20)} and {short_name(w.b, 20)}" for w in wires[:3]])
     suffix = f", and {len(wires) - 3} more" if len(wires) > 3 else ""
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y[0]:g}V{y[1]:g}", "wall", 3)
     pen.label("word", x, label_y, status, "t12 w6 middle")
-    pen.label("age", x, label_y + 14, since(now, wires), "t11 ink2 middle")
+    pen.label("age", x, label_y + 14, format_age(now, wires), "t11 ink2 middle")
     return pen.group(
         f"Nothing passes between {names}{suffix}.",
         state={"state": status, "wires": len(wires)},
-        actions=[heal(wires, ends)],
+        actions=[heal_action(wires, ends)],
         classes="menu",
     )
 
 
-def heal(wires: list[Wire], ends: tuple[str, ...] = ()) -> Action:
+def heal_action(wires: list[Wire], ends: tuple[str, ...] = ()) -> Action:
     """Return the Heal action for the clusters `ends`, else for a single link, else for all links."""
     if not ends and len(wires) == 1:
         ends = wires[0].a, wires[0].b
@@ -64,7 +64,7 @@ def heal(wires: list[Wire], ends: tuple[str, ...] = ()) -> Action:
     )
 
 
-def bar(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark, list[Mark]]:
+def draw_short_wall(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark, list[Mark]]:
     """Return a short wall across one link, and the marks of its age label ([] if it does not fit)."""
     x, y = curve.at(0.5)
     (x0, y0), (x1, _) = curve.ends
@@ -72,8 +72,8 @@ def bar(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark, list[Mark]]
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y - 17:g}V{y + 17:g}", "wall", 3)
     title = f"The wire between {short_name(wire.a, 20)} and {short_name(wire.b, 20)} is {wire.state}."
-    mark = pen.group(title, state={"state": wire.state}, actions=[heal([wire])], classes="menu")
-    text = f"{wire.state} {since(now, [wire])}"
+    mark = pen.group(title, state={"state": wire.state}, actions=[heal_action([wire])], classes="menu")
+    text = f"{wire.state} {format_age(now, [wire])}"
     width = text_width(text, "t11")
     if curved:
         # Other links may pass under a curved one, so put the label above it, beside the wall.
@@ -88,25 +88,25 @@ class Walls:
     """Collects the walls of a picture and where links meet them; it starts with partitioned clusters."""
 
     def __init__(self, topo: Seen) -> None:
-        self.all = topo
+        self.topo = topo
         self.plan = topo.plan
         self.marks: list[Mark] = []
-        self.over: list[Mark] = []  # labels drawn on top of the links
+        self.labels: list[Mark] = []  # labels drawn on top of the links
         self.stops: dict[str, list[float]] = {}  # key of a blocked link -> x of the walls across it
         # key of an open link -> x of the walls that it passes through
         self.gates: dict[str, list[float]] = {}
         for box in self.plan.boxes:
             if box.group.cluster:
-                self._inside(box)
+                self._add_partition_walls(box)
 
-    def _inside(self, box: Box) -> None:
+    def _add_partition_walls(self, box: Box) -> None:
         """Add a wall between adjacent servers of a cluster that are in different partitions."""
-        parts = sides_of(box.group, self.all.wires)
+        parts = partitions_of(box.group, self.topo.wires)
         if len(parts) < 2:
             return
         side = {name: i for i, part in enumerate(parts) for name in part}
         drawn = [n.name for n in box.nodes if n.name in side]
-        routes = [w for w in self.all.wires if w.a in self.plan.places and w.b in self.plan.places]
+        routes = [w for w in self.topo.wires if w.a in self.plan.places and w.b in self.plan.places]
         routes = [w for w in routes if w.a in box.group.names and w.b in box.group.names]
         for left, right in pairwise(drawn):
             if side[left] == side[right]:
@@ -116,30 +116,32 @@ class Walls:
             for wire in across:
                 (self.stops if wire.blocked else self.gates).setdefault(wire.key, []).append(x)
             blocked = [w for w in across if w.blocked]
-            sag = max([bow(len(box.nodes), self._steps(w)) for w in blocked] or [0.0])
+            sag = max([sag_depth(len(box.nodes), self._span(w)) for w in blocked] or [0.0])
             y = box.top + 38, box.axis + max(30.0, sag + 12)
-            self.marks.append(wall(f"wall/{left}|{right}", self.all.state.now, x, y, blocked, box.top + 16))
+            self.marks.append(
+                draw_wall(f"wall/{left}|{right}", self.topo.state.now, x, y, blocked, box.top + 16)
+            )
 
     def _crosses(self, wire: Wire, x: float) -> bool:
         """Return whether `x` lies between the two servers of a link."""
         a, b = self.plan.places[wire.a][0], self.plan.places[wire.b][0]
         return min(a, b) < x < max(a, b)
 
-    def _steps(self, wire: Wire) -> int:
+    def _span(self, wire: Wire) -> int:
         """Return how many server positions apart the two ends of a link are, at least 1."""
         a, b = self.plan.places[wire.a][0], self.plan.places[wire.b][0]
         return max(1, round(abs(a - b) / self.plan.pitch))
 
-    def stand(self, wire: Wire, curve: Curve | Elbow) -> None:
+    def ensure_wall(self, wire: Wire, curve: Curve | Elbow) -> None:
         """Add a wall across a blocked link unless it has one: between two panels, or else a short one."""
         if wire.key in self.stops:
             return
         box_a, box_b = self.plan.box(wire.a), self.plan.box(wire.b)
         if box_a is None or box_b is None or box_a is box_b:
             self.stops[wire.key] = [curve.at(0.5)[0]]
-            mark, labels = bar(wire, curve, self.all.state.now)
+            mark, labels = draw_short_wall(wire, curve, self.topo.state.now)
             self.marks.append(mark)
-            self.over += labels
+            self.labels += labels
             return
         lower = box_a if box_a.row > box_b.row or (box_a.row == box_b.row and box_a.group.leaf) else box_b
         x0, x1 = self.plan.gap(box_a, box_b)
@@ -147,4 +149,4 @@ class Walls:
         self.stops[wire.key] = [x]
         y = lower.top + 4, lower.title - 22
         key = f"wall/{wire.a}|{wire.b}"
-        self.marks.append(wall(key, self.all.state.now, x, y, [wire], lower.top - LABEL))
+        self.marks.append(draw_wall(key, self.topo.state.now, x, y, [wire], lower.top - LABEL_RISE))

@@ -10,42 +10,49 @@ from natslab.drawing.scene import Action, Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
-from natslab.views.topology.labels import standing
-from natslab.views.topology.plan import BOWS, Box, curve_of
-from natslab.views.topology.seen import Seen, down_of, rate, singles, up_of, waiting
+from natslab.views.topology.labels import format_link_state
+from natslab.views.topology.plan import MAX_LABELLED, Box, link_curve
+from natslab.views.topology.seen import (
+    Seen,
+    count_stored_since,
+    single_links,
+    subjects_to_hub,
+    subjects_to_leaf,
+    total_rates,
+)
 from natslab.views.topology.state import Wire
-from natslab.views.topology.walls import Walls, heal
+from natslab.views.topology.walls import Walls, heal_action
 
 DELAY = "200ms"  # the delay that the Delay action sets
 LINES, LINE = 3, 15.0  # subjects under a leafnode link: maximum lines, line pitch
-NEAR = 11.0  # px; closer crosses are drawn as one
+MIN_CROSS_GAP = 11.0  # px; closer crosses are drawn as one
 
 Rates = tuple[float, float] | None
 
 
-def width_of(rates: Rates) -> float:
+def stroke_width(rates: Rates) -> float:
     """Return a link's stroke width: log10 of its total messages per second, at least 1."""
     return round(max(1.0, math.log10(max(1.0, sum(rates)))), 2) if rates is not None else 1.0
 
 
-def lost(key: str, x: float, y: float) -> Mark:
+def draw_cross(key: str, x: float, y: float) -> Mark:
     """Return the cross that marks where messages on a cut link are lost."""
     return path(key, cross(round(x, 2), round(y, 2), 4.5), "edge dead round", 2)
 
 
-def wires(topo: Seen, walls: Walls) -> list[Mark]:
+def draw_links(topo: Seen, walls: Walls) -> list[Mark]:
     """Return a mark for each individually drawn link, adding walls for blocked ones to `walls`."""
     live = {n.name for n in topo.nodes if n.live}
     crossed: list[tuple[float, float]] = []
     marks: list[Mark] = []
-    for wire in singles(topo):
-        curve = curve_of(topo.plan, wire)
+    for wire in single_links(topo):
+        curve = link_curve(topo.plan, wire)
         if curve is not None:
-            marks.append(_wire(topo, walls, wire, curve, {wire.a, wire.b} <= live, crossed))
+            marks.append(_draw_link(topo, walls, wire, curve, {wire.a, wire.b} <= live, crossed))
     return marks
 
 
-def _wire(
+def _draw_link(
     topo: Seen,
     walls: Walls,
     wire: Wire,
@@ -54,8 +61,8 @@ def _wire(
     crossed: list[tuple[float, float]],
 ) -> Mark:
     """Return one link's mark with its rate and actions; add its wall to `walls`, its cross to `crossed`."""
-    rates = rate(topo, wire)
-    classes, width, dash = "edge ink2", width_of(rates), ""
+    rates = total_rates(topo, wire)
+    classes, width, dash = "edge ink2", stroke_width(rates), ""
     if wire.type == "leafnode":
         width, dash = max(1.5, width), "3 3"
     if wire.state == "delayed":
@@ -63,33 +70,35 @@ def _wire(
     if not both_up or not (wire.there or wire.blocked):
         classes, width, dash = "edge line", 1.0, dash or "4 4"
     if wire.blocked:
-        walls.stand(wire, curve)
+        walls.ensure_wall(wire, curve)
     pen = Pen(wire.key)
     for i, x in enumerate(walls.gates.get(wire.key, [])):
         # Open a gap in the wall where this link passes through.
-        a, b = sorted((curve.part(x - 9), curve.part(x + 9)))
+        a, b = sorted((curve.t_at_x(x - 9), curve.t_at_x(x + 9)))
         pen.path(f"gate{i}", curve.path(a, b), "edge panel none", 11)
-    pieces, stop = _pieces(wire, curve, walls)
+    pieces, stop = _split_at_walls(wire, curve, walls)
     for i, (t0, t1) in enumerate(pieces):
         pen.path(f"line{i or ''}", curve.path(t0, t1), f"{classes} none", width, dash=dash)
     if stop is not None and wire.state == "cut":
         x, y = curve.at(stop)
-        if all(abs(x - p) + abs(y - q) > NEAR for p, q in crossed):
+        if all(abs(x - p) + abs(y - q) > MIN_CROSS_GAP for p, q in crossed):
             crossed.append((x, y))
-            pen.add(lost(f"{wire.key}/cross", x, y))
-    pen.add(*_number(topo, wire, curve, rates))
+            pen.add(draw_cross(f"{wire.key}/cross", x, y))
+    pen.add(*_draw_rate(topo, wire, curve, rates))
     if wire.type == "leafnode":
-        pen.add(*_tether(topo, wire))
+        pen.add(*_draw_leaf_details(topo, wire))
     return pen.group(
-        _title(wire, rates),
-        state=_facts(wire, rates),
-        actions=actions(wire),
+        _format_tooltip(wire, rates),
+        state=_link_details(wire, rates),
+        actions=link_actions(wire),
         classes="menu" if wire.laid else "",
         light=[f"srv/{wire.a}", f"srv/{wire.b}"],
     )
 
 
-def _pieces(wire: Wire, curve: Curve | Elbow, walls: Walls) -> tuple[list[tuple[float, float]], float | None]:
+def _split_at_walls(
+    wire: Wire, curve: Curve | Elbow, walls: Walls
+) -> tuple[list[tuple[float, float]], float | None]:
     """Return the (t0, t1) ranges of a link's curve to draw, and the t of its cross (None if unblocked)."""
     if not wire.blocked:
         return [(0.0, 1.0)], None
@@ -100,13 +109,13 @@ def _pieces(wire: Wire, curve: Curve | Elbow, walls: Walls) -> tuple[list[tuple[
     for x in stops:
         # The cross is drawn to the left of the wall.
         before, after = (14, 7) if direction > 0 else (7, 14)
-        pieces.append((start, curve.part(x - direction * before)))
-        start = curve.part(x + direction * after)
+        pieces.append((start, curve.t_at_x(x - direction * before)))
+        start = curve.t_at_x(x + direction * after)
     pieces.append((start, 1.0))
-    return [(a, b) for a, b in pieces if b - a > 0.01], curve.part(stops[0] - 10)
+    return [(a, b) for a, b in pieces if b - a > 0.01], curve.t_at_x(stops[0] - 10)
 
 
-def _number(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
+def _draw_rate(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
     """Return a label with a link's delay or messages per second; [] if it is idle or does not fit."""
     text = ""
     if rates is not None and sum(rates) >= 0.5:
@@ -128,7 +137,7 @@ def _number(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[
         low, high = min(x0, x1) + 13 * (left in leaders), max(x0, x1) - 6 * (right in leaders)
         x, max_width = (low + high) / 2, high - low + 2
     if not flat:
-        clear = box_a is not None and box_a is box_b and len(box_a.nodes) <= BOWS
+        clear = box_a is not None and box_a is box_b and len(box_a.nodes) <= MAX_LABELLED
         max_width = topo.plan.pitch - 6 if clear else 0.0
     if not text or text_width(text, "t11") > max_width:
         return []
@@ -139,7 +148,7 @@ def _number(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[
 # --- leafnodes --------------------------------------------------------------------------------
 
 
-def _tether(topo: Seen, wire: Wire) -> list[Mark]:
+def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
     """Return the subjects under a leafnode link, and the count of messages stored while it is blocked."""
     box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
     if box_a is None or box_b is None or box_a is box_b or box_a.group.leaf == box_b.group.leaf:
@@ -148,34 +157,40 @@ def _tether(topo: Seen, wire: Wire) -> list[Mark]:
     x0, x1 = topo.plan.gap(box_a, box_b)
     away = "→" if leaf.side == "left" else "←"
     back = "←" if leaf.side == "left" else "→"
-    up, down = (up_of(wire), down_of(wire)) if leaf is box_a else (down_of(wire), up_of(wire))
+    up, down = (
+        (subjects_to_hub(wire), subjects_to_leaf(wire))
+        if leaf is box_a
+        else (subjects_to_leaf(wire), subjects_to_hub(wire))
+    )
     marks: list[Mark] = []
     lines = [(subjects, sign) for subjects, sign in ((up, away), (down, back)) if subjects]
     struck = " strike ink3" if wire.blocked else ""
-    for i, (text, suffix) in enumerate(_asked(lines, x1 - x0 - 12)):
+    for i, (text, suffix) in enumerate(_layout_subjects(lines, x1 - x0 - 12)):
         runs = [(text, f"t11 mono{struck} middle"), (suffix, "t11 ink3")]
         pos = round((x0 + x1) / 2, 2), leaf.title + LINE * i
         marks.append(label(f"{wire.key}/subject{i}", pos[0], pos[1], runs))
-    count = waiting(topo.state, wire)
+    count = count_stored_since(topo.state, wire)
     if count > 0 and leaf.group.domain and leaf is box_a:
-        marks += _stored(wire, leaf, count)
+        marks += _draw_stored(wire, leaf, count)
     return marks
 
 
-def _asked(directions: list[tuple[list[str], str]], max_width: float) -> list[tuple[str, str]]:
+def _layout_subjects(directions: list[tuple[list[str], str]], max_width: float) -> list[tuple[str, str]]:
     """Return at most LINES (text, suffix) lines for the (subjects, arrow) pairs of both directions."""
-    needs = [len(_wrapped(subjects, arrow, max_width, LINES)) for subjects, arrow in directions]
+    needs = [len(_wrap_subjects(subjects, arrow, max_width, LINES)) for subjects, arrow in directions]
     # Each direction gets at least one line; the first gets all that the second leaves.
     second = min(needs[1], LINES - 1 if needs[0] == 1 else 1) if len(needs) > 1 else 0
     shares = [LINES - second, second]
     return [
         line
         for (subjects, arrow), max_lines in zip(directions, shares, strict=False)
-        for line in _wrapped(subjects, arrow, max_width, max_lines)
+        for line in _wrap_subjects(subjects, arrow, max_width, max_lines)
     ]
 
 
-def _wrapped(subjects: list[str], arrow: str, max_width: float, max_lines: int) -> list[tuple[str, str]]:
+def _wrap_subjects(
+    subjects: list[str], arrow: str, max_width: float, max_lines: int
+) -> list[tuple[str, str]]:
     """Return subjects wrapped into (text, arrow suffix) lines; the last suffix counts those omitted."""
     lines: list[tuple[str, str]] = []
     rest = subjects
@@ -190,7 +205,7 @@ def _wrapped(subjects: list[str], arrow: str, max_width: float, max_lines: int) 
     return lines
 
 
-def _stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
+def _draw_stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
     """Return the marks in a leafnode's panel for `count` messages stored since its link was blocked."""
     y, slots = leaf.title - 19, min(2, count)
     number, suffix = format_int(count), " stored"
@@ -208,10 +223,10 @@ def _stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
 # --- tooltips and actions ---------------------------------------------------------------------
 
 
-def _title(wire: Wire, rates: Rates) -> str:
+def _format_tooltip(wire: Wire, rates: Rates) -> str:
     """Return a link's tooltip: its state, rates, leafnode subjects and why it is not connected."""
     a, b = short_name(wire.a, 30), short_name(wire.b, 30)
-    text = f"The {wire.type} between {a} and {b} is {standing(wire)}."
+    text = f"The {wire.type} between {a} and {b} is {format_link_state(wire)}."
     if wire.type == "leafnode":
         text += f" {a} dials {b}, and never the other way."
     if rates is not None:
@@ -219,18 +234,18 @@ def _title(wire: Wire, rates: Rates) -> str:
             f" {pluralize(round(rates[0]), 'message')} per second from {a}, {format_int(round(rates[1]))} back,"
             " the servers' own included."
         )
-    if up_of(wire):
-        text += f" {b} asks {a} for {join_names(up_of(wire)[:6])}."
-    if down_of(wire):
-        text += f" {a} asks {b} for {join_names(down_of(wire)[:6])}."
+    if subjects_to_hub(wire):
+        text += f" {b} asks {a} for {join_names(subjects_to_hub(wire)[:6])}."
+    if subjects_to_leaf(wire):
+        text += f" {a} asks {b} for {join_names(subjects_to_leaf(wire)[:6])}."
     if wire.why:
         text += f" {sanitize_text(wire.why)}."
     return text
 
 
-def _facts(wire: Wire, rates: Rates) -> dict[str, object]:
+def _link_details(wire: Wire, rates: Rates) -> dict[str, object]:
     """Return a link's state, rates and account as a dict for the inspector."""
-    details: dict[str, object] = {"state": standing(wire)}
+    details: dict[str, object] = {"state": format_link_state(wire)}
     if rates is not None:
         details["per second"] = f"{format_int(round(rates[0]))} there, {format_int(round(rates[1]))} back"
     if wire.account:
@@ -238,14 +253,14 @@ def _facts(wire: Wire, rates: Rates) -> dict[str, object]:
     return details
 
 
-def actions(wire: Wire) -> list[Action]:
+def link_actions(wire: Wire) -> list[Action]:
     """Return Cut, Hold and Delay for an open managed link, Heal for a faulted one, else []."""
     if not wire.laid:
         return []
-    return changes(wire.a, wire.b) if wire.state == "open" else [heal([wire])]
+    return fault_actions(wire.a, wire.b) if wire.state == "open" else [heal_action([wire])]
 
 
-def changes(a: str, b: str) -> list[Action]:
+def fault_actions(a: str, b: str) -> list[Action]:
     """Return the Cut, Hold and Delay actions for the links between two servers or clusters."""
     return [
         Action(command("natslab cut", a, b), "Cut", "X", "┇", cross=True),

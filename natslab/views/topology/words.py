@@ -7,48 +7,50 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_interval, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
-from natslab.views._contract import unheard
-from natslab.views.topology.labels import named, versions
-from natslab.views.topology.seen import Seen, hub_of, seen, up_of, waiting
-from natslab.views.topology.sides import Group, between, in_reach, sides_of, voters
+from natslab.views._contract import describe_outage
+from natslab.views.topology.labels import format_names, server_versions
+from natslab.views.topology.seen import Seen, build_topology, count_stored_since, hub_of, subjects_to_hub
+from natslab.views.topology.sides import Group, count_reachable, count_voters, links_between, partitions_of
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
 
-ROOM = 852.0  # px
-Said = tuple[str, str]  # the headline and its note
+LINE_WIDTH = 852.0  # px
+Summary = tuple[str, str]  # the headline and its note
 
 
 def describe(state: State) -> tuple[str, str]:
     """Return the headline (a problem, or else the structure) and its note, without times or rates."""
-    return words_of(seen(state))
+    return summarize(build_topology(state))
 
 
-def words_of(topo: Seen) -> tuple[str, str]:
+def summarize(topo: Seen) -> tuple[str, str]:
     """Return the headline and note for the visible topology, covering up to two problems."""
     state = topo.state
     if not topo.nodes and state.of and state.nodes:
-        return f"There is no server or cluster called {short_name(state.of[0], 30)}.", there_are(state)
+        return f"There is no server or cluster called {short_name(state.of[0], 30)}.", describe_available(
+            state
+        )
     if state.foreign:
-        return _reported(topo)
-    if unheard(state):
-        return unheard(state), _gone(topo)
+        return _describe_external(topo)
+    if describe_outage(state):
+        return describe_outage(state), _recovery_hint(topo)
     if not topo.nodes:
         return "There is no server yet.", "Start one: %natslab up"
-    findings = list(_findings(topo)) or [_calm(topo)]
+    findings = list(_find_problems(topo)) or [_describe_healthy(topo)]
     sentence, notes = findings[0][0], [findings[0][1]]
-    if len(findings) > 1 and text_width(f"{sentence} {findings[1][0]}", "t16") <= ROOM:
+    if len(findings) > 1 and text_width(f"{sentence} {findings[1][0]}", "t16") <= LINE_WIDTH:
         sentence = f"{sentence} {findings[1][0]}"
         notes.append(findings[1][1])
     note = ""
     for piece in filter(None, notes):
         if len(f"{note} {piece}") <= NOTE:
             note = f"{note} {piece}".strip()
-    return shorten(sentence, ROOM, "t16"), shorten(note, ROOM, "t13")
+    return shorten(sentence, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
 
 
 _LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode link"}
 
 
-def _reported(topo: Seen) -> Said:
+def _describe_external(topo: Seen) -> Summary:
     """Return the headline and note for an external system, from its servers' reports.
 
     Missing links come from the doctor's findings, because only it knows which links are configured.
@@ -58,14 +60,14 @@ def _reported(topo: Seen) -> Said:
         return "No server has reported.", "What this login may see: %natslab view overview"
     clusters = [group.name for group in topo.groups if group.cluster]
     text = pluralize(len(topo.nodes), "server")
-    text += f" in {named(clusters, 3)}" if len(clusters) == len(topo.groups) else ""
+    text += f" in {format_names(clusters, 3)}" if len(clusters) == len(topo.groups) else ""
     text += (
         f"; {pluralize(topo.count, 'client is', 'clients are')} seen."
         if topo.count
         else "; no client is seen."
     )
     if down := [node.name for node in topo.nodes if not node.live]:
-        text = f"{named(down)} {'do' if down[1:] else 'does'} not answer. {text}"
+        text = f"{format_names(down)} {'do' if down[1:] else 'does'} not answer. {text}"
     note = "Links between servers are not known."
     if state.has_varz:
         kinds = Counter(wire.type for wire in topo.wires)
@@ -73,20 +75,20 @@ def _reported(topo: Seen) -> Said:
         note = f"The servers report {join_names(links)}." if links else "The servers report no link."
     drawn = {name for wire in topo.wires if wire.type == "leafnode" for name in (wire.a, wire.b)}
     if hubs := [node.name for node in topo.nodes if node.leafnodes and node.name not in drawn]:
-        note += f" Leafnode connections: at {named(hubs)}."
+        note += f" Leafnode connections: at {format_names(hubs)}."
     if state.broken_links:
-        text = f"A link of {named(state.broken_links)} is down. {text}"
-    return shorten(text, ROOM, "t16"), shorten(note, ROOM, "t13")
+        text = f"A link of {format_names(state.broken_links)} is down. {text}"
+    return shorten(text, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
 
 
-def there_are(state: State) -> str:
+def describe_available(state: State) -> str:
     """Return a hint that lists the existing clusters and single servers; "" if there are none."""
     available = {n.cluster or n.name for n in state.nodes.values() if n.state != "removed"}
-    names = named(sorted(available, key=natural_key), 6) if available else ""
+    names = format_names(sorted(available, key=natural_key), 6) if available else ""
     return f"There {'is' if len(available) == 1 else 'are'} {names}." if names else ""
 
 
-def _gone(topo: Seen) -> str:
+def _recovery_hint(topo: Seen) -> str:
     """Return how to thaw a frozen server or restart the only down one; "" if neither applies."""
     frozen = [n.name for n in topo.nodes if n.state == "frozen"]
     if frozen:
@@ -97,7 +99,7 @@ def _gone(topo: Seen) -> str:
     return f"Start it again: %natslab restart {short_name(down[0])}" if len(down) == 1 else ""
 
 
-def _are(names: list[str]) -> str:
+def _is_or_are(names: list[str]) -> str:
     """Return "is" for one name, otherwise "are"."""
     return "is" if len(names) == 1 else "are"
 
@@ -105,19 +107,19 @@ def _are(names: list[str]) -> str:
 # --- problems -----------------------------------------------------------------------------------
 
 
-def _findings(topo: Seen) -> Iterator[Said]:
+def _find_problems(topo: Seen) -> Iterator[Summary]:
     """Yield a (headline, note) pair for each problem in the topology, worst first."""
     covered: set[str] = set()
     for group in topo.groups:
-        yield from _fallen(topo, group, covered)
-    yield from _strays(topo)
-    yield from _bridges(topo, covered)
-    yield from _tethers(topo, covered)
+        yield from _describe_partition(topo, group, covered)
+    yield from _describe_strays(topo)
+    yield from _describe_gateways(topo, covered)
+    yield from _describe_cut_leafs(topo, covered)
     remaining = [w for w in topo.wires if w.blocked and w.key not in covered]
     if remaining:
-        yield _single(remaining)
-    yield from _servers(topo)
-    yield from _meta(topo)
+        yield _describe_blocked(remaining)
+    yield from _describe_servers(topo)
+    yield from _describe_meta(topo)
     slow = [w for w in topo.wires if w.state == "delayed"]
     if slow:
         pair = f"between {short_name(slow[0].a, 20)} and {short_name(slow[0].b, 20)}"
@@ -127,49 +129,54 @@ def _findings(topo: Seen) -> Iterator[Said]:
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
         yield f"{pluralize(lost, 'client')} {'looks' if lost == 1 else 'look'} for another server.", ""
-    if (mixed := versions(topo.nodes))[1:]:
-        yield f"The servers run versions {named(mixed)}.", "Use a new feature only when all of them have it."
+    if (mixed := server_versions(topo.nodes))[1:]:
+        yield (
+            f"The servers run versions {format_names(mixed)}.",
+            "Use a new feature only when all of them have it.",
+        )
 
 
-def word_of(wires: list[Wire]) -> str:
+def blocked_state(wires: list[Wire]) -> str:
     """Return "held" if all the links are held, otherwise "cut"."""
     return "held" if all(w.state == "held" for w in wires) else "cut"
 
 
-def _fallen(topo: Seen, group: Group, covered: set[str]) -> Iterator[Said]:
+def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator[Summary]:
     """Yield a headline and note if the cluster is partitioned, adding its blocked links to `covered`."""
-    sides = sides_of(group, topo.wires) if group.cluster else []
+    sides = partitions_of(group, topo.wires) if group.cluster else []
     if len(sides) < 2:
         return
     inside = [w for w in topo.wires if w.blocked and w.a in group.names and w.b in group.names]
     covered.update(w.key for w in inside)
     small, large = sides[-1], sides[0]
-    text = f"{named(small)} {_are(small)} cut off from {named(large)}."
+    text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
     if len(sides) > 2:
-        parts = join_names([named(side, 3) for side in sides[:4]])
+        parts = join_names([format_names(side, 3) for side in sides[:4]])
         text = f"{short_name(group.name, 20)} is in {len(sides)} parts: {parts}."
         if len(text) > SENTENCE:
             text = f"{short_name(group.name, 20)} is in {len(sides)} parts."
-    elif word_of(inside) == "held":
-        text = f"{named(small)} {_are(small)} kept from {named(large)}: the wires are held."
-    count = voters(group.domain, topo.groups)
+    elif blocked_state(inside) == "held":
+        text = (
+            f"{format_names(small)} {_is_or_are(small)} kept from {format_names(large)}: the wires are held."
+        )
+    count = count_voters(group.domain, topo.groups)
     majority = next((s for s in sides if 2 * len(s) > count), [])
     note = f"No part has more than half of the {count} servers: JetStream waits, core NATS goes on in each."
     if majority:
         note = (
-            f"{named(majority)} {_are(majority)} {len(majority)} of {count}, a majority: "
+            f"{format_names(majority)} {_is_or_are(majority)} {len(majority)} of {count}, a majority: "
             "JetStream can go on there only."
         )
     yield text, note
 
 
-def _strays(topo: Seen) -> Iterator[Said]:
+def _describe_strays(topo: Seen) -> Iterator[Summary]:
     """Yield a headline and note for each group that reports a different cluster name than configured."""
     for group in topo.groups:
         expected = sorted({n.cluster for n in group.nodes if n.cluster != group.name}, key=natural_key)
         if not group.cluster or not expected:
             continue
-        names, verb = named(group.names), "says" if len(group.nodes) == 1 else "say"
+        names, verb = format_names(group.names), "says" if len(group.nodes) == 1 else "say"
         where = f"cluster {short_name(group.name, 20)}, not in {short_name(expected[0], 20)}"
         count = sum(g.cluster for g in topo.groups)
         note = "Only servers that give one name of their cluster make routes: look into %natslab conf"
@@ -180,19 +187,22 @@ def _strays(topo: Seen) -> Iterator[Said]:
         )
 
 
-def _bridges(topo: Seen, covered: set[str]) -> Iterator[Said]:
+def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
     """Yield a headline and note for clusters with blocked gateways, adding those links to `covered`."""
     core = [g for g in topo.groups if not g.leaf]
     for a in core if len(core) > 2 else []:
         others = [b for b in core if b is not a]
-        wires = [w for b in others for w in between(topo.wires, a, b)]
+        wires = [w for b in others for w in links_between(topo.wires, a, b)]
         if wires and all(w.state == "cut" for w in wires):
-            note = "" if covered & {w.key for w in wires} else _majority(topo, a.domain)
+            note = "" if covered & {w.key for w in wires} else _describe_majority(topo, a.domain)
             covered.update(w.key for w in wires)
-            yield f"{short_name(a.name, 20)} is cut off from {named([b.name for b in others], 3)}.", note
+            yield (
+                f"{short_name(a.name, 20)} is cut off from {format_names([b.name for b in others], 3)}.",
+                note,
+            )
     for i, a in enumerate(core):
         for b in core[i + 1 :]:
-            wires = [w for w in between(topo.wires, a, b) if w.type == "gateway"]
+            wires = [w for w in links_between(topo.wires, a, b) if w.type == "gateway"]
             blocked = [w for w in wires if w.blocked]
             if all(w.key in covered for w in blocked):
                 continue
@@ -200,19 +210,22 @@ def _bridges(topo: Seen, covered: set[str]) -> Iterator[Said]:
             names = f"{short_name(a.name, 20)} and {short_name(b.name, 20)}"
             if len(blocked) < len(wires):
                 are = "is" if len(blocked) == 1 else "are"
-                text = f"{len(blocked)} of {len(wires)} wires between {names} {are} {word_of(blocked)}."
+                text = f"{len(blocked)} of {len(wires)} wires between {names} {are} {blocked_state(blocked)}."
                 yield text, "The gateways can still use the others."
-            elif word_of(blocked) == "held":
-                yield f"{names} are kept from each other: the gateways are held.", _majority(topo, a.domain)
+            elif blocked_state(blocked) == "held":
+                yield (
+                    f"{names} are kept from each other: the gateways are held.",
+                    _describe_majority(topo, a.domain),
+                )
             else:
-                yield f"{names} are cut off from each other.", _majority(topo, a.domain)
+                yield f"{names} are cut off from each other.", _describe_majority(topo, a.domain)
 
 
-def _majority(topo: Seen, domain: str) -> str:
+def _describe_majority(topo: Seen, domain: str) -> str:
     """Return a note on which clusters still have a meta group majority; "" if the view is filtered."""
-    count = voters(domain, topo.groups)
+    count = count_voters(domain, topo.groups)
     core = [g for g in topo.groups if not g.leaf]
-    votes = {g.name: in_reach(g, core, topo.wires) for g in core}
+    votes = {g.name: count_reachable(g, core, topo.wires) for g in core}
     quorate = [name for name, n in votes.items() if 2 * n > count]
     if topo.state.of:  # not all servers are shown, so they cannot be counted
         return ""
@@ -221,20 +234,24 @@ def _majority(topo: Seen, domain: str) -> str:
         return f"{subject} has more than half of the {count} servers: no stream can be made or changed."
     if {votes[name] for name in quorate} != {sum(n.live for g in core if g.name in quorate for n in g.nodes)}:
         return "No cluster relays for another. Streams can be made or changed where the meta leader is heard."
-    subject = f"{named(quorate, 3)} {'have' if quorate[1:] else 'has'}"
+    subject = f"{format_names(quorate, 3)} {'have' if quorate[1:] else 'has'}"
     return f"{subject} {votes[quorate[0]]} of {count} servers: only there streams can be made or changed."
 
 
-def _tethers(topo: Seen, covered: set[str]) -> Iterator[Said]:
+def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
     """Yield a headline and note for each leafnode cut off from its hub, adding its links to `covered`."""
     for leaf in [g for g in topo.groups if g.leaf]:
         hub = hub_of(topo, leaf)
-        wires = between(topo.wires, leaf, hub) if hub is not None else []
+        wires = links_between(topo.wires, leaf, hub) if hub is not None else []
         blocked = [w for w in wires if w.blocked]
         if hub is None or not blocked or len(blocked) < len(wires):
             continue
         covered.update(w.key for w in blocked)
-        leaf_name, hub_name, lost = short_name(leaf.name, 20), short_name(hub.name, 20), up_of(blocked[0])
+        leaf_name, hub_name, lost = (
+            short_name(leaf.name, 20),
+            short_name(hub.name, 20),
+            subjects_to_hub(blocked[0]),
+        )
         detail = ""
         if 0 < len(lost) < 3:
             names = join_names([short_name(subject, 24) for subject in lost])
@@ -242,9 +259,9 @@ def _tethers(topo: Seen, covered: set[str]) -> Iterator[Said]:
         elif lost:
             detail = f": {len(lost)} subjects, like {short_name(lost[0], 20)}, no longer reach {hub_name}"
         text = f"{leaf_name} is cut off from {hub_name}{detail}."
-        if word_of(blocked) == "held":
+        if blocked_state(blocked) == "held":
             text = f"{leaf_name} is kept from {hub_name}: the wire is held."
-        count = waiting(topo.state, blocked[0])
+        count = count_stored_since(topo.state, blocked[0])
         note = "Its clients still hear each other."
         if leaf.domain and leaf.domain != hub.domain:
             since = f": {pluralize(count, 'message')} since then" if count > 0 else ""
@@ -252,7 +269,7 @@ def _tethers(topo: Seen, covered: set[str]) -> Iterator[Said]:
         yield text if len(text) <= SENTENCE else f"{leaf_name} is cut off from {hub_name}.", note
 
 
-def _single(wires: list[Wire]) -> Said:
+def _describe_blocked(wires: list[Wire]) -> Summary:
     """Return the headline and note for cut or held links that do not partition anything."""
     wire = wires[0]
     a, b = short_name(wire.a, 20), short_name(wire.b, 20)
@@ -264,13 +281,13 @@ def _single(wires: list[Wire]) -> Said:
     return f"The wire between {a} and {b} is {wire.state}.", note if wire.type == "route" else ""
 
 
-def left_of(topo: Seen, domain: str) -> tuple[int, int]:
+def count_meta_servers(topo: Seen, domain: str) -> tuple[int, int]:
     """Return how many servers of a domain's meta group are running, and how many it has in total."""
     alive = sum(n.live for g in topo.groups if g.cluster for n in g.nodes if n.domain == domain)
-    return alive, voters(domain, topo.groups)
+    return alive, count_voters(domain, topo.groups)
 
 
-def _servers(topo: Seen) -> Iterator[Said]:
+def _describe_servers(topo: Seen) -> Iterator[Summary]:
     """Yield a headline and note per abnormal server state: down, frozen, lame duck, starting."""
     labels = {"lame duck": "leaving", "starting": "starting", "down": "down", "frozen": "frozen"}
     by_state: dict[str, list[Node]] = {}
@@ -289,13 +306,13 @@ def _servers(topo: Seen) -> Iterator[Said]:
         elif state == "lame duck":
             note = "It sends its clients away, one by one, and then ends."
         elif state == "down" and group.cluster and len(group.nodes) > 1:
-            alive, count = left_of(topo, group.domain)
+            alive, count = count_meta_servers(topo, group.domain)
             note = f"{alive} of {count} servers are left, "
             note += "a majority: JetStream goes on." if 2 * alive > count else "no majority: JetStream waits."
-        yield f"{named(names)} {_are(names)} {labels[state]}.", note
+        yield f"{format_names(names)} {_is_or_are(names)} {labels[state]}.", note
 
 
-def _meta(topo: Seen) -> Iterator[Said]:
+def _describe_meta(topo: Seen) -> Iterator[Summary]:
     """Yield a headline and note for each meta group without a working leader; none if filtered."""
     for domain, meta in topo.state.meta.items():
         groups = [g for g in topo.groups if g.cluster and g.domain == domain]
@@ -306,12 +323,12 @@ def _meta(topo: Seen) -> Iterator[Said]:
                     "Until there is one, no stream can be made or changed.",
                 )
             else:
-                yield _unled(topo, domain, meta)
+                yield _describe_leaderless(topo, domain, meta)
 
 
-def _unled(topo: Seen, domain: str, meta: Meta) -> Said:
+def _describe_leaderless(topo: Seen, domain: str, meta: Meta) -> Summary:
     """Return the headline and note for a meta group that has lost its leader or not yet elected one."""
-    alive, count = left_of(topo, domain)
+    alive, count = count_meta_servers(topo, domain)
     if meta.led or meta.lost or 2 * alive <= count:
         return "Nobody leads the meta group.", "Until somebody does, no stream can be made or changed."
     if count == 1:
@@ -325,61 +342,66 @@ def _unled(topo: Seen, domain: str, meta: Meta) -> Said:
 # --- healthy topologies -------------------------------------------------------------------------
 
 
-def _calm(topo: Seen) -> Said:
+def _describe_healthy(topo: Seen) -> Summary:
     """Return the headline and note for a topology without problems: its structure and client count."""
     leafs = [g for g in topo.groups if g.leaf]
     core = [g for g in topo.groups if not g.leaf]
     clusters = [g for g in core if g.cluster]
     if leafs and core:
         hubs = {hub.name for hub in (hub_of(topo, g) for g in leafs) if hub is not None}
-        names, reach = named([g.name for g in leafs], 3), "reaches" if len(leafs) == 1 else "reach"
+        names, reach = format_names([g.name for g in leafs], 3), "reaches" if len(leafs) == 1 else "reach"
         hub = short_name(next(iter(hubs)), 20) if len(hubs) == 1 else "their hubs"
         connected = all(any(w.there for w in topo.wires if {w.a, w.b} & set(g.names)) for g in leafs)
         if not connected:
             reach = "does not reach" if len(leafs) == 1 else "do not all reach"
         note = "A leafnode dials out. Only what the other side asks for passes."
-        return f"{names} {reach} {hub}{_clients(topo)}.", note if connected else _why(topo)
+        return f"{names} {reach} {hub}{_clients_clause(topo)}.", note if connected else _disconnect_reason(
+            topo
+        )
     if len(clusters) > 1:
-        names = named([g.name for g in clusters], 3)
+        names = format_names([g.name for g in clusters], 3)
         if any(w.type == "gateway" and w.there for w in topo.wires):
             note = "Through a gateway passes only what the other cluster asks for."
-            return f"{names} are joined by gateways{_clients(topo)}.", note
-        return f"{names} are {len(clusters)} clusters that do not know each other.", _why(topo)
+            return f"{names} are joined by gateways{_clients_clause(topo)}.", note
+        return f"{names} are {len(clusters)} clusters that do not know each other.", _disconnect_reason(topo)
     if clusters and len(clusters[0].nodes) > 1:
-        return _mesh(topo, clusters[0])
+        return _describe_mesh(topo, clusters[0])
     name, count = short_name(topo.nodes[0].name, 20), topo.count
     if len(topo.nodes) > 1:
-        return f"{pluralize(len(topo.nodes), 'server')} that do not know each other{_clients(topo)}.", ""
+        return (
+            f"{pluralize(len(topo.nodes), 'server')} that do not know each other{_clients_clause(topo)}.",
+            "",
+        )
     if not count:
         return f"One server, {name}, and no client yet.", "Connect one: %nats sub 'orders.>' --as billing"
     note = "Clients never talk to each other: everything goes through the server."
     return f"One server, {name}, with {pluralize(count, 'client')}.", note
 
 
-def _mesh(topo: Seen, group: Group) -> Said:
+def _describe_mesh(topo: Seen, group: Group) -> Summary:
     """Return the headline and note for a single cluster: its size and whether all routes are up."""
     size, name = len(group.nodes), short_name(group.name, 20)
     routes = [w for w in topo.wires if w.type == "route"]
     if not routes:
-        return f"{size} servers in cluster {name}{_clients(topo)}.", ""
+        return f"{size} servers in cluster {name}{_clients_clause(topo)}.", ""
     connected, mesh = sum(w.there for w in routes), size * (size - 1) // 2
     if topo.state.of and connected < mesh:
-        return f"{size} servers of cluster {name}{_clients(topo)}.", ""
+        return f"{size} servers of cluster {name}{_clients_clause(topo)}.", ""
     if connected < mesh:
-        note = _why(topo) or "Every server makes a route to every other one."
-        return f"{size} servers, and {connected} of {mesh} routes between them{_clients(topo)}.", note
+        note = _disconnect_reason(topo) or "Every server makes a route to every other one."
+        return f"{size} servers, and {connected} of {mesh} routes between them{_clients_clause(topo)}.", note
     peers = "the other" if size == 2 else "every other"
     note = "Nobody relays: a message takes one route at most."
-    return f"{size} servers, each with a route to {peers}{_clients(topo)}.", note
+    return f"{size} servers, each with a route to {peers}{_clients_clause(topo)}.", note
 
 
-def _clients(topo: Seen) -> str:
+def _clients_clause(topo: Seen) -> str:
     """Return the headline's ending: "; 2 clients are connected" or "; no client yet"."""
     count = topo.count
     return f"; {pluralize(count, 'client is', 'clients are')} connected" if count else "; no client yet"
 
 
-def _why(topo: Seen) -> str:
+def _disconnect_reason(topo: Seen) -> str:
     """Return the first known reason why a link is not connected, as a sentence; "" if there is none."""
     text = sanitize_text(next((w.why for w in topo.wires if not w.there and w.why), ""))
     return f"{text[0].upper()}{text[1:]}." if text else ""

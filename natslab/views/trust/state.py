@@ -7,11 +7,11 @@ import msgspec
 from natslab.tape.event import Event, Snap
 from natslab.views._contract import ViewState, fold_common
 
-LOGINS = 200  # the newest are kept
-ACCOUNTS, USERS = 6, 7  # accounts shown; users shown per account
+MAX_LOGINS = 200  # the newest are kept
+MAX_ACCOUNTS, MAX_USERS = 6, 7  # accounts shown; users shown per account
 #: Faults specific to one connection. Any other is fixed once the server knows the user and its chain is
 #: valid.
-_OF_A_CONNECTION = (
+_CONNECTION_FAULTS = (
     "wrong password", "wrong method", "wrong seed",
     "connection type", "connection limit", "source network", "time of day",
 )  # fmt: skip
@@ -89,7 +89,7 @@ class Row(msgspec.Struct):
         return (
             self.account.fault
             or self.user.fault
-            or (last if last and last.label in _OF_A_CONNECTION else None)
+            or (last if last and last.label in _CONNECTION_FAULTS else None)
         )
 
     @property
@@ -146,8 +146,8 @@ class State(ViewState):
         branches = self.branches()
         urgent = sorted(branches, key=lambda b: not (b[0].fault or any(row.fault for row in b[1])))
         return [
-            (account, sorted(sorted(rows, key=lambda row: not row.fault)[:USERS], key=rows.index))
-            for account, rows in sorted(urgent[:ACCOUNTS], key=branches.index)
+            (account, sorted(sorted(rows, key=lambda row: not row.fault)[:MAX_USERS], key=rows.index))
+            for account, rows in sorted(urgent[:MAX_ACCOUNTS], key=branches.index)
         ]
 
 
@@ -165,5 +165,5 @@ def fold(state: State, event: Event) -> None:
         login = msgspec.convert(event.data, User)
         state.logins.pop(login.id, None)
         state.logins[login.id] = login
-        if len(state.logins) > LOGINS:
+        if len(state.logins) > MAX_LOGINS:
             del state.logins[next(iter(state.logins))]

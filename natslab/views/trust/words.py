@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from natslab._util.text import pluralize
 from natslab.drawing.text import first_fitting, fit, short_name
-from natslab.views._contract import Table, silent, unheard
+from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views.trust.state import Account, State
 
-WIRE = "A password or a token travels to the server. An nkey's seed never does."
+SECRETS_NOTE = "A password or a token travels to the server. An nkey's seed never does."
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -16,12 +16,12 @@ def describe(state: State) -> tuple[str, str]:
         return "Whom an attached NATS trusts is not known here.", "That takes its configuration and its JWTs."
     if not state.branches():
         nothing = "There is no such account." if state.of and state.trust.server else "No login was seen."
-        return unheard(state) or nothing, ""
-    sentence, note = _news(state) or _calm(state)
-    return fit(sentence, 850, "t16 w5"), silent(state) or fit(note, 850, "t13")
+        return describe_outage(state) or nothing, ""
+    sentence, note = _describe_notable(state) or _describe_healthy(state)
+    return fit(sentence, 850, "t16 w5"), describe_staleness(state) or fit(note, 850, "t13")
 
 
-def _news(state: State) -> tuple[str, str] | None:
+def _describe_notable(state: State) -> tuple[str, str] | None:
     """Return the headline and note for an unpushed account, a notable login or a fault; None if none.
 
     A successful login is notable only without an operator.
@@ -44,39 +44,39 @@ def _news(state: State) -> tuple[str, str] | None:
             ), row.fault.fix
         if row.login and not row.login.answer and not state.trust.operator:
             proof = "without a login" if row.login.method == "none" else f"with its {row.login.method}"
-            return f"{short_name(row.user.user) or 'A client'} got in {proof}.", WIRE
+            return f"{short_name(row.user.user) or 'A client'} got in {proof}.", SECRETS_NOTE
         if row.refused:
             return f"{refusal}.", "No reason was found; the server's log may have one."
     for account, _ in state.shown():
         if account.fault:
             return (
-                f"Nobody can log in to {short_name(called(account))}: {account.fault.label}.",
+                f"Nobody can log in to {short_name(display_name(account))}: {account.fault.label}.",
                 account.fault.fix,
             )
     return None
 
 
-def _calm(state: State) -> tuple[str, str]:
+def _describe_healthy(state: State) -> tuple[str, str]:
     """Return the headline and note for when no account or user has a fault."""
     if operator := state.trust.operator:
         return (
             f"Every signature holds, from the operator {short_name(operator.name)} down to each user.",
             "The server keeps the accounts. It keeps no user: each brings its own JWT.",
         )
-    return ("Nobody is known to be locked out.", WIRE)
+    return ("Nobody is known to be locked out.", SECRETS_NOTE)
 
 
-def called(account: Account) -> str:
+def display_name(account: Account) -> str:
     """Return an account's name; "unknown" if only its key is known, "(none)" if neither is."""
     return account.name or ("unknown" if account.id else "(none)")
 
 
-def standing(account: Account) -> str:
+def format_signature(account: Account) -> str:
     """Return the status of an account's JWT: its fault's label, "change not pushed" or "verified"."""
     return account.fault.label if account.fault else "change not pushed" if account.stale else "verified"
 
 
-def left_out(state: State) -> str:
+def format_omitted(state: State) -> str:
     """Return what does not fit, e.g. "1 account and 3 users not shown"; "" if everything fits."""
     shown = state.shown()
     accounts, users = (
@@ -92,16 +92,16 @@ def table(state: State) -> Table:
     result = Table(["account", "user", "method", "last login", "finding"], [], [], ["more"])
     for account, rows in state.shown():
         if account.signed:
-            result.rows.append([called(account), "", "", "", standing(account)])
+            result.rows.append([display_name(account), "", "", "", format_signature(account)])
             result.keys.append(f"account/{account.id}")
         for row in rows:
             method = f"JWT, role {row.user.role}" if row.user.role else row.user.method
             finding = (
                 f"{row.fault.why}. {row.fault.fix}" if row.fault else "verified" if row.user.issuer else ""
             )
-            result.rows.append([called(account), row.name, method, row.outcome, finding])
+            result.rows.append([display_name(account), row.name, method, row.outcome, finding])
             result.keys.append(row.key)
-    if omitted := left_out(state):
+    if omitted := format_omitted(state):
         result.rows.append(["", "", "", "", omitted])
         result.keys.append("more")
     return result

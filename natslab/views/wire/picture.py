@@ -11,7 +11,7 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import Run, fit, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import blank_scene
 from natslab.views.wire import words
 from natslab.views.wire.state import Capture, Row, State
 
@@ -27,31 +27,31 @@ _PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
 
 def draw(state: State) -> Scene:
     """Return the scene: the newest captured connections, each with a sample of every kind of frame."""
-    scene = blank(state, "wire", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "wire", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     top = TOP
     for capture in state.shown:
         pen = Pen(capture.key)
-        y = _heading(pen, capture, state.width)
+        y = _draw_heading(pen, capture, state.width)
         for name, row in capture.rows.items():
-            y = _row(pen, name, row, _paint(capture, row), y, state.width)
+            y = _draw_row(pen, name, row, _frame_classes(capture, row), y, state.width)
         if capture.full:
             pen.label("full", 24, y + 12, "The capture is full: later frames pass unseen.", "t12 ink3")
             y += 20
-        scene.marks.append(pen.group(f"The tap could read {words.verdict(capture)}.", y=top))
+        scene.marks.append(pen.group(f"The tap could read {words.describe_readable(capture)}.", y=top))
         scene.height = top = top + y + 12
-    paints = {_paint(capture, row) for capture in state.shown for row in capture.rows.values()}
+    paints = {_frame_classes(capture, row) for capture in state.shown for row in capture.rows.values()}
     entries = ((_PLAIN, "plain text"), (_SECRET, "a secret in plain text"), (_TLS, "TLS records, in hex"))
     scene.legend = [Legend(paint, "square", word) for paint, word in entries if paint in paints]
     return scene
 
 
-def _paint(capture: Capture, row: Row) -> str:
+def _frame_classes(capture: Capture, row: Row) -> str:
     """Return the colour classes for a row of frames: TLS, a secret in plain text, or plain text."""
     return _TLS if row.tls else _SECRET if capture.secret and row.op == "CONNECT" else _PLAIN
 
 
-def _heading(pen: Pen, capture: Capture, width: int) -> int:
+def _draw_heading(pen: Pen, capture: Capture, width: int) -> int:
     """Draw a capture's client, server and TLS mode, and return the y below them."""
     pen.path("rule", f"M24 0.5H{width - 24}", "edge hair")
     ends = [
@@ -65,7 +65,7 @@ def _heading(pen: Pen, capture: Capture, width: int) -> int:
     return 36
 
 
-def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
+def _draw_row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
     """Draw a row of frames (direction, operation, size, sample bytes) from `y`; return the y below it."""
     wide = width == WIDTH
     pen.path(f"{name}/way", translate_path(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
@@ -73,16 +73,16 @@ def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
     pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
     pen.label(f"{name}/size", width - 24, y + 16, format_size(row.size), "t11 ink3 num end")
     left, box_width, y = (176, 630, y) if wide else (24, width - 48, y + 23)
-    lines = _lines(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 3)
+    lines = _wrap_sample(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 3)
     height = LINE * max(1, len(lines)) + 8
     pen.rect(f"{name}/bytes", left, y, box_width, height, "fill panel", 3)
     pen.rect(f"{name}/kind", left, y, 4, height, paint)
     for i, line in enumerate(lines):
-        pen.label(f"{name}/{i}", left + 12, y + 16 + i * LINE, _runs(line, row))
+        pen.label(f"{name}/{i}", left + 12, y + 16 + i * LINE, _style_runs(line, row))
     return y + height + 5
 
 
-def _lines(row: Row, columns: int, max_lines: int) -> list[str]:
+def _wrap_sample(row: Row, columns: int, max_lines: int) -> list[str]:
     """Return a row's sample as at most `max_lines` lines of `columns` characters; one line for TLS.
 
     A long CONNECT is cut so that its masked secret stays visible.
@@ -97,7 +97,7 @@ def _lines(row: Row, columns: int, max_lines: int) -> list[str]:
     return [text[i : i + columns] for i in range(0, len(text), columns)]
 
 
-def _runs(line: str, row: Row) -> list[Run]:
+def _style_runs(line: str, row: Row) -> list[Run]:
     """Return a line of a sample as text runs, with masked secrets underlined and TLS records dimmed."""
     if row.tls:
         return [(line, f"{_BYTES} ink3")]

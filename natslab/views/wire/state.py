@@ -9,7 +9,7 @@ from natslab.errors import CommandError
 from natslab.tape.event import Event, Snap
 from natslab.views._contract import ViewState, fold_common
 
-KEPT, SHOWN = 50, 3  # connections
+MAX_CAPTURES, MAX_SHOWN = 50, 3  # connections
 
 
 class Row(msgspec.Struct):
@@ -59,7 +59,7 @@ class State(ViewState, kw_only=True):
     @property
     def shown(self) -> list[Capture]:
         """The newest captures, which are the ones drawn, oldest first."""
-        return list(self.captures.values())[-SHOWN:]
+        return list(self.captures.values())[-MAX_SHOWN:]
 
     def capture(self, client: str) -> Capture:
         """Return the newest capture of `client`; raise CommandError if there is none."""
@@ -88,7 +88,7 @@ def fold(state: State, event: Event) -> None:
     if key not in state.captures and op not in ("INFO", "handshake"):
         return  # a capture without its start would be misleading
     capture = state.captures.setdefault(key, Capture(key, frame["client"], event.place))
-    if len(state.captures) > KEPT:
+    if len(state.captures) > MAX_CAPTURES:
         del state.captures[next(iter(state.captures))]
     capture.secret = capture.secret or frame["secret"]
     capture.full |= frame["last"]

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from natslab.drawing.text import short_name
-from natslab.views._contract import Table, unheard
-from natslab.views.wire.state import SHOWN, Capture, State
+from natslab.views._contract import Table, describe_outage
+from natslab.views.wire.state import MAX_SHOWN, Capture, State
 
 
-def verdict(capture: Capture) -> str:
+def describe_readable(capture: Capture) -> str:
     """Return what the tap could read of a connection, e.g. "everything" or "only the server's INFO"."""
     if capture.tls == "first":
         return "nothing of NATS"
@@ -21,7 +21,9 @@ def describe(state: State) -> tuple[str, str]:
     if state.foreign:
         return "Only clients of a lab can be tapped.", ""
     if not state.shown:
-        return unheard(state) or "No tap has seen a connection.", "Before ann connects: %natslab tap ann"
+        return describe_outage(
+            state
+        ) or "No tap has seen a connection.", "Before ann connects: %natslab tap ann"
     capture = max(reversed(state.shown), key=lambda capture: (bool(capture.secret), capture.tls == "none"))
     if capture.secret:
         note = f"The **** is natslab's: on the wire stood the {capture.secret} itself."
@@ -29,9 +31,9 @@ def describe(state: State) -> tuple[str, str]:
         note = "This connection has no TLS."
     else:
         note = "It still sees who talks to whom, when, and how much."
-    if len(state.captures) > SHOWN:
+    if len(state.captures) > MAX_SHOWN:
         note += " Older ones: %natslab view wire NAME"
-    return f"Of {short_name(capture.client)} the tap could read {verdict(capture)}.", note
+    return f"Of {short_name(capture.client)} the tap could read {describe_readable(capture)}.", note
 
 
 def table(state: State) -> Table:

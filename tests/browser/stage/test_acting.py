@@ -9,7 +9,7 @@ import pytest
 
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Group, Legend, Mark, Rect, Scene
-from natslab.views._contract import selected
+from natslab.views._contract import matches_selection
 
 from .conftest import SIMULATED_CLOCK, cursor, full
 
@@ -104,7 +104,7 @@ PAIRS = [
 
 @pytest.mark.parametrize(("selection", "key", "lit"), PAIRS)
 def test_selection_matches_in_python_and_browser(open_stage, selection, key, lit):
-    assert selected(selection, key) is lit
+    assert matches_selection(selection, key) is lit
     stage = open_stage(full(scene(dot(key, 300)), at=cursor(selection=selection)))
     assert stage.page.locator(".nl-ring-selected").count() == int(lit)
 
