@@ -101,7 +101,7 @@ def credentials_text(token: str, user_seed: str) -> str:
     )
 
 
-T = TypeVar("T", bound="Holder")
+T = TypeVar("T", bound="Entity")
 
 
 class Entity:

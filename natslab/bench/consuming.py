@@ -7,10 +7,10 @@ import time
 from collections import deque
 from typing import Any
 
-from natslab.bench.answers import check_status
 from natslab.bench.messages import Reporter, frame
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout, now
+from natslab.bench.replies import check_status
 
 
 class Reader:

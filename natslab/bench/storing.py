@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from natslab.bench.answers import AckReader, parse_ack, parse_flow_ack
 from natslab.bench.messages import Pace, Reporter, Subjects, build_headers, frame, frame_parts
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import BenchError, Message, RawClient, now
+from natslab.bench.replies import AckReader, parse_ack, parse_flow_ack
 
 CHUNK_MESSAGES = 100  # messages that are written, and timed, at once
 _ACK_READ_INTERVAL = 1000  # messages of a large batch after which the pending acks are read

@@ -18,7 +18,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, NoReturn
 
-from natslab.bench import asking, consuming, core, serving, storing
+from natslab.bench import consuming, core, requesting, serving, storing
 from natslab.bench.messages import Reporter
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import BenchError, RawClient, ReadTimeout, now
@@ -30,18 +30,18 @@ Setup = Callable[[RawClient, dict[str, Any]], None]
 RUNS: dict[str, tuple[Setup | None, Run]] = {
     "pub": (None, core.publish),
     "sub": (core.subscribe, core.receive),
-    "request": (None, asking.request_service),
+    "request": (None, requesting.request_service),
     "serve": (serving.subscribe, serving.serve),
-    "js-pub-sync": (None, asking.publish_sync),
+    "js-pub-sync": (None, requesting.publish_sync),
     "js-pub-async": (None, storing.publish_async),
     "js-pub-atomic": (None, storing.publish_atomic),
     "js-pub-fast": (None, storing.publish_fast),
     "js-fetch": (None, consuming.fetch),
     "js-consume": (None, consuming.consume),
-    "js-get-sync": (None, asking.get_sync),
+    "js-get-sync": (None, requesting.get_sync),
     "js-get-batch": (None, consuming.get_batches),
-    "kv-put": (None, asking.kv_put),
-    "kv-get": (None, asking.kv_get),
+    "kv-put": (None, requesting.kv_put),
+    "kv-get": (None, requesting.kv_get),
 }
 
 

@@ -12,7 +12,7 @@ import click
 
 from natslab import __version__
 from natslab._util.escaping import escape_controls, escape_line
-from natslab.authoring import verbs as authoring
+from natslab.authoring import commands as authoring
 from natslab.cli import lazy_imports
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 

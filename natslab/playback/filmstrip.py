@@ -18,7 +18,7 @@ from natslab.playback.player import Player
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from natslab.views._contract import Table, blank_scene
-from natslab.views._film import FRAME_WIDTH, Film, Frame
+from natslab.views._filmstrip import FRAME_WIDTH, Film, Frame
 
 GAP, LEFT, TOP = 20.0, 24.0, 120.0  # pixels between frames, and the first frame's position
 MIN_FRAMES, MAX_FRAMES = 3, 4

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from natslab import frontend
-from natslab.bench import answers
+from natslab.bench import replies
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
 from natslab.commands.bench import csv_file, picture
@@ -201,7 +201,7 @@ def test_chart_of_fixed_measurements(go, snapshot):
 )
 def test_non_ack_reply_ends_the_run(headers, data, fact, snapshot):
     with pytest.raises(BenchError) as caught:
-        answers.parse_flow_ack(Message(b"inbox", b"", headers, data), Meter())
+        replies.parse_flow_ack(Message(b"inbox", b"", headers, data), Meter())
     assert mentions(caught.value.what, fact) and caught.value.what == snapshot
 
 

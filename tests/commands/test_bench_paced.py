@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from natslab.bench.answers import ACK
+from natslab.bench.replies import ACK
 from natslab.clients.direct_get import parse_time
 from natslab.loop import run
 from tests.kit.foreign import PASSWORD, Foreign

@@ -21,7 +21,7 @@ from natslab.servers.config.server import LEARNER
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.tape.tape import Tape
 from natslab.views import raft
-from natslab.views.raft.focus import follower_lags
+from natslab.views.raft.analysis import follower_lags
 from natslab.views.raft.state import claimed_leaders, open_election, reachable_peers
 from tests.kit.waiting import wait_until
 

@@ -15,7 +15,7 @@ from natslab.playback.player import Player
 from natslab.playback.view import View
 from natslab.tape.event import Server, Snap
 from natslab.tape.tape import Tape
-from natslab.views.raft import focus as facts
+from natslab.views.raft import analysis as facts
 from tests.kit.replicas import TAPE
 from tests.kit.wording import mentions, stable
 from tests.views.outline import Frame, drawn_frames

@@ -5,7 +5,7 @@ import pytest
 from natslab.clients.usage import Usage
 from natslab.errors import LabError
 from natslab.loop import run
-from natslab.sources.permissions import least
+from natslab.sources.permissions import least_privilege
 from natslab.sources.permissions.users import User
 from natslab.sources.permissions.violations import explain_logged, fix_permissions
 from natslab.tape.permissions import Permissions, Right, Rules
@@ -54,7 +54,7 @@ def test_least_privilege_notes_what_its_command_cannot_express(snapshot):
     usage.record_subscription("prices", "", "_INBOX")
     usage.record_subscription(INBOX, "", "_INBOX")
     usage.max_responses, usage.complete = 2, False
-    needs = run(least.derive_needs("pricer", usage))
+    needs = run(least_privilege.derive_needs("pricer", usage))
     assert needs.permissions.responses == 2 and mentions(needs.notes[0], "_INBOX_pricer")
     assert needs.notes == snapshot
 
@@ -65,6 +65,6 @@ def test_too_many_permissions_are_not_tried(snapshot):
         for second in "abcdefghij":
             usage.record_publish(first + second)
     with pytest.raises(LabError) as caught:
-        run(least.derive_needs("chatty", usage))
+        run(least_privilege.derive_needs("chatty", usage))
     assert mentions(caught.value, "chatty", 110)
     assert stable(caught.value) == snapshot

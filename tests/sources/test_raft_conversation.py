@@ -4,9 +4,9 @@ import random
 import struct
 from typing import Any
 
-from natslab.sources.raft import conversation
+from natslab.sources.raft import tracker
 from natslab.sources.raft.codec import peer_id
-from natslab.sources.raft.conversation import RaftTracker
+from natslab.sources.raft.tracker import RaftTracker
 from natslab.tape.event import Leader, Quorum, Raft
 
 IDS = {peer_id(f"n{i}"): f"n{i}" for i in range(1, 6)}
@@ -334,7 +334,7 @@ def test_single_events_resume_after_a_burst() -> None:
 
 def test_heartbeats_of_many_groups_are_merged() -> None:
     w = Wire()
-    groups = [f"S-R3F-{i:08}" for i in range(conversation.MANY_GROUPS + 5)]
+    groups = [f"S-R3F-{i:08}" for i in range(tracker.MANY_GROUPS + 5)]
     for second in range(20):
         w.t = float(second)
         for group in (*groups, "_meta_"):

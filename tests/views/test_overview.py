@@ -4,7 +4,7 @@ import pytest
 
 from natslab.tape.overview import Bar, Cost, Evidence, Finding, Node, Overview
 from natslab.views import overview
-from natslab.views.overview.words import coverage
+from natslab.views.overview.summary import coverage
 from tests.views.replay import Replay
 
 CLUSTER = [Node(name, "C1", "2.15.1", clients=2, leads=1) for name in ("n1", "n2", "n3")]

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from natslab.drawing.scene import Circle, walk
 from natslab.tape.event import Pub, Quorum, Raft, Store
 from natslab.views import raft
-from natslab.views.raft import focus as facts
+from natslab.views.raft import analysis as facts
 from natslab.views.raft.plan import choose_columns
 from natslab.views.raft.state import Log
 from tests.kit.wording import mentions

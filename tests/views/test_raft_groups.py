@@ -6,7 +6,7 @@ from natslab.drawing.scene import walk
 from natslab.tape.event import Leader, Quorum, Server, Snap
 from natslab.views import raft
 from natslab.views.raft.state import leader_of
-from natslab.views.raft.words import format_role
+from natslab.views.raft.summary import format_role
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 from tests.views.rafts import Rig, look, meta, texts, told, words

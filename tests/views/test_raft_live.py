@@ -10,7 +10,7 @@ from natslab.commands.run import parse
 from natslab.drawing.scene import walk
 from natslab.playback.view import View
 from natslab.views import raft
-from natslab.views.raft import focus as facts
+from natslab.views.raft import analysis as facts
 from natslab.views.raft.state import is_up, leader_of
 from tests.kit.replicas import Trio, play, trio
 from tests.kit.wording import mentions

@@ -5,8 +5,8 @@ from natslab.views import journey, routing
 from natslab.views.routing.fold import MAX_PENDING
 from natslab.views.routing.rules import MAX_RULES
 from natslab.views.routing.state import matches_template
+from natslab.views.routing.summary import MAX_TABLE_ROWS
 from natslab.views.routing.switches import MAX_BRANCHES
-from natslab.views.routing.words import MAX_TABLE_ROWS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed, snapshotted
 from tests.views.replay import Replay

@@ -14,7 +14,7 @@ from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.report import Report, ReportTable, full_flag
 from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.core.account import ACCOUNT
-from natslab.commands.server.ask import ServerReply, Servers, request_all
+from natslab.commands.server.polling import ServerReply, Servers, request_all
 from natslab.commands.server.report import SORTS, connection_report, fetch_connections
 
 REPORT = ACCOUNT.group(

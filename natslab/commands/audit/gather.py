@@ -14,7 +14,7 @@ from natslab.commands.common import capture
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag, switch
 from natslab.commands.common.info import Facts
-from natslab.commands.server.ask import POLL_EXPLANATION, ServerReply, Servers, explain_poll
+from natslab.commands.server.polling import POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.errors import ClientError
 
 _MAX_ENTRIES = 100_000  # connections or subscriptions per server

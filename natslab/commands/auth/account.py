@@ -30,7 +30,7 @@ from natslab.commands.common.flags import DURATION, FILE, JSON, SIZE, Number, co
 from natslab.commands.common.info import Names, Pairs
 from natslab.commands.common.results import Rows
 from natslab.commands.core.messaging import request_replies
-from natslab.commands.server.ask import ServerReply
+from natslab.commands.server.polling import ServerReply
 from natslab.errors import CommandError, NatslabError
 
 ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")

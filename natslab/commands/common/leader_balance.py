@@ -97,8 +97,10 @@ async def balance_leaders(
     for move in moves:
         await step_down(move.name, move.target)
         moved = await poll_leadership(
-            probes[move.name], lambda group, to=move.target: group.leader == to, timeout
-        )  # type: ignore[misc]
+            probes[move.name],
+            lambda group, to=move.target: group.leader == to,  # type: ignore[misc]
+            timeout,
+        )
         groups[move.name] = moved or await probes[move.name](MAX_PROBE_TIMEOUT)
         if not groups[move.name].leader:
             raise Timeout(

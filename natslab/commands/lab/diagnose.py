@@ -31,7 +31,7 @@ from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import POLL_INTERVAL, SECOND_POLL_DELAY, Survey
 from natslab.tape.overview import Finding, Overview
 from natslab.views.overview.state import MAX_ROWS
-from natslab.views.overview.words import COLUMNS, coverage, finding_cells, headline
+from natslab.views.overview.summary import COLUMNS, coverage, finding_cells, headline
 
 EXIT_HEALTHY, EXIT_UNKNOWN, EXIT_PROBLEM = 0, 1, 2
 _MAX_WAIT = 600.0  # seconds

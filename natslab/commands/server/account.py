@@ -16,8 +16,8 @@ from natslab.commands.common.flags import FORCE, JSON, flag, require_force
 from natslab.commands.common.info import Facts
 from natslab.commands.common.protocol_lines import api_request_lines, format_argument, request_lines
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.errors import CommandError, Timeout
 
 ACCOUNT = SERVER.group(

@@ -20,9 +20,9 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FILE, NUMBER, flag, multi_flag, parse_seconds, switch
 from natslab.commands.common.protocol_lines import format_argument, request_lines
 from natslab.commands.common.results import one_line
-from natslab.commands.server.ask import Servers
 from natslab.commands.server.check_result import Check, Perf, format_flags
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import Servers
 from natslab.errors import ClientError, CommandError, LabError, NatslabError
 
 CHECK = SERVER.group(

@@ -24,8 +24,8 @@ from natslab.commands.common.flags import (
 from natslab.commands.common.leadership import Leadership, Led, poll_leadership
 from natslab.commands.common.protocol_lines import api_request_lines, request_lines
 from natslab.commands.common.results import Text, one_line
-from natslab.commands.server.ask import ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import ServerReply, Servers, explain_poll
 from natslab.commands.server.report import INTERNAL_PREFIX
 from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, Timeout

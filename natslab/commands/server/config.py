@@ -14,8 +14,8 @@ from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.report import text_bar
 from natslab.commands.common.results import Text, one_line
 from natslab.commands.common.unreachable import lab_server_states
-from natslab.commands.server.ask import ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import ServerReply, Servers, explain_poll
 from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, ServerError
 

@@ -14,7 +14,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.report import Column, Report, ReportTable, full_flag, sort_items, visible_columns
 from natslab.commands.common.results import one_line
-from natslab.commands.server.ask import (
+from natslab.commands.server.polling import (
     ARCHIVE,
     LIMIT,
     POLL_EXPLANATION,

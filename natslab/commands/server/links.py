@@ -13,7 +13,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.report import Column, Report, ReportTable, full_flag, sort_items, visible_columns
 from natslab.commands.common.results import one_line
-from natslab.commands.server.ask import LIMIT, ServerReply, explain_poll, server_flags
+from natslab.commands.server.polling import LIMIT, ServerReply, explain_poll, server_flags
 from natslab.commands.server.report import REPORT, select_servers
 
 

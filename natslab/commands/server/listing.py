@@ -15,8 +15,8 @@ from natslab.commands.common.info import Facts
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
-from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, Servers, explain_poll
 from natslab.commands.server.mapping import Mapping
+from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, Servers, explain_poll
 from natslab.errors import CommandError, ServerError
 
 SERVER = NATS.group("server", "srv", "sys", "system", help="What the servers say about themselves.")

@@ -23,7 +23,8 @@ from natslab.commands.common.report import (
     visible_columns,
 )
 from natslab.commands.common.results import one_line, pluralize
-from natslab.commands.server.ask import (
+from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import (
     LIMIT,
     POLL_EXPLANATION,
     ServerReply,
@@ -31,7 +32,6 @@ from natslab.commands.server.ask import (
     explain_poll,
     server_flags,
 )
-from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 
 REPORT = SERVER.group(

@@ -19,8 +19,8 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, NUMBER, Number, combine_flags, flag, multi_flag, switch
 from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Result, Text, one_line
-from natslab.commands.server.ask import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.commands.server.report import default_account, health_body
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.servers.process.disk import write

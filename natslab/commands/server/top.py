@@ -18,7 +18,7 @@ from natslab.commands.common.flags import FILE, Number, flag, switch
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.watching import Watching
-from natslab.commands.server.ask import Servers, explain_poll
+from natslab.commands.server.polling import Servers, explain_poll
 from natslab.commands.server.report import INTERNAL_PREFIX
 from natslab.errors import CommandError
 from natslab.servers.process.disk import write

@@ -18,8 +18,8 @@ from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.job import sync
 from natslab.commands.jobs.watching import Watching
-from natslab.commands.server.ask import Servers, explain_poll, request_all
 from natslab.commands.server.listing import SERVER
+from natslab.commands.server.polling import Servers, explain_poll, request_all
 from natslab.errors import CommandError
 
 _INTERVAL = 1.0  # seconds

@@ -10,7 +10,7 @@ from natslab.magics.panel import snapshot
 from natslab.magics.panel.snapshot import Rows, limit_rows, safe_name
 from natslab.sources.diagnosis.reports import Entry, Key, PollResult
 from natslab.tape.overview import Node, Overview
-from natslab.views.overview.words import headline
+from natslab.views.overview.summary import headline
 
 MAX_STREAMS, MAX_CONSUMERS = (
     30,

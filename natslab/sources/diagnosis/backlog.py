@@ -9,9 +9,9 @@ from rapidfuzz.distance import OSA
 from natslab._util.subjects import covers, matches, overlaps
 from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab.sources.diagnosis.consumers import ack_wait, count_exhausted
+from natslab.sources.diagnosis.findings import Candidate, as_summary, asset_finding, most_urgent
 from natslab.sources.diagnosis.replication import MAX_SKEW
 from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult, is_inbox
-from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, most_urgent
 from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence, Finding
 

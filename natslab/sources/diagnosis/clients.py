@@ -11,9 +11,9 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.sources.diagnosis.error_counters import is_error
+from natslab.sources.diagnosis.findings import Candidate, client_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult, is_inbox
 from natslab.sources.diagnosis.requests import check_no_ack_streams
-from natslab.sources.diagnosis.suspicion import Candidate, client_finding
 from natslab.tape.overview import Bar, Evidence, Finding
 
 SCRIPT_INTERVAL = 2.0  # seconds between the connections of a script that is only worth a note

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches
 from natslab._util.text import format_elapsed, format_int, format_interval, pluralize
+from natslab.sources.diagnosis.findings import Candidate, as_summary, asset_finding, most_urgent
 from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult
-from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, most_urgent
 from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence
 

@@ -11,8 +11,8 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.sources.diagnosis import servers
+from natslab.sources.diagnosis.findings import Candidate, account_finding, client_finding, server_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult
-from natslab.sources.diagnosis.suspicion import Candidate, account_finding, client_finding, server_finding
 from natslab.tape.overview import Bar, Evidence
 
 RECENT = 120.0  # seconds within which closed connections count as an ongoing problem

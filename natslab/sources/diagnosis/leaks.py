@@ -6,8 +6,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from natslab._util.text import format_elapsed, format_int, format_size
+from natslab.sources.diagnosis.findings import Candidate, as_summary, asset_finding, client_finding
 from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, PollResult, is_inbox
-from natslab.sources.diagnosis.suspicion import Candidate, as_summary, asset_finding, client_finding
 from natslab.tape.overview import Bar, Evidence
 
 MIN_COUNT = 200  # subscriptions of a connection, consumers of a stream, or connections of a client

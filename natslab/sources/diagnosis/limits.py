@@ -13,8 +13,7 @@ from natslab._util.text import format_elapsed, format_int, format_size
 from natslab._util.times import (
     unix_time,
 )
-from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult
-from natslab.sources.diagnosis.suspicion import (
+from natslab.sources.diagnosis.findings import (
     Candidate,
     account_finding,
     asset_finding,
@@ -22,6 +21,7 @@ from natslab.sources.diagnosis.suspicion import (
     most_urgent,
     server_finding,
 )
+from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Key, PollResult
 from natslab.tape.overview import Bar, Evidence, Finding
 
 NEARLY_FULL = 0.8  # the share of a limit above which it is reported; the alerting rules use it too

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_size, join_names, natural_key, pluralize
 from natslab.sources.diagnosis import servers
+from natslab.sources.diagnosis.findings import Candidate, account_finding, client_finding, server_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Json, PollResult
-from natslab.sources.diagnosis.suspicion import Candidate, account_finding, client_finding, server_finding
 from natslab.tape.overview import Bar, Evidence, Finding
 
 _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")

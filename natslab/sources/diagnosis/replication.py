@@ -9,9 +9,9 @@ from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab._util.times import (
     unix_time,
 )
+from natslab.sources.diagnosis.findings import Candidate, asset_finding, server_finding
 from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Json, Key, PollResult, origin_key
 from natslab.sources.diagnosis.servers import ELECTION_GRACE, RESTART_GRACE, find_absent_servers
-from natslab.sources.diagnosis.suspicion import Candidate, asset_finding, server_finding
 from natslab.sources.diagnosis.thresholds import has_threshold
 from natslab.tape.overview import Bar, Evidence
 

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int
+from natslab.sources.diagnosis.findings import Candidate, asset_finding, client_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, Key, PollResult, is_inbox
-from natslab.sources.diagnosis.suspicion import Candidate, asset_finding, client_finding
 from natslab.tape.overview import Bar, Evidence
 
 _MIN_REQUESTS = 5  # since the previous report

@@ -12,8 +12,8 @@ from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab._util.times import (
     unix_time,
 )
+from natslab.sources.diagnosis.findings import Candidate
 from natslab.sources.diagnosis.reports import PollResult
-from natslab.sources.diagnosis.suspicion import Candidate
 from natslab.tape.overview import Bar, Evidence, Finding
 
 RESTART_GRACE = 10.0  # seconds that a server may be absent

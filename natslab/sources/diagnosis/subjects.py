@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from rapidfuzz.distance import OSA
 
 from natslab._util.text import command, format_int
+from natslab.sources.diagnosis.findings import Candidate
 from natslab.sources.diagnosis.reports import PollResult, is_inbox
-from natslab.sources.diagnosis.suspicion import Candidate
 from natslab.tape.overview import Evidence, Finding
 from natslab.tape.subject import matches
 

@@ -13,8 +13,8 @@ from natslab._util.text import format_int
 from natslab._util.times import (
     parse_duration,
 )
+from natslab.sources.diagnosis.findings import Candidate, asset_finding
 from natslab.sources.diagnosis.reports import Entry, PollResult
-from natslab.sources.diagnosis.suspicion import Candidate, asset_finding
 from natslab.tape.overview import Bar, Evidence
 
 PREFIX = "io.nats.monitor."

@@ -21,8 +21,8 @@ from natslab.errors import CommandError, LabError
 from natslab.loop import loop, run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import TRACES
-from natslab.sources.permissions import least, trial
-from natslab.sources.permissions.logged import read_violations
+from natslab.sources.permissions import least_privilege, trial
+from natslab.sources.permissions.server_log import read_violations
 from natslab.sources.permissions.users import NAMELESS, User, client_user, lab_users
 from natslab.sources.permissions.violations import explain, explain_logged, fix_permissions, parse_violation
 from natslab.tape.event import Snap
@@ -214,7 +214,7 @@ class Authorization:
             )
         )
 
-    def needs(self, client: str) -> least.Needs:
+    def needs(self, client: str) -> least_privilege.Needs:
         """Return the minimal permissions for everything that the clients named `client` have done.
 
         They are verified on a temporary server; the lab is not changed. The result has `permissions`,
@@ -222,7 +222,7 @@ class Authorization:
         CommandError if no such client has connected, and LabError if there are too many permissions or the
         verification fails.
         """
-        return run(least.derive_needs(client, self._usage(client)))
+        return run(least_privilege.derive_needs(client, self._usage(client)))
 
     def forget(self, client: str) -> None:
         """Clear the activity that `needs` has recorded for the clients named `client`.

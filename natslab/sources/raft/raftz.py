@@ -23,7 +23,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER, SYS
 from natslab.sources.monitor import IDLE_INTERVAL, LIVE_INTERVAL, TIMEOUT, Monitor
 from natslab.sources.raft.codec import peer_id
-from natslab.sources.raft.conversation import META, RaftTracker
+from natslab.sources.raft.tracker import META, RaftTracker
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 

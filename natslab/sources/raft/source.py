@@ -43,8 +43,8 @@ from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.sampling import WINDOW
 from natslab.sources.monitor import Monitor
 from natslab.sources.raft.codec import PREFIX, is_supported, peer_id
-from natslab.sources.raft.conversation import REORDER_WAIT, RaftTracker
 from natslab.sources.raft.raftz import CaptureMode, RaftReports
+from natslab.sources.raft.tracker import REORDER_WAIT, RaftTracker
 from natslab.tape.event import Leader, Quorum, Raft
 from natslab.tape.tape import Tape
 

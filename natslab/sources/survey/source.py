@@ -18,9 +18,9 @@ from natslab.errors import ClientError, ServerError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.diagnosis import coverage
+from natslab.sources.diagnosis.engine import RuleEngine
 from natslab.sources.diagnosis.reports import PollResult, Sample
 from natslab.sources.diagnosis.servers import find_absent_servers
-from natslab.sources.diagnosis.verdict import RuleEngine
 from natslab.sources.survey import domains, sample
 from natslab.sources.survey.collector import Collector
 from natslab.sources.survey.observer import TIMEOUT, Observer

@@ -9,6 +9,6 @@ For lessons:
 from natslab.views.accounts.fold import fold
 from natslab.views.accounts.picture import SOURCES, TITLE, draw
 from natslab.views.accounts.state import State, start
-from natslab.views.accounts.words import describe, table
+from natslab.views.accounts.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -10,7 +10,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
 from natslab.drawing.shapes import cross, translate_path
 from natslab.views._contract import blank_scene
-from natslab.views.accounts import words
+from natslab.views.accounts import summary
 from natslab.views.accounts.state import Import, State, Stop, select_rows
 
 TITLE = "Accounts"
@@ -46,13 +46,13 @@ _NARROW = Plan(Side(-1, 29, 24, ""), Side(1, 451, 456, " end"), 240, 200, 30, 84
 
 def draw(state: State) -> Scene:
     """Return the scene: a section per pair of accounts, with their imports and the stopped messages."""
-    scene = blank_scene(state, "accounts", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "accounts", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     plan, visible = _WIDE if state.width == WIDTH else _NARROW, select_rows(state)
     y: float = TOP
     for pair, rows in visible.borders.items():
         y = _draw_border(scene, state, plan, pair, rows, y) + 36
-    for key, note in words.build_footnotes(state).items():
+    for key, note in summary.build_footnotes(state).items():
         scene.marks.append(label(key, 24, y - 8, note, "t12 ink3"))
         y += 22
     scene.height, scene.legend = max(scene.height, y - 18), _build_legend(visible.rows)
@@ -79,7 +79,7 @@ def _draw_border(
         pen = Pen(row.key)
         if isinstance(row, Import):
             wall += f"V{y - GAP}M{plan.wall} {y + GAP}"
-            source, target = (sides[name] for name in words.flow_direction(row))
+            source, target = (sides[name] for name in summary.flow_direction(row))
             _draw_endpoint(pen, plan, sides[row.exporter], row.subject, f"{row.kind} export")
             _draw_endpoint(pen, plan, sides[row.importer], row.local, f"{row.kind} import")
             _draw_crossing(pen, plan, row, source, target)
@@ -87,9 +87,9 @@ def _draw_border(
                 key, d, x = f"{row.key}/{row.count}", f"M{source.port} {y}H{target.port}", target.port
                 scene.flights.append(Flight(key=key, d=d, x=x, y=y, t0=row.last, t1=row.last, r=6))
         else:
-            _draw_endpoint(pen, plan, sides[row.account], row.subject, words.format_reason(state, row))
+            _draw_endpoint(pen, plan, sides[row.account], row.subject, summary.format_reason(state, row))
             _draw_stop(pen, plan, row, sides[row.account])
-        scene.marks.append(pen.group(words.describe_row(state, row), y=y))
+        scene.marks.append(pen.group(summary.describe_row(state, row), y=y))
     frame.path("wall", f"{wall}V{y + 28}", "edge ink none", 3)
     scene.marks += frame.marks
     return y + 28

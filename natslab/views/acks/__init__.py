@@ -21,7 +21,7 @@ from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
 from natslab.views.acks.picture import SOURCES, TITLE, draw
 from natslab.views.acks.state import Attempt, Cell, Consumer, State, Stream, Totals, start
-from natslab.views.acks.words import describe, table
+from natslab.views.acks.summary import describe, table
 
 __all__ = [
     "SOURCES",

@@ -8,10 +8,10 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
-from natslab.views.acks import facts
+from natslab.views.acks import analysis
 from natslab.views.acks.lanes import ack_actions
 from natslab.views.acks.state import Attempt, Cell, Consumer, State
-from natslab.views.acks.words import STATE_LABELS, format_attempt
+from natslab.views.acks.summary import STATE_LABELS, format_attempt
 
 LEFT, X0 = 24.0, 44.0  # left edges of the card and of its text
 RIGHT_PAD = 104.0  # from the end of the timeline to the card's right edge
@@ -410,7 +410,7 @@ def _place_below(labels: list[tuple[float, str, str, str]], y: float, right: flo
 
 def build_card(state: State, width: int, top: float) -> Card | None:
     """Return the Card of the selected cell at y = `top`, or None if no known consumer's cell is selected."""
-    selection = facts.parse_selection(state)
+    selection = analysis.parse_selection(state)
     if selection is None or not selection[2]:
         return None
     return Card(state, state.consumer(selection[0], selection[2]), selection[1], width, top)

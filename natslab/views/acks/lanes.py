@@ -11,11 +11,11 @@ from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Mark, Text
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.acks import facts, margin
+from natslab.views.acks import analysis, margin
 from natslab.views.acks.mosaic import draw_bars
 from natslab.views.acks.plan import GRID, LEFT, MAX_ROWS, Plan, count_attempt_rows
 from natslab.views.acks.state import SETTLED, Attempt, Cell, Consumer, State, compute_totals
-from natslab.views.acks.words import (
+from natslab.views.acks.summary import (
     STATE_LABELS,
     format_attempt,
     format_counts,
@@ -64,11 +64,11 @@ class Lanes:
             rows = [name_y + FIRST]
             height = LANE
             if consumer is self.plan.expanded and self.plan.how == "cells":
-                stuck = {c.seq for c in facts.stuck_cells(self.state, consumer)}
+                stuck = {c.seq for c in analysis.stuck_cells(self.state, consumer)}
                 for i in range(1, count_attempt_rows(consumer, self.plan, stuck.__contains__)):
                     rows.append(rows[-1] + NEXT + (SECONDS if i == 1 else 0))
             if consumer is self.plan.expanded:
-                mismatches = len(facts.find_mismatches(self.state, consumer))
+                mismatches = len(analysis.find_mismatches(self.state, consumer))
                 height = max(rows[-1] + 20 - y, HEAD + margin.height(consumer, mismatches))
             self.rows[consumer.key] = rows
             if self.plan.width != WIDTH:
@@ -135,7 +135,7 @@ class Lanes:
     def draw_axis(self) -> list[Mark]:
         """Return the sequence labels that fit above the columns, with the selected one highlighted."""
         plan = self.plan
-        selection = facts.parse_selection(self.state)
+        selection = analysis.parse_selection(self.state)
         pen = Pen()
         pen.label("axis", 24, 136, "sequence", "t11 ink3")
         if plan.how == "mosaic":
@@ -396,7 +396,7 @@ class Lanes:
 
     def is_selected(self, consumer: Consumer, seq: int) -> bool:
         """Return whether the cell of this consumer and sequence is selected."""
-        return facts.parse_selection(self.state) == (consumer.stream, seq, consumer.name)
+        return analysis.parse_selection(self.state) == (consumer.stream, seq, consumer.name)
 
     def draw_past_attempt(
         self, key: str, seq: int, i: int, attempt: Attempt | None, x: float, y: float, r: float
@@ -543,7 +543,7 @@ class Lanes:
                     boxes.append((x - 2, row, x + 2, row + 27))
         for line in (consumer.floor, consumer.delivered):
             boxes.append((plan.edge(line) - 1.5, rows[0], plan.edge(line) + 1.5, rows[-1] + 30))
-        selection = facts.parse_selection(self.state)
+        selection = analysis.parse_selection(self.state)
         if (
             selection
             and (selection[0], selection[2]) == (consumer.stream, consumer.name)
@@ -629,9 +629,9 @@ class Lanes:
     ) -> list[Mark]:
         """Return the "blocks the floor" and "waits for a pull" hints of the expanded lane."""
         pen = Pen()
-        for seq in facts.blocking_seqs(consumer)[:1]:
+        for seq in analysis.blocking_seqs(consumer)[:1]:
             place = self.places.get(self.key(consumer, seq))
-            selection = facts.parse_selection(self.state)
+            selection = analysis.parse_selection(self.state)
             crossed = (
                 selection is not None and selection[2] == consumer.name and selection[1] <= consumer.floor
             )
@@ -639,7 +639,7 @@ class Lanes:
                 x = self.plan.edge(consumer.floor) - 9
                 pen.label("blocks", x, place[1] + 4, "blocks the floor", "t11 ink2 end")
         labelled = False
-        for cell in facts.stuck_cells(self.state, consumer):
+        for cell in analysis.stuck_cells(self.state, consumer):
             place = self.places.get(self.key(consumer, cell.seq))
             if place is None or consumer.last_chance(cell):
                 continue

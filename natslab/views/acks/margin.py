@@ -7,7 +7,7 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Group, Mark, Text, walk
 from natslab.drawing.shapes import px
 from natslab.drawing.text import text_width
-from natslab.views.acks import facts
+from natslab.views.acks import analysis
 from natslab.views.acks.state import Consumer, State
 
 MARGIN, END, LINE = 748.0, 876.0, 19.0
@@ -69,9 +69,9 @@ def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, exp
     key = f"says/{consumer.key}"
     if consumer.says_t < 0:
         return [label(f"{key}/none", MARGIN, y, "not heard yet", "t12 ink3")]
-    mismatches = facts.find_mismatches(state, consumer)
+    mismatches = analysis.find_mismatches(state, consumer)
     rows: list[tuple[str, str, int | None]] = []
-    for counter, name in facts.COUNTERS.items():
+    for counter, name in analysis.COUNTERS.items():
         cells = mismatches.get(counter, (0, None))[1]
         rows.append((name, format_int(consumer.says[counter]), cells))
     if not consumer.push:

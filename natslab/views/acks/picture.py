@@ -8,12 +8,12 @@ from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import blank_scene
 from natslab.views.acks import margin
+from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.card import build_card
 from natslab.views.acks.lanes import Lanes
-from natslab.views.acks.once import with_render_scope
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, compute_totals
-from natslab.views.acks.words import (
+from natslab.views.acks.summary import (
     describe,
     describe_timed,
     format_stream_counts,

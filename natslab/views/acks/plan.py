@@ -11,8 +11,14 @@ import msgspec
 from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.views.acks.facts import blocking_seqs, exhausted_seqs, focused_stream, parse_selection, severity
-from natslab.views.acks.once import per_render
+from natslab.views.acks.analysis import (
+    blocking_seqs,
+    exhausted_seqs,
+    focused_stream,
+    parse_selection,
+    severity,
+)
+from natslab.views.acks.cache import per_render
 from natslab.views.acks.state import MAX_TRACKED, Consumer, State, Stream
 
 LEFT, GRID = 112.0, 118.0  # left edges of the settled area and of the first column

@@ -8,7 +8,7 @@ import msgspec
 
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
-from natslab.views.acks.once import per_render
+from natslab.views.acks.cache import per_render
 
 MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
 MIN_TRACKED = 50  # each consumer may track at least this many

@@ -8,6 +8,6 @@ For lessons:
 
 from natslab.views.alerts.picture import SOURCES, TITLE, draw
 from natslab.views.alerts.state import State, fold, start
-from natslab.views.alerts.words import describe, table
+from natslab.views.alerts.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -7,7 +7,7 @@ from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
 from natslab.views._contract import blank_scene
-from natslab.views.alerts import words
+from natslab.views.alerts import summary
 from natslab.views.alerts.state import Row, State
 
 TITLE = "Alerts"
@@ -34,7 +34,7 @@ class _Axis:
 
 def draw(state: State) -> Scene:
     """Return the scene: the rules' values and alerts over time, the faults, and kill/restart buttons."""
-    scene = blank_scene(state, "alerts", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "alerts", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     if not state.rows:
         scene.controls = [Action("natslab metrics", "Start the rules", reads=True)]
@@ -92,7 +92,7 @@ def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
 def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     """Return one rule's row: its name, threshold, value curve, pending and firing periods, and timings."""
     rule = row.reading
-    pen, threshold = Pen(f"rule/{rule.name}"), words.format_value(rule, rule.threshold)
+    pen, threshold = Pen(f"rule/{rule.name}"), summary.format_value(rule, rule.threshold)
     pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=140)
     if axis.wide:
         pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", room=50)
@@ -112,14 +112,14 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
                     *legend_glyph("tick", f"{pen.key}/{i}/cleared", max(ended, fired + 14), 0, "done fill")
                 )
     _draw_timings(pen, row, axis)
-    status = f"{rule.name} is {words.format_status(row)} {words.format_targets(row)}".strip()
+    status = f"{rule.name} is {summary.format_status(row)} {summary.format_targets(row)}".strip()
     return pen.group(f"{status}. It fires after {format_elapsed(rule.hold)} above {threshold}.", y=y)
 
 
 def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
     if not row.episodes:
-        peak = f"at most {words.format_value(row.reading, row.peak)}"
+        peak = f"at most {summary.format_value(row.reading, row.peak)}"
         pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", room=axis.edge - axis.right - 10)
         return
     episode = (row.alerts or row.episodes)[-1]

@@ -12,6 +12,6 @@ For lessons:
 from natslab.views.deadletters.fold import fold
 from natslab.views.deadletters.picture import SOURCES, TITLE, draw
 from natslab.views.deadletters.state import State, start
-from natslab.views.deadletters.words import describe, table
+from natslab.views.deadletters.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

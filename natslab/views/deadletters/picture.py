@@ -12,7 +12,7 @@ from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._contract import blank_scene
 from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
 from natslab.views.deadletters.state import Message, State, Trail, select_trails
-from natslab.views.deadletters.words import STATUS, describe, format_cause, format_presence, format_redrive
+from natslab.views.deadletters.summary import STATUS, describe, format_cause, format_presence, format_redrive
 
 TITLE = "Dead letters"
 SOURCES = "seen in acks, advisories and streams"

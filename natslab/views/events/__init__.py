@@ -17,6 +17,6 @@ Similar events that happen together share an entry. Times appear in the picture,
 from natslab.views.events.fold import fold
 from natslab.views.events.picture import SOURCES, TITLE, draw
 from natslab.views.events.state import Entry, State, start
-from natslab.views.events.words import describe, table
+from natslab.views.events.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "Entry", "State", "describe", "draw", "fold", "start", "table"]

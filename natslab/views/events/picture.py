@@ -7,6 +7,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import REPORT_SOURCES, blank_scene
+from natslab.views.events.icons import draw_icon
 from natslab.views.events.lanes import (
     SLIM,
     Columns,
@@ -17,10 +18,9 @@ from natslab.views.events.lanes import (
     draw_lifelines,
     spans_clusters,
 )
-from natslab.views.events.signs import draw_icon
 from natslab.views.events.state import KINDS, Entry, State
+from natslab.views.events.summary import count_older, describe, entry_key, visible_entries
 from natslab.views.events.text import Run, entry_runs, format_detail, format_sentence, importance_of
-from natslab.views.events.words import count_older, describe, entry_key, visible_entries
 
 TITLE = "Events"
 SOURCES = "told by servers, clients and wires"

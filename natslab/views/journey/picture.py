@@ -11,9 +11,9 @@ from natslab.drawing.text import sanitize_text, short_name, text_width, wrap_run
 from natslab.views._contract import blank_scene
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
+from natslab.views.journey.route import Plan, draw_path, plan_columns
 from natslab.views.journey.state import State
-from natslab.views.journey.way import Plan, draw_path, plan_columns
-from natslab.views.journey.words import finding_of, summarize
+from natslab.views.journey.summary import finding_of, summarize
 
 TITLE = "Journey"
 SOURCES = "seen by the servers' message trace"

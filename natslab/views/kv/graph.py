@@ -7,7 +7,7 @@ import math
 from natslab.drawing.dot import Graph
 from natslab.views.kv.plan import split_buckets
 from natslab.views.kv.state import State
-from natslab.views.kv.words import watcher_name
+from natslab.views.kv.summary import watcher_name
 
 
 def dot(state: State) -> str:

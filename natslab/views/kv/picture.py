@@ -10,7 +10,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.text import fit, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import blank_scene
-from natslab.views.kv import signs
+from natslab.views.kv import icons
 from natslab.views.kv.plan import (
     ANSWER,
     BOARD,
@@ -25,7 +25,7 @@ from natslab.views.kv.plan import (
     visible_watchers,
 )
 from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, effective_ttl
-from natslab.views.kv.words import (
+from natslab.views.kv.summary import (
     REMOVAL_TEXTS,
     describe,
     format_initial,
@@ -289,9 +289,9 @@ class _Section:
         else:
             pen.circle("ring", 0, 0, 10, f"edge {ink} base-ground", 1.5, dash="3 3")
             if entry.op == "del":
-                pen.add(signs.draw_cross(f"{pen.key}/cross", 0, 0, 3.6, f"edge {ink}"))
+                pen.add(icons.draw_cross(f"{pen.key}/cross", 0, 0, 3.6, f"edge {ink}"))
             else:
-                pen.add(signs.draw_hourglass(f"{pen.key}/glass", 0, 0, f"edge {ink}"))
+                pen.add(icons.draw_hourglass(f"{pen.key}/glass", 0, 0, f"edge {ink}"))
         details = {"revision": entry.rev, "op": entry.op, "kept": entry.kept, "value": format_value(entry)}
         self.pen.add(pen.group(self.format_tooltip(key, entry), x=x, y=y, state=details))
 
@@ -338,7 +338,7 @@ class _Section:
                 glass + 10 + text_width(format_elapsed(remaining, hours=True), "t11 w6")
                 <= x + self.plan.at.latest + 6
             ):
-                self.pen.add(signs.draw_hourglass(f"{mark_key}/glass", glass, y + 12.5))
+                self.pen.add(icons.draw_hourglass(f"{mark_key}/glass", glass, y + 12.5))
                 self.pen.label(
                     f"{mark_key}/left",
                     glass + 9,
@@ -353,7 +353,7 @@ class _Section:
         plan, mark_key = self.plan, f"try/{self.bucket.name}/{key.name}"
         below = not plan.at.answers
         x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
-        sign = signs.draw_accepted if attempt.ok else signs.draw_refused
+        sign = icons.draw_accepted if attempt.ok else icons.draw_refused
         head = "accepted" if attempt.ok else "refused"
         text = format_verdict(attempt).split(": ", 1)[-1]
         if attempt.code and attempt.code != 10071:
@@ -378,7 +378,7 @@ class _Section:
             self.pen.circle(f"{mark_key}/none", start, foot, 3, "edge ink3", 1.25)
         if end - start < 4:
             return
-        d = signs.arch_path(start, foot - 3 * (not attempt.expected), end, foot, peak)
+        d = icons.arch_path(start, foot - 3 * (not attempt.expected), end, foot, peak)
         classes = "edge done way" if attempt.ok else "edge dead way"
         self.pen.path(f"{mark_key}/arrow", d, classes, 1.75, arrow=attempt.ok)
         if not attempt.ok:
@@ -438,8 +438,8 @@ class _Section:
         if watcher.done > 0 and watcher.done in plan.revs and watcher.done < watcher.rev:
             done_x = plan.x(watcher.done)
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
-            pen.add(signs.draw_tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
-        pen.add(*signs.draw_eye(pen.key, x, y, not gone))
+            pen.add(icons.draw_tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
+        pen.add(*icons.draw_eye(pen.key, x, y, not gone))
         rev = format_int(watcher.rev) if watcher.rev else "nothing yet"
         rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):

@@ -14,6 +14,6 @@ The view can be filtered by run number or by a word of the label, such as a subj
 
 from natslab.views.latency.picture import SOURCES, TITLE, draw
 from natslab.views.latency.state import State, fold, start
-from natslab.views.latency.words import describe, table
+from natslab.views.latency.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

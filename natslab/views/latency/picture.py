@@ -11,7 +11,7 @@ from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
 from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
 from natslab.views._contract import blank_scene
-from natslab.views.latency import words
+from natslab.views.latency import summary
 from natslab.views.latency.state import State
 
 TITLE = "Latency"
@@ -34,7 +34,7 @@ class _Axis(NamedTuple):
 
 def draw(state: State) -> Scene:
     """Return the scene: a row per run with its throughput bar and, if it was timed, its histogram."""
-    scene = blank_scene(state, "latency", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "latency", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     if not state.runs:
         return scene
@@ -54,7 +54,7 @@ def draw(state: State) -> Scene:
         pen.path("rule", f"M24 0.5H{right}", "edge hair")
         label = fit(" ".join(run.words), right - 160, "t12 mono")
         pen.label("of", 24, 21, [(f"{number}  ", "t13 w6"), (label, "t12 mono")])
-        pen.label("rate", right, 21, words.format_rate(run), "t13 w6 num end")
+        pen.label("rate", right, 21, summary.format_rate(run), "t13 w6 num end")
         pen.rect("track", left, 32, right - left, 10, "fill panel2", 2)
         if run.rate:
             pen.rect("bar", left, 32, max(2, (right - left) * run.rate / fastest), 10, "fill ink3", 2)
@@ -88,6 +88,6 @@ def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     pen.path("tail", f"M{x['p50']:.1f} {BASE + 8}H{x['max']:.1f}V{BASE + 4}V{BASE + 12}", "edge ink3 none")
     pen.circle("p99", x["p99"], BASE + 8, 4.5, _P99)
     pen.circle("p50", x["p50"], BASE + 8, 3.5, _P50)
-    for i, name in enumerate(words.PERCENTILES):
+    for i, name in enumerate(summary.PERCENTILES):
         figure = [(f"{name} ", "t11 ink3"), (format_wait(run.percentiles[name]), "t12 w6")]
         pen.label(f"{name}/time", 24 + 108 * i, BASE + 30, figure)

@@ -15,7 +15,7 @@ from natslab.views.mirrors.graph import dot
 from natslab.views.mirrors.picture import SOURCES, draw
 from natslab.views.mirrors.picture import TITLE_OF_VIEW as TITLE
 from natslab.views.mirrors.state import Bounce, Link, State, Stream, behind, reached, spared, start
-from natslab.views.mirrors.words import describe, table
+from natslab.views.mirrors.summary import describe, table
 
 __all__ = [
     "SOURCES",

@@ -7,7 +7,7 @@ import math
 from natslab.drawing.dot import Graph
 from natslab.views.mirrors.plan import stream_of
 from natslab.views.mirrors.state import State, iter_links
-from natslab.views.mirrors.words import format_filters, format_status
+from natslab.views.mirrors.summary import format_filters, format_status
 
 
 def dot(state: State) -> str:

@@ -34,7 +34,7 @@ from natslab.views.mirrors.state import (
     reached,
     spared,
 )
-from natslab.views.mirrors.words import (
+from natslab.views.mirrors.summary import (
     block_title,
     cut_off_reason,
     describe,

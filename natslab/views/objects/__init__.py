@@ -11,6 +11,6 @@ For lessons:
 from natslab.views.objects.fold import fold
 from natslab.views.objects.picture import SOURCES, TITLE, draw
 from natslab.views.objects.state import State, start
-from natslab.views.objects.words import describe, table
+from natslab.views.objects.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -13,7 +13,7 @@ from natslab.drawing.text import fit, short_name
 from natslab.views._contract import blank_scene
 from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
 from natslab.views.objects.state import Chunk, Row, Section, State
-from natslab.views.objects.words import (
+from natslab.views.objects.summary import (
     describe,
     format_contents,
     format_detail,

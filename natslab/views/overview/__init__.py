@@ -13,6 +13,6 @@ The view can be filtered by a finding's name, server, account or rule.
 
 from natslab.views.overview.picture import SOURCES, TITLE, draw
 from natslab.views.overview.state import State, fold, start
-from natslab.views.overview.words import describe, table
+from natslab.views.overview.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -13,7 +13,7 @@ from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import blank_scene
 from natslab.views.overview import evidence, servers
 from natslab.views.overview.state import MAX_ROWS, State
-from natslab.views.overview.words import describe
+from natslab.views.overview.summary import describe
 
 TITLE = "Overview"
 SOURCES = "seen in the servers' reports"

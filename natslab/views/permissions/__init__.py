@@ -8,6 +8,6 @@ For assertions in a notebook:
 
 from natslab.views.permissions.picture import SOURCES, TITLE, draw
 from natslab.views.permissions.state import State, fold, start
-from natslab.views.permissions.words import describe, table
+from natslab.views.permissions.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

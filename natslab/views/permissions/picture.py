@@ -14,7 +14,7 @@ from natslab.drawing.text import Run, fit, sanitize_text, text_width, wrap_runs
 from natslab.tape.permissions import INBOX, Violation
 from natslab.views._contract import blank_scene
 from natslab.views.permissions.state import Cell, State, build_cells, find_focus, shown_users
-from natslab.views.permissions.words import OUTCOMES, TRY_COMMAND, describe, describe_cell, explain_cell
+from natslab.views.permissions.summary import OUTCOMES, TRY_COMMAND, describe, describe_cell, explain_cell
 
 TITLE = "Permissions"
 SOURCES = "tried with real connections"

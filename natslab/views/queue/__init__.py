@@ -22,7 +22,7 @@ from natslab.views.queue.fold import fold
 from natslab.views.queue.graph import dot
 from natslab.views.queue.picture import SOURCES, TITLE, draw
 from natslab.views.queue.state import Brick, Due, Group, Lane, Message, Publisher, State, start
-from natslab.views.queue.words import describe, table
+from natslab.views.queue.summary import describe, table
 
 __all__ = [
     "SOURCES",

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
-from natslab.views.queue.counted import queue_members
+from natslab.views.queue.counters import queue_members
 from natslab.views.queue.state import State, plain_lanes
 
 

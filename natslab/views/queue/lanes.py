@@ -25,7 +25,7 @@ from natslab.views.queue.plan import (
     split_lanes,
 )
 from natslab.views.queue.state import Brick, Group, Lane, State, iter_lanes, plain_lanes
-from natslab.views.queue.words import (
+from natslab.views.queue.summary import (
     departure_verb,
     describe_fairness,
     format_losses,

@@ -11,11 +11,11 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.subject import matches
 from natslab.views._contract import blank_scene
-from natslab.views.queue.counted import build_chart
+from natslab.views.queue.counters import build_chart
 from natslab.views.queue.lanes import Lanes
 from natslab.views.queue.plan import MAX_PLAIN, MAX_PUBLISHERS, PUBLISHER_PITCH, TOP, Columns, split_lanes
 from natslab.views.queue.state import Brick, Lane, Message, State, is_for_group, iter_lanes
-from natslab.views.queue.words import describe
+from natslab.views.queue.summary import describe
 
 TITLE = "Queue group"
 SOURCES = "seen by this lab's clients and the server's trace"

@@ -27,7 +27,7 @@ from natslab.views.raft.graph import dot
 from natslab.views.raft.picture import SOURCES, TITLE, draw
 from natslab.views.raft.state import Election, Entry, Group, Log, Member, State, Wire, start
 from natslab.views.raft.story import stops
-from natslab.views.raft.words import describe, table
+from natslab.views.raft.summary import describe, table
 
 __all__ = [
     "SOURCES",

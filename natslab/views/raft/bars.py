@@ -5,9 +5,9 @@ from __future__ import annotations
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import text_width
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
+from natslab.views.raft.placer import abbreviate_names
 from natslab.views.raft.plan import LINE, Plan
-from natslab.views.raft.room import abbreviate_names
 from natslab.views.raft.state import Group, Line, State, leader_of
 
 MIN_DURATION = 0.1  # seconds; a story line that lasts this long shows a time range
@@ -23,7 +23,7 @@ def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
         return []
     width = 42.0 if total <= 3 else 34.0 if total <= 5 else 27.0
     pitch = width + 3
-    sides = focus.find_partitions(state, group)[:2] or [focus.Side("", [], [], False)]
+    sides = analysis.find_partitions(state, group)[:2] or [analysis.Side("", [], [], False)]
     key = "quorum"
     x0 = plan.grid
     quorum_x = x0 + pitch * group.quorum - 1.5
@@ -39,7 +39,7 @@ def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
 def _draw_bar(
     state: State,
     group: Group,
-    side: focus.Side,
+    side: analysis.Side,
     key: str,
     plan: Plan,
     y: float,
@@ -69,7 +69,7 @@ def _draw_bar(
     return pen.marks
 
 
-def format_verdict(state: State, group: Group, side: focus.Side) -> str:
+def format_verdict(state: State, group: Group, side: analysis.Side) -> str:
     """Return a partition's size and what it can do, e.g. "2 of 3: can commit"."""
     size = f"{len(side.names)} of {len(group.peers)}"
     if not side.enough:

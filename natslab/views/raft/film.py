@@ -15,12 +15,12 @@ from natslab.drawing.scene import Circle, Flight, Mark, Path
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import first_fitting, text_width
-from natslab.views._film import FRAME_WIDTH, Film, Frame, Moment
-from natslab.views.raft import focus
+from natslab.views._filmstrip import FRAME_WIDTH, Film, Frame, Moment
+from natslab.views.raft import analysis
 from natslab.views.raft.picture import SOURCE_LABELS, SOURCES
+from natslab.views.raft.placer import LabelPlacer, abbreviate_names
 from natslab.views.raft.plan import Column, Plan, choose_columns, plan_group
 from natslab.views.raft.ring import Ring, cross_path, fmt
-from natslab.views.raft.room import LabelPlacer, abbreviate_names
 from natslab.views.raft.state import (
     TIMEOUT_MAX,
     TIMEOUT_MIN,
@@ -35,8 +35,8 @@ from natslab.views.raft.state import (
     reachable_peers,
 )
 from natslab.views.raft.story import format_range
+from natslab.views.raft.summary import describe, format_group, inflect
 from natslab.views.raft.wires import Wires, line_path, point_before
-from natslab.views.raft.words import describe, format_group, inflect
 
 SCALE = 0.633  # relative to the full-size picture
 RADIUS, LARGE_RADIUS = 92.0, 110.0  # ring radius before scaling: up to five members, more than five
@@ -63,7 +63,7 @@ def moments(state: State) -> Film:
 
     Without such an election the Film has no moments, and its sentence and note explain why.
     """
-    group = focus.focused_group(state)
+    group = analysis.focused_group(state)
     if group is None:
         sentence, note = describe(state)
         return Film(sentence, note=note if state.of else "Name a group: %natslab picture raft STREAM --film")
@@ -103,7 +103,7 @@ def moments(state: State) -> Film:
         _format_members(group),
         SOURCE_LABELS.get(group.by, SOURCES),
         steps,
-        focus.group_key(group),
+        analysis.group_key(group),
     )
 
 
@@ -150,7 +150,7 @@ def _format_members(group: Group) -> str:
 
 def frame(state: State) -> Frame:
     """Return one filmstrip frame of the shown group: ring, logs, caption and table row; empty if none."""
-    group = focus.focused_group(state)
+    group = analysis.focused_group(state)
     if group is None:
         return Frame([], 0.0, "", {})
     plan = _plan_frame(state, group)
@@ -327,7 +327,7 @@ def _draw_cells(state: State, group: Group, member: Member, columns: list[Column
     kinds: dict[str, list[str]] = {}
     for i, column in enumerate(columns):
         x = GRID + PITCH * i
-        kind = focus.entry_status(state, group, member, column.a) if column.a == column.b else "left out"
+        kind = analysis.entry_status(state, group, member, column.a) if column.a == column.b else "left out"
         half = CELL / 2 + (1 if kind == "divergent" else -1 if kind == "committed" else 0)
         left, right, top, bottom = (
             fmt(x + CELL / 2 - half),
@@ -401,7 +401,7 @@ def _format_caption(state: State, group: Group) -> str:
     last = next((e for e in reversed(group.elections) if e.won and e.who == leader.name), None)
     votes = f" with {len(last.granted())} of {len(group.peers)}" if last is not None and last.answers else ""
     for member in group.members.values():
-        first, end = focus.divergent_range(state, group, member)
+        first, end = analysis.divergent_range(state, group, member)
         if first:
             doomed = f"{inflect(range(first, end + 1), 'entry', 'entries')} {format_range(first, end)}"
             return f"{leader.name} leads{votes}; {doomed} on {member.name} will go."

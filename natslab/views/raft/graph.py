@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 
 from natslab.drawing.dot import Graph, quoted
-from natslab.views.raft.focus import focused_group
+from natslab.views.raft.analysis import focused_group
 from natslab.views.raft.state import State, can_talk, leader_of
 
 

@@ -6,7 +6,7 @@ from natslab._util.text import command, format_int, natural_key, pluralize, spel
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
 from natslab.views.raft.ring import cross_path
 from natslab.views.raft.state import Group, State, is_up, leader_of
 
@@ -23,7 +23,7 @@ def column_positions(state: State) -> dict[str, float]:
 
 def draw_list(state: State) -> tuple[list[Mark], float]:
     """Return the marks of the group list and the y below it; lists servers if there are no groups."""
-    groups = focus.list_groups(state)
+    groups = analysis.list_groups(state)
     if not groups:
         return draw_servers(state)
     total = pluralize(len(groups), "group")
@@ -32,10 +32,10 @@ def draw_list(state: State) -> tuple[list[Mark], float]:
         label("list/total", state.width - 24, TOP - 24, total, "t11 ink3 end"),
     ]
     y = TOP
-    for group in focus.limit_groups(state, groups):
+    for group in analysis.limit_groups(state, groups):
         marks.append(draw_row(state, group, y))
         y += ROW
-    omitted = len(groups) - focus.MAX_ROWS
+    omitted = len(groups) - analysis.MAX_ROWS
     if omitted > 0:
         marks.append(
             label(
@@ -73,9 +73,9 @@ def draw_headings(state: State, y: float) -> list[Mark]:
 
 def draw_row(state: State, group: Group, y: float) -> Mark:
     """Return one group's row at baseline `y`: name, leader, term, commit index, replicas and lag."""
-    key = focus.group_key(group)
+    key = analysis.group_key(group)
     leader = leader_of(state, group)
-    lags = focus.follower_lags(state, group)
+    lags = analysis.follower_lags(state, group)
     worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
     xs = column_positions(state)
     narrow = xs is SLIM
@@ -120,7 +120,7 @@ def draw_row(state: State, group: Group, y: float) -> Mark:
 
 def draw_other_groups(state: State, shown: Group, y: float) -> tuple[list[Mark], float]:
     """Return rows for a few groups other than `shown`, starting at `y`, and the y below them."""
-    groups = focus.other_groups(state, shown)
+    groups = analysis.other_groups(state, shown)
     if not groups:
         return [], y
     heading = f"{spell_number(len(groups)).capitalize()} more {'group' if len(groups) == 1 else 'groups'}"
@@ -129,11 +129,11 @@ def draw_other_groups(state: State, shown: Group, y: float) -> tuple[list[Mark],
     pen.label("also/head", 24, y + 34, heading, "t14 w6" if state.width == WIDTH else "t13 w6")
     pen.add(*draw_headings(state, y + 34)[1:])
     y += 62
-    for group in focus.limit_groups(state, groups, focus.MAX_ROWS_BELOW):
+    for group in analysis.limit_groups(state, groups, analysis.MAX_ROWS_BELOW):
         pen.add(draw_row(state, group, y))
         y += ROW
-    if len(groups) > focus.MAX_ROWS_BELOW:
-        text = f"and {len(groups) - focus.MAX_ROWS_BELOW} more"
+    if len(groups) > analysis.MAX_ROWS_BELOW:
+        text = f"and {len(groups) - analysis.MAX_ROWS_BELOW} more"
         pen.label("also/more", column_positions(state)["group"], y, text, "t12 ink3")
         y += ROW
     return pen.marks, y

@@ -10,7 +10,7 @@ from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.scene import Mark, Rect
 from natslab.drawing.text import ago, runs_width, text_width
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
 from natslab.views.raft.plan import CELL, GAP, MAX_NAME_WIDTH, PITCH, Plan, format_index
 from natslab.views.raft.state import Ask, Entry, Group, Member, State, is_up, leader_of, match_index
 
@@ -237,7 +237,7 @@ class LogMatrix:
 
     def draw_cell(self, member: Member, index: int, x: float, y: float) -> Mark:
         """Return the cell for `index` in a member's log, styled by status; count it for the legend."""
-        status = focus.entry_status(self.state, self.group, member, index)
+        status = analysis.entry_status(self.state, self.group, member, index)
         offline = not is_up(self.state, member.name)
         self.count_marks("silent" if offline and status in ("committed", "stored") else status)
         term = member.log.term(index)

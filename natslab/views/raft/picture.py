@@ -7,15 +7,15 @@ from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import blank_scene
-from natslab.views.raft import bars, focus, listing
+from natslab.views.raft import analysis, bars, listing
 from natslab.views.raft.legend import build_legend
 from natslab.views.raft.matrix import LogMatrix
+from natslab.views.raft.placer import LabelPlacer
 from natslab.views.raft.plan import LEFT, Plan, plan_group
 from natslab.views.raft.ring import Ring
-from natslab.views.raft.room import LabelPlacer
 from natslab.views.raft.state import Group, State
+from natslab.views.raft.summary import describe, describe_timed
 from natslab.views.raft.wires import Wires
-from natslab.views.raft.words import describe, describe_timed
 
 TITLE = "RAFT"
 SOURCES = "seen on the wires between the servers"
@@ -30,7 +30,7 @@ MIN_SILENCE = 1.5  # seconds without a heartbeat that distinguish a failover fro
 def draw(state: State) -> Scene:
     """Return the scene: the focused group as a ring with its logs, or else a list of groups."""
     sentence, note = describe(state)[0], describe_timed(state)[1]
-    group = focus.focused_group(state)
+    group = analysis.focused_group(state)
     source = next((g.by for g in ([group] if group else state.groups.values()) if g.by), "wire")
     scene = blank_scene(state, "raft", TITLE, SOURCE_LABELS.get(source, SOURCES), sentence, note)
     scene.width = state.width

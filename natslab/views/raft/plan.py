@@ -11,7 +11,7 @@ from natslab._util.text import format_int
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
 from natslab.views.raft.state import Entry, Group, State, is_up
 
 RADIUS = 146.0
@@ -126,7 +126,7 @@ def place_on_ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point
 
 def _partition_breaks(state: State, group: Group) -> set[int]:
     """Return the row numbers where a new partition starts; empty if partitions overlap or interleave."""
-    sides = focus.find_partitions(state, group)
+    sides = analysis.find_partitions(state, group)
     side_of = {name: i for i, side in enumerate(sides) for name in (*side.names, *side.silent)}
     if len(side_of) < sum(len(side.names) + len(side.silent) for side in sides):
         return set()  # a member is in two partitions
@@ -159,14 +159,14 @@ def choose_columns(state: State, group: Group) -> list[Column]:
 def _required_indexes(state: State, group: Group, top: int) -> set[int]:
     """Return the indexes to keep visible: the newest two and the ends of ranges where logs differ."""
     indexes = {top, top - 1}
-    leader = focus.reference_member(state, group)
+    leader = analysis.reference_member(state, group)
     for member in group.members.values():
         if not member.log.last:
             continue
-        first, last = focus.divergent_range(state, group, member)
+        first, last = analysis.divergent_range(state, group, member)
         if first:
             indexes |= {first - 1, first, last}
-        first, last = focus.uncommitted_range(group, member)
+        first, last = analysis.uncommitted_range(group, member)
         if first and (leader is None or member is leader):
             indexes |= {first, last}
         if is_up(state, member.name) and member.log.last < top:
@@ -208,11 +208,11 @@ def build_lanes(state: State, group: Group, columns: list[Column]) -> list[tuple
     Each leader whose entries conflict with the main lane gets its own. A lone main lane has the server "".
     """
     shown = {c.a for c in columns if c.a == c.b}
-    leader = focus.reference_member(state, group)
+    leader = analysis.reference_member(state, group)
     main: list[Entry] = []
     conflicting: dict[str, list[Entry]] = {}
     for entry in sorted(group.entries.values(), key=lambda e: (e.index, -e.term)):
-        if entry.index not in shown or not focus.find_holders(group, entry.index, entry.term):
+        if entry.index not in shown or not analysis.find_holders(group, entry.index, entry.term):
             continue
         if (
             (leader is not None and leader.log.term(entry.index) not in (0, entry.term))
@@ -230,7 +230,7 @@ def visible_uncommitted(state: State, group: Group) -> list[Entry]:
     """Return the uncommitted entries that are drawn in a publish lane."""
     lanes = build_lanes(state, group, choose_columns(state, group))
     drawn = {(e.index, e.term) for _, lane in lanes for e in lane}
-    return [e for e in focus.uncommitted_entries(state, group) if (e.index, e.term) in drawn]
+    return [e for e in analysis.uncommitted_entries(state, group) if (e.index, e.term) in drawn]
 
 
 def format_index(index: int, i: int) -> str:

@@ -10,8 +10,8 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Action, Mark
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.text import fit, text_width
+from natslab.views.raft.placer import LabelPlacer, abbreviate_names
 from natslab.views.raft.plan import LEFT, Plan
-from natslab.views.raft.room import LabelPlacer, abbreviate_names
 from natslab.views.raft.state import (
     META,
     TIMEOUT_MAX,
@@ -25,7 +25,7 @@ from natslab.views.raft.state import (
     open_election,
     reachable_peers,
 )
-from natslab.views.raft.words import format_role, format_vote
+from natslab.views.raft.summary import format_role, format_vote
 
 
 def fmt(value: float) -> str:

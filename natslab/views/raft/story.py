@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from natslab._util.text import format_int, join_names, spell_number
 from natslab.tape.event import Event
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
 from natslab.views.raft.state import MAX_LINES, MAX_REUSED, MAX_STOPS, Group, Line, Log, State, find_islands
 
 MERGE_WINDOW = 0.5  # seconds within which changes to several links share a line
@@ -167,7 +167,7 @@ def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
 
 def stops(state: State) -> list[tuple[int, bool]]:
     """Return the story's stepping points as sorted (event number, is a turning point) pairs."""
-    shown = focus.focused_group(state)
+    shown = analysis.focused_group(state)
     groups = list(state.groups.values()) if shown is None else [shown]
     turns: dict[int, bool] = {}
     for group in groups:

@@ -11,9 +11,9 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Flight, Mark
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import ago
+from natslab.views.raft.placer import LabelPlacer, Spot
 from natslab.views.raft.plan import Plan
 from natslab.views.raft.ring import arc_path, cross_path, fmt, link_ends
-from natslab.views.raft.room import LabelPlacer, Spot
 from natslab.views.raft.state import (
     Group,
     Lost,

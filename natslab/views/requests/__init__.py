@@ -22,7 +22,7 @@ Only the scene shows times. The headline and the table omit them, so that two ru
 
 from natslab.views.requests.picture import SOURCES, TITLE, draw
 from natslab.views.requests.state import Leg, Reply, Request, State, fold, start
-from natslab.views.requests.words import describe, table
+from natslab.views.requests.summary import describe, table
 
 __all__ = [
     "SOURCES",

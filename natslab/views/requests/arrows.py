@@ -6,11 +6,11 @@ from natslab.drawing.layout import Box, Point, crosses, overlaps_any
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.views.requests.glyphs import draw_bar, draw_line, draw_outcome
 from natslab.views.requests.lifelines import Lifelines
 from natslab.views.requests.plan import Band
-from natslab.views.requests.signs import draw_bar, draw_line, draw_outcome
 from natslab.views.requests.state import Request
-from natslab.views.requests.words import format_latency, latency_of
+from natslab.views.requests.summary import format_latency, latency_of
 
 
 class Arrows:

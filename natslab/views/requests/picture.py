@@ -12,12 +12,12 @@ from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark,
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._contract import blank_scene
 from natslab.views.requests.arrows import Arrows
-from natslab.views.requests.counted import build_chart
+from natslab.views.requests.counters import build_chart
+from natslab.views.requests.glyphs import draw_line, draw_outcome
 from natslab.views.requests.lifelines import SLIM, Lifelines
 from natslab.views.requests.plan import SILENCE, Band, build_band, layout_band, split_requests
-from natslab.views.requests.signs import draw_line, draw_outcome
 from natslab.views.requests.state import OUTCOMES, Request, State
-from natslab.views.requests.words import describe, describe_outcome, timed_headline
+from natslab.views.requests.summary import describe, describe_outcome, timed_headline
 
 TITLE = "Requests"
 SOURCES = "seen by this lab's clients and the server's trace"

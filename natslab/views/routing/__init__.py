@@ -9,7 +9,7 @@ from natslab.views.routing.fold import fold
 from natslab.views.routing.graph import dot
 from natslab.views.routing.picture import SOURCES, TITLE, draw
 from natslab.views.routing.state import Message, Publisher, State, Stream, Subscription, start
-from natslab.views.routing.words import describe, table
+from natslab.views.routing.summary import describe, table
 
 __all__ = [
     "SOURCES",

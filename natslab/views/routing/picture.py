@@ -15,16 +15,16 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.subject import tokens
 from natslab.views._contract import blank_scene
-from natslab.views.routing.counted import build_chart
+from natslab.views.routing.counters import build_chart
 from natslab.views.routing.mapping import CARD_R, draw_card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, build_plan, trunk_offset, walk
 from natslab.views.routing.rows import Layers, draw_rows, join_runs
 from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
 from natslab.views.routing.strip import draw_strip
+from natslab.views.routing.summary import build_headline, build_note
 from natslab.views.routing.switches import draw_mappings
 from natslab.views.routing.verdicts import Shown, select_shown
-from natslab.views.routing.words import build_headline, build_note
 
 TITLE = "Routing"
 UP = ("up", "starting", "lame duck")

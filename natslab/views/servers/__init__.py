@@ -13,6 +13,6 @@ The view can be filtered by server name.
 
 from natslab.views.servers.picture import SOURCES, TITLE, draw
 from natslab.views.servers.state import State, fold, start
-from natslab.views.servers.words import describe, table
+from natslab.views.servers.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

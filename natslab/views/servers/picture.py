@@ -11,7 +11,7 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit, short_name
 from natslab.views._contract import blank_scene
-from natslab.views.servers import words
+from natslab.views.servers import summary
 from natslab.views.servers.state import RATES, State
 
 TITLE = "Servers"
@@ -43,17 +43,15 @@ class _Column(NamedTuple):
 
 def draw(state: State) -> Scene:
     """Return the scene: a row of charts for each shown server, with restarts and slow consumers marked."""
-    scene = blank_scene(state, "servers", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "servers", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     shown = state.shown
     if not shown:
         return scene
     columns, pen = _build_columns(state, shown), Pen("axis")
     for column in columns:
-        pen.label(column.field, column.left, TOP - 24, words.FIELDS[column.field], "t11 w6")
-        scale = (
-            f"{'0 to ' if state.width == WIDTH else '≤ '}{words.format_value(column.field, column.max_value)}"
-        )
+        pen.label(column.field, column.left, TOP - 24, summary.FIELDS[column.field], "t11 w6")
+        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{summary.format_value(column.field, column.max_value)}"
         pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
     end = TOP + ROW * len(shown)
     span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."
@@ -75,9 +73,9 @@ def _build_columns(state: State, shown: list[str]) -> list[_Column]:
     # A server that went down long ago must not compress the others' time axis.
     begin = min(state.series[name][0].t for name in list(filter(state.answers, shown)) or shown)
     span = max(1.0, max(state.series[name][-1].t for name in shown) - begin)
-    pitch = (state.width - 48 + GAP) / len(words.FIELDS)
+    pitch = (state.width - 48 + GAP) / len(summary.FIELDS)
     columns = []
-    for i, field in enumerate(words.FIELDS):
+    for i, field in enumerate(summary.FIELDS):
         values = [value for name in shown for t, value in state.points(name, field) if t >= begin]
         max_value = max([_MIN_SCALE.get(field, 10), *values])
         columns.append(_Column(field, 24 + i * pitch, pitch - GAP, max_value, begin, span))
@@ -121,5 +119,5 @@ def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:
         colour = "flight" if field in RATES else "ink2"
         pen.path(f"{field}/line", d, f"edge {colour} none round", 1.5)
         pen.circle(f"{field}/end", column.x(last_t), column.y(points[-1][1]), 2.5, f"fill {colour}")
-    newest = words.format_current(state, name, field)
+    newest = summary.format_current(state, name, field)
     pen.label(f"{field}/now", column.left + column.width, 44 + CHART, newest, "t12 num end")

@@ -10,6 +10,6 @@ For lessons:
 from natslab.views.services.fold import fold
 from natslab.views.services.picture import SOURCES, TITLE, draw
 from natslab.views.services.state import Endpoint, Instance, State, start
-from natslab.views.services.words import describe, table
+from natslab.views.services.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "Endpoint", "Instance", "State", "describe", "draw", "fold", "start", "table"]

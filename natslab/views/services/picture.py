@@ -13,7 +13,7 @@ from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import cross, px
 from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.views._contract import blank_scene
-from natslab.views.services import words
+from natslab.views.services import summary
 from natslab.views.services.fold import MAX_ANSWERS
 from natslab.views.services.state import (
     Endpoint,
@@ -56,7 +56,7 @@ def draw(state: State) -> Scene:
         "services",
         TITLE,
         "seen in their statistics" if state.foreign else SOURCES,
-        *words.describe(state),
+        *summary.describe(state),
     )
     scene.width = state.width
     services = select_services(state)
@@ -67,7 +67,7 @@ def draw(state: State) -> Scene:
     for hull in services:
         if hull.rows:
             _draw_service(scene, hull, decades)
-    if omitted := words.format_omitted(services):
+    if omitted := summary.format_omitted(services):
         foot = f"{omitted}: narrow the view by a name"
     elif any(e.sid for e in endpoints_of(drawn)):
         foot = f"from a request's arrival to its answer; the newest {MAX_ANSWERS} of each"
@@ -214,7 +214,7 @@ def _draw_cell(instance: Instance, block: Block, y: float) -> Group:
     if endpoint.unanswered:
         pen.label("open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
     _draw_latencies(pen, endpoint, block, "stored" if instance.gone else "done")
-    stats = ", ".join(filter(None, [words.format_counts([endpoint]), words.format_latency(endpoint)]))
+    stats = ", ".join(filter(None, [summary.format_counts([endpoint]), summary.format_latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""
     return pen.group(sanitize_text(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
 

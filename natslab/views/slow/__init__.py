@@ -12,6 +12,6 @@ For lessons:
 from natslab.views.slow.fold import fold
 from natslab.views.slow.picture import SOURCES, TITLE, draw
 from natslab.views.slow.state import Lane, State, start
-from natslab.views.slow.words import describe, table
+from natslab.views.slow.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "Lane", "State", "describe", "draw", "fold", "start", "table"]

@@ -10,7 +10,7 @@ from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import REPORT_SOURCES, blank_scene
-from natslab.views.slow import words
+from natslab.views.slow import summary
 from natslab.views.slow.axis import LONG_PAUSE, PAUSE, Axis
 from natslab.views.slow.state import Lane, State, select_lanes
 
@@ -25,7 +25,7 @@ MAX_LIMIT_RATIO = 20  # a limit more than this many times the peak is not drawn 
 def draw(state: State) -> Scene:
     """Return the scene: a tank with its name and figures for each shown lane, on a shared time axis."""
     scene = blank_scene(
-        state, "slow", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *words.describe(state)
+        state, "slow", TITLE, REPORT_SOURCES if state.foreign else SOURCES, *summary.describe(state)
     )
     scene.width = state.width
     lanes = select_lanes(state)
@@ -43,10 +43,10 @@ def draw(state: State) -> Scene:
         _draw_name(pen, lane, wide)
         _draw_tank(pen, lane, axis, (34 if lane.dropped else 20) + (0 if wide else 68))
         _draw_figures(pen, lane, wide)
-        scene.marks.append(pen.group(f"{words.describe_reader(lane)}. {words.explain_lane(lane)}", y=y))
+        scene.marks.append(pen.group(f"{summary.describe_reader(lane)}. {summary.explain_lane(lane)}", y=y))
         y += (128 if wide else 200) + (14 if lane.dropped else 0)
     scene.marks += _draw_ticks(axis, y - 2)
-    if omitted := words.format_omitted(state):
+    if omitted := summary.format_omitted(state):
         y += 24
         scene.marks.append(label("more", 24, y, f"{omitted}: %natslab view slow NAME", "t12 ink3"))
     scene.height, scene.legend = y + 14, _build_legend(lanes)
@@ -74,7 +74,7 @@ def _draw_name(pen: Pen, lane: Lane, wide: bool) -> None:
 
 def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     """Draw a lane's tank from `top`: its level over time, limit, drops, disconnect and server status."""
-    floor, sized = top + TANK_HEIGHT, words.is_byte_limited(lane)
+    floor, sized = top + TANK_HEIGHT, summary.is_byte_limited(lane)
     levels = [sample.size if sized else sample.waiting for sample in lane.samples]
     limit, peak = lane.size_limit if sized else lane.limit, max(1, *levels)
     to_scale = bool(limit) and (limit <= MAX_LIMIT_RATIO * peak or bool(lane.dropped))
@@ -99,16 +99,16 @@ def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
         pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Time in which nothing changed is left out.")
     if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
-    name, limit_text = words.format_limit(lane)
+    name, limit_text = summary.format_limit(lane)
     runs = [(f"{name} ", "t11 ink2"), (limit_text, "t11 w6")]
     if limit and not to_scale:
-        runs.append((f", far above the peak of {words.format_level(lane, lane.peak)}", "t11 ink3"))
+        runs.append((f", far above the peak of {summary.format_level(lane, lane.peak)}", "t11 ink3"))
     pen.label("limit", axis.left, top - (24 if lane.dropped else 10), runs)
     _draw_drops(pen, lane, axis, top - 4)
     if lane.cut:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
         pen.add(*legend_glyph("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
-    status = fit(words.format_server_view(lane), 320, "t12 w6")
+    status = fit(summary.format_server_view(lane), 320, "t12 w6")
     pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (status, "t12 w6")])
 
 
@@ -132,7 +132,7 @@ def _draw_drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
 
 def _draw_figures(pen: Pen, lane: Lane, wide: bool) -> None:
     """Draw a lane's four figures, the first one large: right of its tank if `wide`, else above it."""
-    (_, caption, number), *lines = words.lane_figures(lane)
+    (_, caption, number), *lines = summary.lane_figures(lane)
     x, y = (672, 28) if wide else (252, 14)
     pen.label("what", x, y, caption, "t13 w5", room=max(20, 198 - text_width(number, "t20 w6")))
     pen.label("number", x + 204, y, number, "t20 w6 num end")

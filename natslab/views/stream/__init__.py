@@ -23,7 +23,7 @@ from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
 from natslab.views.stream.picture import SOURCES, TITLE, draw, table
 from natslab.views.stream.state import Answer, Gone, Hand, Limits, Range, Reader, Slot, State, Stream, start
-from natslab.views.stream.words import describe
+from natslab.views.stream.summary import describe
 
 __all__ = [
     "SOURCES",

@@ -11,7 +11,7 @@ from natslab.drawing.text import short_name, text_width
 from natslab.views.stream import glyphs
 from natslab.views.stream.plan import GAUGE, MAX_READERS, Belt, Column, count_per_bin, removed_by_seq
 from natslab.views.stream.state import Hand, Reader, Slot, State, Stream
-from natslab.views.stream.words import (
+from natslab.views.stream.summary import (
     describe_removal,
     describe_slot_status,
     format_duration,

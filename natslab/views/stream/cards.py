@@ -20,7 +20,7 @@ from natslab.views.stream.plan import (
 )
 from natslab.views.stream.reasons import LONG_REASONS
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.words import (
+from natslab.views.stream.summary import (
     MAX_CARDS,
     RETENTION_LABELS,
     awaits_ack,

@@ -22,7 +22,7 @@ from natslab.views.stream.plan import (
 )
 from natslab.views.stream.reasons import SHORT_REASONS, displaced_by
 from natslab.views.stream.state import DEFAULT_WINDOW, Answer, Gone, Slot, State, Stream
-from natslab.views.stream.words import (
+from natslab.views.stream.summary import (
     RETENTION_LABELS,
     describe_removal,
     format_bytes,

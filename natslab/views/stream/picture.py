@@ -9,7 +9,7 @@ from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
 from natslab.views.stream.plan import Column
 from natslab.views.stream.state import State, Stream
-from natslab.views.stream.words import MAX_CARDS, describe, make_table, table_rows, timed_headline
+from natslab.views.stream.summary import MAX_CARDS, describe, make_table, table_rows, timed_headline
 
 TITLE = "Stream"
 SOURCES = "seen in stream state and publish answers"

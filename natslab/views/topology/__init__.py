@@ -19,8 +19,8 @@ from natslab.views.topology.graph import dot
 from natslab.views.topology.picture import SOURCES, TITLE, draw
 from natslab.views.topology.sides import sides
 from natslab.views.topology.state import Client, Node, State, Wire, leader_of, start
+from natslab.views.topology.summary import describe
 from natslab.views.topology.table import table
-from natslab.views.topology.words import describe
 
 __all__ = [
     "SOURCES",

@@ -8,11 +8,11 @@ from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import sanitize_text, text_width
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.plan import NOTE, Box
-from natslab.views.topology.seen import Seen, gateway_bundles, total_rates
 from natslab.views.topology.state import Wire
+from natslab.views.topology.summary import blocked_state
+from natslab.views.topology.visible import Seen, gateway_bundles, total_rates
 from natslab.views.topology.walls import LABEL_RISE, Walls, draw_wall, heal_action
 from natslab.views.topology.wires import Rates, draw_cross, fault_actions, stroke_width
-from natslab.views.topology.words import blocked_state
 
 LINE_OFFSET = 8.0  # px between each of the two lines and the axis
 

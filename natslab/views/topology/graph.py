@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.dot import quoted
 from natslab.views.topology.labels import format_link_state
-from natslab.views.topology.seen import Seen, build_topology, total_rates
 from natslab.views.topology.state import State
+from natslab.views.topology.visible import Seen, build_topology, total_rates
 
 
 def dot(state: State) -> str:

@@ -6,9 +6,9 @@ from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
-from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group, count_reachable, count_voters
 from natslab.views.topology.state import Node, Wire
+from natslab.views.topology.visible import Seen, hub_of
 
 LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 

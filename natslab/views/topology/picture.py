@@ -13,12 +13,12 @@ from natslab.views.topology.gateways import draw_gateways
 from natslab.views.topology.labels import format_totals
 from natslab.views.topology.plan import CLIENTS, LABELS, TOP
 from natslab.views.topology.planes import draw_planes
-from natslab.views.topology.seen import Seen, build_topology, subjects_to_hub
 from natslab.views.topology.servers import draw_clients, draw_panel, draw_server
 from natslab.views.topology.state import State
+from natslab.views.topology.summary import summarize
+from natslab.views.topology.visible import Seen, build_topology, subjects_to_hub
 from natslab.views.topology.walls import Walls
 from natslab.views.topology.wires import draw_links
-from natslab.views.topology.words import summarize
 
 TITLE = "Topology"
 #: Captions for the rates on the links, longest first; the first that fits is used.

@@ -8,8 +8,8 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import sanitize_text
 from natslab.views.topology.plan import LABELS, Box
-from natslab.views.topology.seen import Seen, account_names
 from natslab.views.topology.servers import DOT, DOT_PITCH
+from natslab.views.topology.visible import Seen, account_names
 
 HEIGHT, GAP, SKEW, MAX_PLANES = 54.0, 14.0, 20.0, 6
 

@@ -10,8 +10,8 @@ from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.labels import local_name, panel_notes, panel_title, server_versions
 from natslab.views.topology.plan import CLIENTS, LANE, LINE, LINES, NOTE, TOP, Box
-from natslab.views.topology.seen import Seen
 from natslab.views.topology.state import Client, Node
+from natslab.views.topology.visible import Seen
 
 DOT, DOT_PITCH, ACROSS = 2.7, 8.0, 4  # a client's dot: radius, pitch, maximum dots per row and rows
 MAX_FAN = 7  # up to this many clients of a single server get a line each

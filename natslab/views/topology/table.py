@@ -8,7 +8,10 @@ from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table
 from natslab.views.topology.labels import format_link_state, format_names, format_totals
-from natslab.views.topology.seen import (
+from natslab.views.topology.sides import Group, count_reachable, count_voters, partitions_of
+from natslab.views.topology.state import Node, State, Wire
+from natslab.views.topology.summary import blocked_state, count_meta_servers, describe_available, summarize
+from natslab.views.topology.visible import (
     Seen,
     account_names,
     build_topology,
@@ -18,9 +21,6 @@ from natslab.views.topology.seen import (
     subjects_to_hub,
     total_rates,
 )
-from natslab.views.topology.sides import Group, count_reachable, count_voters, partitions_of
-from natslab.views.topology.state import Node, State, Wire
-from natslab.views.topology.words import blocked_state, count_meta_servers, describe_available, summarize
 
 
 def table(state: State) -> Table:

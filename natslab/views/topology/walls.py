@@ -10,10 +10,10 @@ from natslab.drawing.scene import Action, Mark
 from natslab.drawing.text import short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.plan import Box, sag_depth
-from natslab.views.topology.seen import Seen
 from natslab.views.topology.sides import partitions_of
 from natslab.views.topology.state import Wire
-from natslab.views.topology.words import blocked_state
+from natslab.views.topology.summary import blocked_state
+from natslab.views.topology.visible import Seen
 
 LABEL_RISE = 46.0  # px from a wall's label down to the top of the panels
 

@@ -12,7 +12,8 @@ from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.labels import format_link_state
 from natslab.views.topology.plan import MAX_LABELLED, Box, link_curve
-from natslab.views.topology.seen import (
+from natslab.views.topology.state import Wire
+from natslab.views.topology.visible import (
     Seen,
     count_stored_since,
     single_links,
@@ -20,7 +21,6 @@ from natslab.views.topology.seen import (
     subjects_to_leaf,
     total_rates,
 )
-from natslab.views.topology.state import Wire
 from natslab.views.topology.walls import Walls, heal_action
 
 DELAY = "200ms"  # the delay that the Delay action sets

@@ -9,6 +9,6 @@ For lessons:
 
 from natslab.views.trust.picture import SOURCES, TITLE, draw
 from natslab.views.trust.state import State, fold, start
-from natslab.views.trust.words import describe, table
+from natslab.views.trust.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

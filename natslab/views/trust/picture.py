@@ -14,7 +14,7 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import blank_scene
 from natslab.views.trust.state import Account, Row, State
-from natslab.views.trust.words import describe, display_name, format_omitted, format_signature
+from natslab.views.trust.summary import describe, display_name, format_omitted, format_signature
 
 TITLE = "Trust"
 SOURCES = "seen in logins; reasons by natslab's own check"

@@ -11,6 +11,6 @@ For lessons:
 
 from natslab.views.wire.picture import SOURCES, TITLE, draw
 from natslab.views.wire.state import Capture, State, fold, start
-from natslab.views.wire.words import describe, table
+from natslab.views.wire.summary import describe, table
 
 __all__ = ["SOURCES", "TITLE", "Capture", "State", "describe", "draw", "fold", "start", "table"]

@@ -12,7 +12,7 @@ from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import Run, fit, text_width
 from natslab.views._contract import blank_scene
-from natslab.views.wire import words
+from natslab.views.wire import summary
 from natslab.views.wire.state import Capture, Row, State
 
 TITLE = "Wire"
@@ -27,7 +27,7 @@ _PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
 
 def draw(state: State) -> Scene:
     """Return the scene: the newest captured connections, each with a sample of every kind of frame."""
-    scene = blank_scene(state, "wire", TITLE, SOURCES, *words.describe(state))
+    scene = blank_scene(state, "wire", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     top = TOP
     for capture in state.shown:
@@ -38,7 +38,7 @@ def draw(state: State) -> Scene:
         if capture.full:
             pen.label("full", 24, y + 12, "The capture is full: later frames pass unseen.", "t12 ink3")
             y += 20
-        scene.marks.append(pen.group(f"The tap could read {words.describe_readable(capture)}.", y=top))
+        scene.marks.append(pen.group(f"The tap could read {summary.describe_readable(capture)}.", y=top))
         scene.height = top = top + y + 12
     paints = {_frame_classes(capture, row) for capture in state.shown for row in capture.rows.values()}
     entries = ((_PLAIN, "plain text"), (_SECRET, "a secret in plain text"), (_TLS, "TLS records, in hex"))

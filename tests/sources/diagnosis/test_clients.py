@@ -5,8 +5,8 @@ from collections import deque
 import pytest
 
 from natslab.sources.diagnosis import clients, coverage, error_counters, requests, subjects
+from natslab.sources.diagnosis.engine import RuleEngine
 from natslab.sources.diagnosis.reports import Entry, Sample, ServerLink
-from natslab.sources.diagnosis.verdict import RuleEngine
 from tests.sources.diagnosis.rounds import (
     BILLING,
     NOW,

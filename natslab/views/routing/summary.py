@@ -8,7 +8,7 @@ from natslab._util.text import command, format_int, join_names, natural_key, plu
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.tape.subject import example, matches
 from natslab.views._contract import Table
-from natslab.views.routing.counted import build_chart
+from natslab.views.routing.counters import build_chart
 from natslab.views.routing.plan import build_plan
 from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.state import GAP, LINKS, MAX_MESSAGES, Burst, Message, State, sub_sort_key

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
-from natslab.views.queue.counted import build_chart
+from natslab.views.queue.counters import build_chart
 from natslab.views.queue.plan import MAX_PLAIN, split_lanes
 from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State, member_clusters, plain_lanes
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.views.acks.once import per_render
+from natslab.views.acks.cache import per_render
 from natslab.views.acks.state import IDLE_AFTER, Cell, Consumer, State, Totals, compute_totals
 
 #: The server counters that the cells must match when idle, with their labels.

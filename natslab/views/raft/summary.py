@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import first_fitting, short_name, text_width
 from natslab.views._contract import Table, describe_outage, stream_add_command
-from natslab.views.raft import focus
+from natslab.views.raft import analysis
 from natslab.views.raft.plan import visible_uncommitted
 from natslab.views.raft.state import (
     TIMEOUT_MAX,
@@ -41,7 +41,7 @@ def describe_timed(state: State) -> Summary:
 
 def _summarize(state: State, *, timed: bool) -> Summary:
     """Return the headline and note for the shown group or the group list; `timed` includes timings."""
-    group = focus.focused_group(state)
+    group = analysis.focused_group(state)
     if group is None:
         return _describe_list(state)
     if offline := describe_outage(state):
@@ -82,8 +82,8 @@ def _describe_other_groups(state: State, group: Group) -> str:
 
 def find_blocked_groups(state: State, group: Group) -> list[tuple[Group, str]]:
     """Return (group, reason) for each group listed below the ring that cannot commit."""
-    below = focus.limit_groups(state, focus.other_groups(state, group), focus.MAX_ROWS_BELOW)
-    return [(g, reason) for g in below if (reason := focus.commit_blocker(state, g))]
+    below = analysis.limit_groups(state, analysis.other_groups(state, group), analysis.MAX_ROWS_BELOW)
+    return [(g, reason) for g in below if (reason := analysis.commit_blocker(state, g))]
 
 
 def _describe_commit(group: Group) -> str:
@@ -152,7 +152,7 @@ def _describe_claim(state: State, group: Group, old: Member) -> str:
 
 def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if a member claims to lead in an outdated term, else None."""
-    stale = focus.stale_leaders(state, group)
+    stale = analysis.stale_leaders(state, group)
     if not stale:
         return None
     leader, name = leader_of(state, group), stale[0].name
@@ -168,7 +168,7 @@ def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary |
         f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher, "
         f"and {n} of {len(group.peers)} {ability}."
     )
-    first, last = focus.divergent_range(state, group, stale[0])
+    first, last = analysis.divergent_range(state, group, stale[0])
     if first:
         indexes = range(first, last + 1)
         were, go = inflect(indexes, "was", "were"), inflect(indexes, "It goes", "They go")
@@ -183,7 +183,7 @@ def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary |
 
 def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if no partition of a replicated group has a quorum, else None."""
-    sides = focus.find_partitions(state, group)
+    sides = analysis.find_partitions(state, group)
     if len(group.peers) < 2 or any(s.enough for s in sides):
         return None
     largest = max((len(s.names) for s in sides), default=0)
@@ -195,7 +195,7 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
         if claimants
         else "Nothing can be committed, and nobody can be elected"
     )
-    pending = len(focus.uncommitted_entries(state, group))
+    pending = len(analysis.uncommitted_entries(state, group))
     waits = f"; {pluralize(pending, 'entry waits', 'entries wait')}." if pending else "."
     return f"No majority: {reached}, {need}.", note + waits
 
@@ -238,7 +238,7 @@ def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summar
     reachable = reachable_peers(state, group, leader.name)
     if len(reachable) >= group.quorum:
         return None
-    first, last = focus.uncommitted_range(group, leader)
+    first, last = analysis.uncommitted_range(group, leader)
     sentence = (
         f"{leader.name} says leader, but reaches {len(reachable)} of {len(group.peers)}: "
         "it can commit nothing."
@@ -296,7 +296,7 @@ def _describe_unreachable(state: State, group: Group, timed: bool) -> Summary | 
 
 def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
     """Return the headline and note if a follower is at least three entries behind, else None."""
-    lags = focus.follower_lags(state, group)
+    lags = analysis.follower_lags(state, group)
     leader = leader_of(state, group)
     if leader is None or not lags:
         return None
@@ -327,12 +327,12 @@ def _describe_healthy(state: State, group: Group) -> Summary:
         if spare
         else f"{group.quorum} of {total} are needed: none may fail."
     )
-    first, last = focus.uncommitted_range(group, leader)
+    first, last = analysis.uncommitted_range(group, leader)
     if first:
         pending = f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')}"
         return f"{leader.name} leads in term {leader.term}; {pending} on the way.", note
     leads = f"{leader.name} leads {title} in term {leader.term}"
-    if focus.follower_lags(state, group) or not leader.log.last:
+    if analysis.follower_lags(state, group) or not leader.log.last:
         return f"{leads}.", note
     return first_fitting(
         f"{leads}: all {total} have everything up to {format_int(leader.log.last)}.", f"{leads}."
@@ -344,7 +344,7 @@ def _describe_healthy(state: State, group: Group) -> Summary:
 
 def _describe_list(state: State) -> Summary:
     """Return the headline and note when no ring is shown: leaderless groups, or why there is no group."""
-    groups = focus.list_groups(state)
+    groups = analysis.list_groups(state)
     if state.of and not any(matches_filter(state.of, g) for g in groups):
         return _describe_missing(state)
     if not groups:
@@ -414,16 +414,16 @@ def table(state: State) -> Table:
 
     Rows: members, other servers, uncommitted entries, the quorum, a running election, blocked groups.
     """
-    group = focus.focused_group(state)
+    group = analysis.focused_group(state)
     if group is None:
         return _groups_table(state)
     rows, keys = [], []
     leader = leader_of(state, group)
-    lags = focus.follower_lags(state, group)
+    lags = analysis.follower_lags(state, group)
     for name in group.peers:
         member = group.members.get(name) or Member(name=name)
-        first, end = focus.divergent_range(state, group, member)
-        first, end = (first, end) if first else focus.uncommitted_range(group, member)
+        first, end = analysis.divergent_range(state, group, member)
+        first, end = (first, end) if first else analysis.uncommitted_range(group, member)
         reachable = reachable_peers(state, group, name)
         matched = match_index(group, name, state.now)
         rows.append([
@@ -442,11 +442,11 @@ def table(state: State) -> Table:
         rows.append([name, f"{state.servers[name]}, no replica", *["-"] * 7])
         keys.append("group/title")
     for entry in visible_uncommitted(state, group):
-        holders = focus.find_holders(group, entry.index, entry.term)
+        holders = analysis.find_holders(group, entry.index, entry.term)
         holder = group.members[holders[0]]
         status = (
             "will go"
-            if focus.entry_status(state, group, holder, entry.index) == "divergent"
+            if analysis.entry_status(state, group, holder, entry.index) == "divergent"
             else "not committed"
         )
         rows.append([
@@ -455,7 +455,7 @@ def table(state: State) -> Table:
         ])  # fmt: skip
         keys.append(f"entry/{entry.index}/{entry.term}")
     total = len(group.peers)
-    if total > 1 or focus.stale_leaders(state, group):
+    if total > 1 or analysis.stale_leaders(state, group):
         term, last, commit = format_int(group.term), format_int(group.last), format_int(group.commit)
         rows.append(
             [
@@ -491,13 +491,13 @@ def table(state: State) -> Table:
     for blocked, reason in find_blocked_groups(state, group):
         term, last, commit = format_int(blocked.term), format_int(blocked.last), format_int(blocked.commit)
         rows.append([blocked.title, reason, term, last, commit, "", "", "", ""])
-        keys.append(focus.group_key(blocked))
+        keys.append(analysis.group_key(blocked))
     return Table(COLUMNS, rows, keys)
 
 
 def _format_quorum(state: State, group: Group) -> str:
     """Return "in reach" if some partition of the group has a quorum, otherwise "out of reach"."""
-    return "in reach" if any(s.enough for s in focus.find_partitions(state, group)) else "out of reach"
+    return "in reach" if any(s.enough for s in analysis.find_partitions(state, group)) else "out of reach"
 
 
 def _format_votes(election: Election) -> str:
@@ -536,24 +536,24 @@ def format_role(state: State, group: Group, member: Member) -> str:
 def _groups_table(state: State) -> Table:
     """Return a table with a row per listed group and a total; of the servers if there are no groups."""
     rows, keys = [], []
-    if not focus.list_groups(state):
+    if not analysis.list_groups(state):
         servers = sorted(state.servers, key=natural_key)[:9]
         return Table(
             ["Server", "Is"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
         )
-    for group in focus.limit_groups(state, focus.list_groups(state)):
+    for group in analysis.limit_groups(state, analysis.list_groups(state)):
         leader = leader_of(state, group)
-        lags = focus.follower_lags(state, group)
+        lags = analysis.follower_lags(state, group)
         worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
         rows.append([
             group.title, group.type, leader.name if leader else "nobody", format_int(group.term),
             format_int(group.commit), f"{len(group.peers)}", format_int(worst[1]) if leader else "-", worst[0] or "-",
         ])  # fmt: skip
-        keys.append(focus.group_key(group))
+        keys.append(analysis.group_key(group))
     if rows:
-        rows.append([f"{len(focus.list_groups(state))} groups", *[""] * 7])
+        rows.append([f"{len(analysis.list_groups(state))} groups", *[""] * 7])
         keys.append("list/total")
-    pinned = [*(focus.group_key(g) for g in focus.list_groups(state) if g.type == "meta"), "list/total"]
+    pinned = [*(analysis.group_key(g) for g in analysis.list_groups(state) if g.type == "meta"), "list/total"]
     return Table(
         ["Group", "Of a", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, pinned
     )

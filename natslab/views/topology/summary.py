@@ -9,9 +9,9 @@ from natslab._util.text import format_interval, join_names, natural_key, plurali
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
-from natslab.views.topology.seen import Seen, build_topology, count_stored_since, hub_of, subjects_to_hub
 from natslab.views.topology.sides import Group, count_reachable, count_voters, links_between, partitions_of
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
+from natslab.views.topology.visible import Seen, build_topology, count_stored_since, hub_of, subjects_to_hub
 
 LINE_WIDTH = 852.0  # px
 Summary = tuple[str, str]  # the headline and its note

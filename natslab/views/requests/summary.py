@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import join_names, spell_number
 from natslab.drawing.text import SENTENCE, short_name
 from natslab.views._contract import Table, describe_outage
-from natslab.views.requests.counted import build_chart
+from natslab.views.requests.counters import build_chart
 from natslab.views.requests.plan import split_requests
 from natslab.views.requests.state import OUTCOMES, Request, State
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from natslab._util.text import command, format_elapsed, format_int, join_names, pluralize
 from natslab.drawing.text import first_fitting, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
-from natslab.views.acks import facts
-from natslab.views.acks.once import with_render_scope
+from natslab.views.acks import analysis
+from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals
 
@@ -77,7 +77,7 @@ def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_n
 
 def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about exhausted messages above the ack floor, or None if there are none."""
-    seqs = facts.blocking_seqs(consumer)
+    seqs = analysis.blocking_seqs(consumer)
     if not seqs:
         return None
     name, single = short_name(consumer.name), len(seqs) == 1
@@ -92,7 +92,7 @@ def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | Non
         f"{lead}: {name} will never get {it} again.",
         f"{lead} of {name}.",
     )
-    ahead = facts.count_acked_ahead(consumer)
+    ahead = analysis.count_acked_ahead(consumer)
     if seqs[0] != consumer.floor + 1:
         return sentence, ""
     blocker = "It" if single else f"Message {format_int(seqs[0])}"
@@ -104,12 +104,12 @@ def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | Non
 
 def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about the first counter on which server and cells differ, or None."""
-    mismatches = facts.find_mismatches(state, consumer)
+    mismatches = analysis.find_mismatches(state, consumer)
     if not mismatches:
         return None
     key, (server, cells) = next(iter(mismatches.items()))
     return (
-        f"The server counts {format_int(server)} {facts.COUNTERS[key]} for {short_name(consumer.name)}, "
+        f"The server counts {format_int(server)} {analysis.COUNTERS[key]} for {short_name(consumer.name)}, "
         f"the cells say {format_int(cells)}.",
         "Something was not seen; the server’s counter is right.",
     )
@@ -117,7 +117,7 @@ def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | No
 
 def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) about messages due for redelivery while no client pulls, or None."""
-    cells = facts.stuck_cells(state, consumer)
+    cells = analysis.stuck_cells(state, consumer)
     if not cells:
         return None
     name, seqs = short_name(consumer.name), [c.seq for c in cells]
@@ -139,7 +139,7 @@ def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
 
 def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     """Return (headline, note) if the consumer is at or over max_ack_pending, else None."""
-    if not facts.is_full(consumer):
+    if not analysis.is_full(consumer):
         return None
     waiting = compute_totals(state, consumer).stored
     backlog = f"; {pluralize(waiting, 'message waits', 'messages wait')}" if waiting else ""
@@ -162,7 +162,7 @@ def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> 
     ends = [
         (soonest[0], c, soonest[1])
         for c in consumers
-        if (soonest := facts.next_deadline(state, c)) is not None
+        if (soonest := analysis.next_deadline(state, c)) is not None
     ]
     if not ends:
         return ""
@@ -222,7 +222,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
     if all(c.ack == "none" for c in consumers):
         sentence = f"{owner} {'asks' if len(consumers) == 1 else 'ask'} for no ack: handed out is done."
     elif exhausted:
-        seqs = facts.exhausted_seqs(exhausted[0])
+        seqs = analysis.exhausted_seqs(exhausted[0])
         sentence = (
             f"{format_messages(seqs)} used all attempts of {short_name(exhausted[0].name)}; "
             f"everything else that was handed out is {done}."
@@ -264,7 +264,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
             "There is no stream yet.",
             "A stream keeps messages: %js stream add ORDERS --subjects 'orders.>' --defaults",
         )
-    name = facts.focused_stream(state)
+    name = analysis.focused_stream(state)
     stream, title = state.streams[name], short_name(name, 40)
     consumers = state.of_stream(name)
     if not consumers:
@@ -308,7 +308,7 @@ def format_counts(state: State, consumer: Consumer, totals: Totals | None = None
         (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
         (totals.redelivered, "redelivered"),
         (totals.stored, "stored"),
-        (facts.count_acked_ahead(consumer), "acked above the floor"),
+        (analysis.count_acked_ahead(consumer), "acked above the floor"),
         (totals.acked, "acked"),
         (totals.terminated, "terminated"),
         (totals.removed, "removed from the stream"),
@@ -316,8 +316,8 @@ def format_counts(state: State, consumer: Consumer, totals: Totals | None = None
     ):
         if count:
             parts.append(f"{format_int(count)} {name}")
-    for key, (server, _) in facts.find_mismatches(state, consumer).items():
-        parts.append(f"the server says {format_int(server)} {facts.COUNTERS[key]}")
+    for key, (server, _) in analysis.find_mismatches(state, consumer).items():
+        parts.append(f"the server says {format_int(server)} {analysis.COUNTERS[key]}")
     return ", ".join(parts)
 
 
@@ -341,13 +341,13 @@ def pinned_cells(state: State, plan: Plan, consumer: Consumer) -> list[Cell]:
     """
     if plan.how != "mosaic":
         return []
-    cells = [consumer.cells[s] for s in facts.blocking_seqs(consumer)[:4]]
-    cells += [consumer.cells[s] for s in facts.exhausted_seqs(consumer)[:4]]
-    cells += facts.overdue_cells(state, consumer)[:4]
-    soonest = facts.next_deadline(state, consumer)
+    cells = [consumer.cells[s] for s in analysis.blocking_seqs(consumer)[:4]]
+    cells += [consumer.cells[s] for s in analysis.exhausted_seqs(consumer)[:4]]
+    cells += analysis.overdue_cells(state, consumer)[:4]
+    soonest = analysis.next_deadline(state, consumer)
     if soonest is not None:
         cells.append(soonest[1])
-    selection = facts.parse_selection(state)
+    selection = analysis.parse_selection(state)
     if selection is not None and selection[2] == consumer.name and selection[1] in consumer.cells:
         cells.append(consumer.cells[selection[1]])
     unique = {c.seq: c for c in cells if c.seq >= plan.columns[0].a}

@@ -10,10 +10,10 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from natslab.bench.answers import ACK, check_status, parse_ack
 from natslab.bench.messages import Pace, Reporter, Subjects, build_headers, frame_parts
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import BenchError, Message, RawClient, now
+from natslab.bench.replies import ACK, check_status, parse_ack
 
 #: Returns the request with this number, in the two parts of `frame_parts`.
 Request = Callable[[int], tuple[bytes, bytes]]
