@@ -95,11 +95,13 @@ def publish_atomic(client: RawClient, job: dict[str, Any], meter: Meter, report:
         if (frames := cache.get(batch)) is None:
             frames = b"".join(
                 frame(
-                    subjects.for_message(first + i), f"{inbox}.1" if i == batch - 1 else "",
-                    build_headers(job, first + i, batch=inbox, sequence=i + 1, commit=i == batch - 1), data,
+                    subjects.for_message(first + i),
+                    f"{inbox}.1" if i == batch - 1 else "",
+                    build_headers(job, first + i, batch=inbox, sequence=i + 1, commit=i == batch - 1),
+                    data,
                 )
                 for i in range(batch)
-            )  # fmt: skip
+            )
             if identical:
                 cache[batch] = frames
         client.send(frames)

@@ -523,7 +523,8 @@ class Client(LabConnection):
                     await self._transport.drain()  # type: ignore[no-untyped-call]
             except TimeoutError:
                 raise Timeout(
-                    f"The server has taken nothing for {STALL_TIMEOUT:g} s; {sent} messages were handed over.",
+                    f"The server has taken nothing for {STALL_TIMEOUT:g} s; {sent} messages were "
+                    f"handed over.",
                     "Is it frozen? `%natslab thaw` ends that.",
                 ) from None
             except OSError:

@@ -137,7 +137,8 @@ class Api:
         """Raise ClientError if a reply with `count` items of `item_size` bytes could exceed max_payload."""
         if count and count * item_size + _INFO_SIZE > self.client.max_payload:
             raise ClientError(
-                f"A list of {count:,} {items} could exceed max_payload ({format_size(self.client.max_payload)}) "
+                f"A list of {count:,} {items} could exceed max_payload "
+                f"({format_size(self.client.max_payload)}) "
                 "and close the leafnode connection to that JetStream domain.",
                 f"{advice} to a server of that domain.",
             )

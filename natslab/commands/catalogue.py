@@ -16,7 +16,8 @@ from natslab.commands.common.registry import JETSTREAM_GROUPS, JS, NATS, NATSLAB
 #: The commands that help lists first, by group. All others follow them.
 _LISTED_FIRST = {
     NATS: (
-        "publish", "subscribe", "request", "reply", "trace", "rtt", "events", "server", "account", *JETSTREAM_GROUPS,
+        "publish", "subscribe", "request", "reply", "trace", "rtt", "events", "server", "account",
+        *JETSTREAM_GROUPS,
     ),
     NATSLAB: (
         "up", "super", "leaf", "status", "add", "remove", "down", "kill", "term", "freeze", "thaw", "restart",

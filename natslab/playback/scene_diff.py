@@ -94,9 +94,8 @@ class SceneEncoder:
         legend = legend_marks(scene)
         narrow = {"width": scene.width, "top": scene.top} if scene.width != WIDTH else {}
         return {
-            "view": scene.view, "title": scene.title, "height": scene.height, "foot": legend_height(legend), **narrow,
-            "lab": scene.lab, "said": summary.strip(),
-            "head": msgspec.to_builtins(header(scene)),
+            "view": scene.view, "title": scene.title, "height": scene.height, "foot": legend_height(legend),
+            **narrow, "lab": scene.lab, "said": summary.strip(), "head": msgspec.to_builtins(header(scene)),
             "legend": msgspec.to_builtins(legend),
             "controls": msgspec.to_builtins(scene.controls) if self._controls else [],
             "burst": msgspec.to_builtins(scene.burst) if scene.burst and self._controls else None,

@@ -199,8 +199,8 @@ class Tape:
             if not self._journal.is_open:
                 raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
             head = _Head(
-                FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign, __version__,
-                self.views,
+                FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign,
+                __version__, self.views,
             )  # fmt: skip
             try:
                 with rewriting(target) as out:

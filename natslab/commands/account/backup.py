@@ -71,7 +71,8 @@ async def backup(
     )
     if in_memory:
         result.warn(
-            f"{join_names(in_memory)} {'is' if len(in_memory) == 1 else 'are'} in memory, and not in the backup."
+            f"{join_names(in_memory)} {'is' if len(in_memory) == 1 else 'are'} in memory, and not "
+            f"in the backup."
         )
     result.warn(*errors)
     result.exits(int(bool(errors or (in_memory and critical_warnings))))
@@ -101,7 +102,8 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
         taken = [name for name in await api.list_all("STREAM.NAMES", "streams") if name in folders]
         if taken:
             raise CommandError(
-                f"{join_names(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing was restored.",
+                f"{join_names(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing "
+                f"was restored.",
                 f"Restore one alone: {command('%js stream restore', directory / 'NAME')}",
             )
         streams = []

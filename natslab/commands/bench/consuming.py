@@ -32,16 +32,24 @@ _PUBLISH_COMMAND = "%nats bench js pub async foo --create"
 
 _FILTER = multi_flag("--filter", help="only messages on these subjects")
 _CONSUMER_FLAGS = combine_flags(
-    flag("--consumer", default=_DEFAULT_CONSUMER, show_default=True, help="this consumer; that one is made, and removed"),
+    flag(
+        "--consumer",
+        default=_DEFAULT_CONSUMER,
+        show_default=True,
+        help="this consumer; that one is made, and removed",
+    ),
     BATCH,
     flag(
-        "--acks", type=click.Choice(["explicit", "none", "all"]), default="explicit", show_default=True,
+        "--acks",
+        type=click.Choice(["explicit", "none", "all"]),
+        default="explicit",
+        show_default=True,
         help="how messages are acknowledged",
     ),
     switch("--doubleack", help="wait until the server has each ack"),
     _FILTER,
     PURGE,
-)  # fmt: skip
+)
 
 
 @BENCH_JS.verb("ordered", example="%nats bench js ordered --msgs 10000")

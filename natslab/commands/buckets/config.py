@@ -152,7 +152,8 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         raise CommandError("A bucket is a mirror or has sources, not both.", "Use --mirror or --source.")
     if settings.get("history", 1) > MAX_HISTORY:
         raise CommandError(
-            f"A bucket keeps at most {MAX_HISTORY} values of a key, and {settings['history']} were asked for.",
+            f"A bucket keeps at most {MAX_HISTORY} values of a key, and {settings['history']} were "
+            f"asked for.",
             f"Use --history {MAX_HISTORY} or less.",
         )
     for subject in (settings.get("republish") or {}).values():

@@ -386,7 +386,8 @@ def check_no_conflict(body: Mapping[str, Any], merged: Mapping[str, Any], schema
             continue
         kind = schema.get(field)
         raise CommandError(
-            f"The cell body says {field}: {format_config_value(value, kind)}, and the line says {format_config_value(current, kind)}.",
+            f"The cell body says {field}: {format_config_value(value, kind)}, and the line says "
+            f"{format_config_value(current, kind)}.",
             "Leave out one of the two.",
         )
 

@@ -358,7 +358,8 @@ def format_diff(diff: Mapping[str, tuple[Any, Any]], schema: Schema) -> list[str
     width = max((len(name) for name in diff), default=0)
     return [
         one_line(
-            f"{name.rjust(width + 2)}: {_format_field(name, old, schema)} -> {_format_field(name, new, schema)}",
+            f"{name.rjust(width + 2)}: {_format_field(name, old, schema)} -> "
+            f"{_format_field(name, new, schema)}",
             400,
         )
         for name, (old, new) in sorted(diff.items())

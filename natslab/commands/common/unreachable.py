@@ -376,7 +376,8 @@ async def _placement_error(context: Context, error: JetStreamError) -> JetStream
         tags = match[1].strip("[]").replace("'", "") if match else ", ".join(placement["tags"])
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)} on servers with the tag {tags}, and there are not as many",
+            f"{name} is to have {_format_replicas(count)} on servers with the tag {tags}, and "
+            f"there are not as many",
             "Leave out --tag, or give the servers that tag in their configuration (server_tags).",
         )
     if count > len(names):
@@ -396,8 +397,8 @@ async def _placement_error(context: Context, error: JetStreamError) -> JetStream
         causes = describe_unreachable(down, unreachable)
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)}, and only {len(names) - len(down)} of the {len(names)} "
-            f"servers are there: {causes}",
+            f"{name} is to have {_format_replicas(count)}, and only {len(names) - len(down)} of "
+            f"the {len(names)} servers are there: {causes}",
             "; ".join(recovery_commands(down, unreachable)),
         )
     if "offline" in error.description:

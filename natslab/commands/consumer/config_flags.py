@@ -364,7 +364,10 @@ def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) 
         if not requested.get(name) or name in ("name", "durable_name", "pause_until", "opt_start_time"):
             continue
         kind = CONSUMER.get(name)
-        note = f"{name} {format_config_value(want, kind)} was asked for, and the server stored {format_config_value(have, kind)}"
+        note = (
+            f"{name} {format_config_value(want, kind)} was asked for, and the server stored "
+            f"{format_config_value(have, kind)}"
+        )
         if name == "ack_wait" and stored.get("backoff"):
             note += ": with a backoff, its first step is the ack wait"
         elif name == "ack_wait" and stored.get("ack_policy") == "none":

@@ -266,9 +266,11 @@ def _matches_flags(
     tests += [
         flags[name] is None or details[field] <= flags[name]
         for name, field in (
-            ("waiting", "num_waiting"), ("ack_pending", "num_ack_pending"), ("pending", "num_pending"),
+            ("waiting", "num_waiting"),
+            ("ack_pending", "num_ack_pending"),
+            ("pending", "num_pending"),
         )
-    ]  # fmt: skip
+    ]
     if flags["expression"]:
         predicate = compile_condition(flags["expression"], ("config", "state", "info", "Info"))
         tests.append(predicate({"config": config, "state": details, "info": details, "Info": details}))

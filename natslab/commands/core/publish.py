@@ -313,7 +313,10 @@ def _add_stored_count(error: ClientError, stored: int) -> ClientError:
     """Append to the error's hint how many messages were stored, if any were, and return the error."""
     if stored:
         count = f"{stored} message{'s' if stored != 1 else ''}"
-        progress = f"{count}{' before it' if stored <= MAX_SEQUENTIAL else ''} {'are' if stored != 1 else 'is'} stored."
+        progress = (
+            f"{count}{' before it' if stored <= MAX_SEQUENTIAL else ''} "
+            f"{'are' if stored != 1 else 'is'} stored."
+        )
         error.hint = f"{error.hint} {progress}".strip()
         error.args = (error.what, error.hint)
     return error

@@ -79,7 +79,10 @@ def _timeout_hint(session: Session) -> str:
         return "Did the publisher use that subject?"
     for link in links:
         if link.state in ("cut", "held"):
-            return f"{link.description[:1].upper()}{link.description[1:]} is {link.state}: %natslab picture topology"
+            return (
+                f"{link.description[:1].upper()}{link.description[1:]} is {link.state}: "
+                f"%natslab picture topology"
+            )
     return "Did the publisher use that subject? %natslab picture routing shows who published what."
 
 

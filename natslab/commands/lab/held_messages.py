@@ -146,8 +146,8 @@ async def _acknowledge(
         )
     elif wait and age > wait:
         result.notes.append(
-            f"its ack wait ({format_ns(round(wait * 1e9))}) was over: it was handed out again or about to be, "
-            "and this answer counts for that too."
+            f"its ack wait ({format_ns(round(wait * 1e9))}) was over: it was handed out again or "
+            "about to be, and this answer counts for that too."
         )
     return result
 

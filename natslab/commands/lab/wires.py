@@ -36,7 +36,8 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
     """
     change = _change_links("cut", servers, isolate, Link.cut, ("cut",))
     return change.to_result(
-        f"{change.isolation_phrase if isolate else change.phrase} cut.{change.consequence} Heal: {change.heal_command}"
+        f"{change.isolation_phrase if isolate else change.phrase} cut.{change.consequence} Heal: "
+        f"{change.heal_command}"
     )
 
 
@@ -47,7 +48,8 @@ def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
     """Let nothing through a wire: its connections stay open, as when a network loses everything."""
     change = _change_links("hold", servers, isolate, Link.hold, ("cut", "held"))
     return change.to_result(
-        f"{change.isolation_phrase if isolate else change.phrase} held.{change.consequence} Heal: {change.heal_command}"
+        f"{change.isolation_phrase if isolate else change.phrase} held.{change.consequence} Heal: "
+        f"{change.heal_command}"
     )
 
 

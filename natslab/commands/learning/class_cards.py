@@ -143,8 +143,8 @@ class Poll:
             return ""
         tally = self.member.roster.tally(self.bet)
         return (
-            f'<p class="nl-row"><button data-say="{VOTES_ACTION}">{"Hide" if self.opened else "Show"} the votes'
-            f"</button><strong>{tally.voted} of {tally.total} voted</strong></p>"
+            f'<p class="nl-row"><button data-say="{VOTES_ACTION}">{"Hide" if self.opened else "Show"} '
+            f"the votes</button><strong>{tally.voted} of {tally.total} voted</strong></p>"
         ) + (_bars_html(tally) if self.opened else "")
 
 

@@ -51,7 +51,9 @@ _JETSTREAM: dict[str, tuple[Schema, tuple[str, ...]]] = {
         (),
     ),
     "consumer_info_response": (CONSUMER_INFO, ("stream_name", "name")),
-    "consumer_list_response": ({**_PAGE, "consumers": ListOf("a list", [], "", CONSUMER_INFO)}, ("consumers",)),
+    "consumer_list_response": (
+        {**_PAGE, "consumers": ListOf("a list", [], "", CONSUMER_INFO)}, ("consumers",),
+    ),
     "consumer_names_response": ({**_PAGE, "consumers": TEXT_LIST}, ("consumers",)),
     "consumer_pause_request": ({"pause_until": TIME}, ()),
     "consumer_pause_response": (

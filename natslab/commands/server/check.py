@@ -239,8 +239,14 @@ async def check_server(
     up = parse_seconds(str(varz.get("uptime", ""))) or 0.0
     warn, crit = options["uptime_warn"], options["uptime_critical"]
     check.perf.append(Perf("uptime", up, "Uptime in seconds", "s", warn or 0, crit or 0, steady=False))
-    check.limits(f"up for {'less' if up <= max(warn or 0, crit or 0) else 'more'} than "
-                 f"{format_seconds(max(warn or 0, crit or 0))}", up, warn, crit, more_is_worse=False)  # fmt: skip
+    check.limits(
+        f"up for {'less' if up <= max(warn or 0, crit or 0) else 'more'} than "
+        f"{format_seconds(max(warn or 0, crit or 0))}",
+        up,
+        warn,
+        crit,
+        more_is_worse=False,
+    )
     return check.done()
 
 

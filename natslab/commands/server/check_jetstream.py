@@ -170,7 +170,9 @@ def _check_sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, An
 @CHECK.verb(
     "consumer", records="",
     example="%nats server check consumer --stream ORDERS --consumer W --outstanding-ack-critical 10",
-    wire=lambda context: api_request_lines(f"CONSUMER.INFO.{format_argument(context, 'stream')}.{format_argument(context, 'consumer')}"),
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.INFO.{format_argument(context, 'stream')}.{format_argument(context, 'consumer')}"
+    ),
 )  # fmt: skip
 @flag("--stream", required=True, help="of this stream")
 @flag("--consumer", required=True, help="this consumer")

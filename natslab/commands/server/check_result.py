@@ -195,9 +195,12 @@ class Check(Result):
 #: The output flags of all `server check` commands.
 format_flags = combine_flags(
     flag(
-        "--format", type=click.Choice(["nagios", "json", "prometheus", "text"]), default="nagios",
-        show_default=True, help="show it like this",
+        "--format",
+        type=click.Choice(["nagios", "json", "prometheus", "text"]),
+        default="nagios",
+        show_default=True,
+        help="show it like this",
     ),
     flag("--namespace", default="nats_server_check", show_default=True, help="of Prometheus"),
     flag("--outfile", type=FILE, help="write it to this file too"),
-)  # fmt: skip
+)

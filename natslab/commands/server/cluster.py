@@ -91,7 +91,8 @@ def _step_down_body(
 @CLUSTER.verb(
     "step-down", "stepdown", "sd", "elect", "down", "d", example="%nats server raft step-down --host n2",
     why=f"{_META_EXPLANATION}, to let another lead; the others vote at once.",
-    wire=lambda context: [*explain_poll("RAFTZ"), *api_request_lines("META.LEADER.STEPDOWN", _step_down_body(**context.values))],
+    wire=lambda context: [*explain_poll("RAFTZ"),
+    *api_request_lines("META.LEADER.STEPDOWN", _step_down_body(**context.values))],
 )  # fmt: skip
 @flag("--cluster", help="the next leader should be in this cluster")
 @multi_flag("--tags", help="… on a server with this tag")
@@ -153,8 +154,8 @@ async def step_down(
     example="%nats server raft peer-remove n3 -f",
     records="fault",
     why=(
-        f"{_META_EXPLANATION}, to forget a server for good. Replicas that were there are made on other servers; what had "
-        "its only replica there is lost."
+        f"{_META_EXPLANATION}, to forget a server for good. Replicas that were there are made on "
+        "other servers; what had its only replica there is lost."
     ),
     wire=lambda _: [*explain_poll("RAFTZ"), *api_request_lines("SERVER.REMOVE", {"peer": "…"})],
 )

@@ -119,7 +119,9 @@ def _number_column(head: str, key: str, *sorts: str, steady: bool = True, bytes:
 
 _COLUMNS = [
     Column(
-        "Server", lambda s: s.reply.name + ("*" if s.is_leader else ""), keys=("name",),
+        "Server",
+        lambda s: s.reply.name + ("*" if s.is_leader else ""),
+        keys=("name",),
         sort_key=lambda s: s.reply.name,
     ),
     Column("Cluster", lambda s: s.reply.cluster, keys=("cluster",)),
@@ -133,7 +135,7 @@ _COLUMNS = [
     _number_column("API Req", "api", "api", steady=False),
     _number_column("API Err", "errors", "err", steady=False),
     _number_column("Pending", "pending", steady=False),
-]  # fmt: skip
+]
 _SORTS = [
     "name", "cluster", "streams", "consumers", "msgs", "mbytes", "bytes", "mem", "file", "store", "api",
     "err",

@@ -187,7 +187,10 @@ _CONNECTION_COLUMNS = [
     Column("IP", lambda c: f"{c.details.get('ip', '')}:{c.details.get('port', '')}", stable=False),
     Column("Account", lambda c: one_line(str(c.details.get("account", "")), 46)),
     Column(
-        "Uptime", lambda c: str(c.details.get("uptime", "")), stable=False, keys=("uptime",),
+        "Uptime",
+        lambda c: str(c.details.get("uptime", "")),
+        stable=False,
+        keys=("uptime",),
         sort_key=lambda c: _newest_first(str(c.details.get("start", ""))),
     ),
     _counter_column("In Msgs", "in_msgs", "in-msgs"),
@@ -195,7 +198,7 @@ _CONNECTION_COLUMNS = [
     _counter_column("In Bytes", "in_bytes", "in-bytes", bytes=True),
     _counter_column("Out Bytes", "out_bytes", "out-bytes", bytes=True),
     _counter_column("Subs", "subscriptions", "subs"),
-]  # fmt: skip
+]
 _REASON_COLUMN = Column("Reason", lambda c: str(c.details.get("reason", "")))
 
 

@@ -40,11 +40,13 @@ _CATCH_UP_TIMEOUT = 15.0  # seconds for a new replica to catch up with a stream 
     "step-down", "stepdown", "sd", "elect", "down", "d",
     example="%js stream cluster step-down ORDERS --preferred n2",
     why=(
-        f"{_RAFT_EXPLANATION}: it takes the messages and gives them their numbers. The request asks it to let another "
-        "lead; the others vote, and what is stored stays."
+        f"{_RAFT_EXPLANATION}: it takes the messages and gives them their numbers. The request "
+        "asks it to let another lead; the others vote, and what is stored stays."
     ),
     wire=lambda context: [
-        *api_request_lines(f"STREAM.LEADER.STEPDOWN.{stream_argument(context)}", step_down_body(context.values["preferred"])),
+        *api_request_lines(
+            f"STREAM.LEADER.STEPDOWN.{stream_argument(context)}", step_down_body(context.values["preferred"])
+        ),
         *api_request_lines(f"STREAM.INFO.{stream_argument(context)}"),
     ],
 )  # fmt: skip
@@ -72,8 +74,8 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
     "balance",
     example="%js stream cluster balance",
     why=(
-        f"{_RAFT_EXPLANATION}. Who leads which is asked, and leaders of servers that lead more than others are asked to "
-        "let a named server lead."
+        f"{_RAFT_EXPLANATION}. Who leads which is asked, and leaders of servers that lead more "
+        "than others are asked to let a named server lead."
     ),
     wire=lambda _: [
         *api_request_lines("STREAM.LIST", {"offset": 0}),
@@ -105,8 +107,8 @@ async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
     "pr",
     example="%js stream cluster peer-remove ORDERS n3",
     why=(
-        f"{_RAFT_EXPLANATION}. The meta group is asked to take one of them away and to choose another server, whose "
-        "replica then gets all messages from the leader."
+        f"{_RAFT_EXPLANATION}. The meta group is asked to take one of them away and to choose "
+        "another server, whose replica then gets all messages from the leader."
     ),
     wire=lambda context: api_request_lines(
         f"STREAM.PEER.REMOVE.{stream_argument(context)}", {"peer": context.values["peer"] or "…"}

@@ -61,7 +61,8 @@ async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
             )
             if total > capacity:
                 raise ServerError(
-                    f"The quotas add up to {format_size(total)} of {kind}, and {server.name} has {format_size(capacity)}.",
+                    f"The quotas add up to {format_size(total)} of {kind}, and {server.name} has "
+                    f"{format_size(capacity)}.",
                     f"Give a smaller --js-{kind}.",
                 )
 

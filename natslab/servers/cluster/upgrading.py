@@ -133,6 +133,7 @@ def _check_safe(plan: Upgraded, absent: list[str]) -> None:
         )
     if absent:
         raise LabError(
-            f"{plan.server} cannot count on {join_names(absent)}: a rolling upgrade takes one server at a time.",
+            f"{plan.server} cannot count on {join_names(absent)}: a rolling upgrade takes one "
+            f"server at a time.",
             "Make the cluster whole first (%natslab status), or add --force.",
         )

@@ -340,7 +340,8 @@ class Server:
         result = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
         if result.errors:
             raise Refused(
-                f"That version refuses the configuration of {self.name}: {self._strip_paths(result.errors[0])}.",
+                f"That version refuses the configuration of {self.name}: "
+                f"{self._strip_paths(result.errors[0])}.",
                 f"Take that setting out first; `%natslab conf {self.name}` shows it.",
             )
 

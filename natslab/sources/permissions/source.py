@@ -158,7 +158,8 @@ class Authorization:
         )
         if len(rows) * len(chosen) > MAX_CELLS:
             raise CommandError(
-                f"{len(chosen)} users times {len(rows)} subjects are more than the {MAX_CELLS} of one matrix.",
+                f"{len(chosen)} users times {len(rows)} subjects are more than the {MAX_CELLS} of "
+                f"one matrix.",
                 "Name fewer subjects, or some of the users: --user NAME",
             )
         result = run(trial.run_matrix(chosen, rows))

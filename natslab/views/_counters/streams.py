@@ -92,7 +92,10 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
         ),
         lambda s: _stream_row(state, s, kind, largest),
     )
-    contents = f"{pluralize(sum(s.messages for s in streams), kind.item)}, {format_size(sum(s.bytes for s in streams))}"
+    contents = (
+        f"{pluralize(sum(s.messages for s in streams), kind.item)}, "
+        f"{format_size(sum(s.bytes for s in streams))}"
+    )
     first = sheet.rows[0]
     name = short_name(first.name, 24)
     if len(streams) == 1:

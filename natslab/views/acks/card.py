@@ -293,8 +293,10 @@ class Card:
         max_width = 200.0
         shown = list(zip(tokens, TOKENS, strict=True))[first:end]
         for max_width in (200.0, 120.0, 80.0, 50.0):
-            widths = [max(text_width(f"{fit(t, max_width, 'mono t12')}.", "mono t12"), text_width(w, "t11"))
-                    for t, w in shown]  # fmt: skip
+            widths = [
+                max(text_width(f"{fit(t, max_width, 'mono t12')}.", "mono t12"), text_width(w, "t11"))
+                for t, w in shown
+            ]
             if sum(widths) + 18 * (len(shown) - 1) <= available:
                 break
         space = max(6.0, min(20.0, (available - sum(widths)) / (len(shown) - 1)))

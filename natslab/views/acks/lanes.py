@@ -167,7 +167,10 @@ class Lanes:
                 taken.append((x - half, x + half))
         for column in plan.columns:
             if column.a != column.b:
-                title = f"{format_int(column.b - column.a + 1)} messages, {format_int(column.a)} to {format_int(column.b)}, "
+                title = (
+                    f"{format_int(column.b - column.a + 1)} messages, {format_int(column.a)} "
+                    f"to {format_int(column.b)}, "
+                )
                 title += "are left out: nothing happens there."
                 pen.label(f"gap/{column.a}", column.middle, 136, "…", "t11 ink3 middle", title=title)
         return pen.marks

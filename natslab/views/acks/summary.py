@@ -146,13 +146,13 @@ def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     needed = consumer.pending - consumer.limit + 1
     if needed > 1:
         return (
-            f"{short_name(consumer.name)} is over its limit: {format_int(consumer.pending)} messages wait for an "
-            f"ack, {format_int(consumer.limit)} may.",
+            f"{short_name(consumer.name)} is over its limit: {format_int(consumer.pending)} "
+            f"messages wait for an ack, {format_int(consumer.limit)} may.",
             f"Nothing new is handed out until {format_int(needed)} of them are acked{backlog}.",
         )
     return (
-        f"{short_name(consumer.name)} is full: {format_int(consumer.pending)} of {format_int(consumer.limit)} "
-        "messages wait for an ack.",
+        f"{short_name(consumer.name)} is full: {format_int(consumer.pending)} of "
+        f"{format_int(consumer.limit)} messages wait for an ack.",
         f"Nothing new is handed out until one is acked{backlog}.",
     )
 

@@ -305,14 +305,18 @@ def _handle_snapshot(state: State, event: Snap) -> None:
             if parsed.verb == "leads":
                 record_leader(state, event, title, parsed.where)
             elif (leader := state.leaders.get(title, "")) and leader != event.place:
-                add_entry(state, event, "leader", "stood down", title, places=[event.place], about=leader,
-                     names=parsed.names)  # fmt: skip
+                add_entry(
+                    state, event, "leader", "stood down", title, places=[event.place], about=leader,
+                    names=parsed.names,
+                )  # fmt: skip
             else:
                 record_quorum(state, event, title, True)
             return
         places = [parsed.where or event.place]
-        add_entry(state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
-             about=parsed.about, note=parsed.note, names=parsed.names)  # fmt: skip
+        add_entry(
+            state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
+            about=parsed.about, note=parsed.note, names=parsed.names,
+        )  # fmt: skip
     elif event.what == "varz":
         for verb, count in diff_health_counters(state.health, event.place, data):
             add_entry(state, event, "health", verb, event.place, count=count, places=[event.place])

@@ -34,7 +34,8 @@ def describe(state: State) -> tuple[str, str]:
             return "No such change was reported." if state.of else "No change was reported.", POLLING_NOTE
         if state.of:
             return (
-                f"Nothing happened yet that concerns {join_names([short_name(o, 30) for o in state.of[:3]])}.",
+                f"Nothing happened yet that concerns "
+                f"{join_names([short_name(o, 30) for o in state.of[:3]])}.",
                 "",
             )
         return "Nothing happened yet.", "Servers, clients, streams, faults: whatever happens appears here."
@@ -66,7 +67,8 @@ def table(state: State) -> Table:
                 [
                     "",
                     "",
-                    f"nothing about {sanitize_text(join_names(list(state.of)))}. {describe_outage(state)}".strip(),
+                    f"nothing about {sanitize_text(join_names(list(state.of)))}. "
+                    f"{describe_outage(state)}".strip(),
                 ]
             )
             result.keys.append("nothing/")

@@ -271,7 +271,8 @@ def _health_runs(entry: Entry) -> list[Run]:
     slow = "a slow consumer" if entry.count == 1 else f"{format_int(entry.count)} slow consumers"
     phrases = {
         "slow consumer": f" cut off {slow}",
-        "stalled": f" made a publisher wait {'once' if entry.count == 1 else f'{format_int(entry.count)} times'}",
+        "stalled": f" made a publisher wait "
+        f"{'once' if entry.count == 1 else f'{format_int(entry.count)} times'}",
         "stale": f" closed {pluralize(entry.count, 'connection')} that did not answer its pings",
         "out of storage": " has no storage left",
         "busy": " refuses API requests: there are too many at once",

@@ -189,8 +189,10 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
         _remove_before(key, entry.rev, "purged", event.t)
     _enforce_history(bucket, key, event.t)
     if entry.expected >= 0:
-        _record_attempt(bucket, Try(0, name, entry.expected, rev=entry.rev, client=event.client, value=entry.value,
-                         t=event.t))  # fmt: skip
+        _record_attempt(
+            bucket,
+            Try(0, name, entry.expected, rev=entry.rev, client=event.client, value=entry.value, t=event.t),
+        )
     if len(bucket.where) > MAX_ENTRIES:
         _evict_oldest(bucket)
 

@@ -105,8 +105,10 @@ def _headline(bucket: Bucket) -> str:
     if entry.op == "put":
         if entry.expected > 0:
             detail = f"its writer had seen revision {entry.expected}, and nothing came between."
-            return first_short(f"Key {key_name} is at revision {entry.rev}: {detail}",
-                          f"Key {key_name} is at revision {entry.rev}{suffix}.")  # fmt: skip
+            return first_short(
+                f"Key {key_name} is at revision {entry.rev}: {detail}",
+                f"Key {key_name} is at revision {entry.rev}{suffix}.",
+            )
         value = short_name(format_value(entry), 24) if len(format_value(entry)) <= 24 else ""
         status = (
             f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
@@ -127,9 +129,14 @@ def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
     """Return the headline for a key whose newest revision (a value, delete, purge or marker) expired."""
     name = short_name(bucket.name)
     if entry.op == "marker":
-        stayed = f"; its marker, revision {entry.rev}, stayed {format_duration(entry.ttl or bucket.marker)} and went too"
-        return first_short(f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
-                      f"Key {key_name} expired, and so did its marker.")  # fmt: skip
+        stayed = (
+            f"; its marker, revision {entry.rev}, stayed "
+            f"{format_duration(entry.ttl or bucket.marker)} and went too"
+        )
+        return first_short(
+            f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
+            f"Key {key_name} expired, and so did its marker.",
+        )
     if entry.op in ("del", "purge"):
         verb = "deleted" if entry.op == "del" else "purged"
         return f"Key {key_name} is gone: revision {entry.rev}, which said that it was {verb}, expired."
@@ -147,8 +154,10 @@ def _describe_refusal(bucket: Bucket, attempt: Try) -> str:
     """Return the headline for a refused write: a wrong revision, an existing key or another error."""
     key_name = short_name(attempt.key)
     if attempt.code != 10071:
-        return first_short(f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
-                      f"A write of key {key_name} was refused, error {attempt.code}.")  # fmt: skip
+        return first_short(
+            f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
+            f"A write of key {key_name} was refused, error {attempt.code}.",
+        )
     if attempt.expected == 0:
         return f"Key {key_name} could not be created: it is there, at revision {attempt.actual}."
     mismatch = f"it expected revision {attempt.expected} and found {attempt.actual}"
@@ -299,8 +308,10 @@ def table(state: State) -> Table:
         visible, hidden = visible_watchers(state, bucket)
         for watcher in visible:
             role = "watcher" if watcher.gone == math.inf else "watcher, gone"
-            add_row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", format_int(watcher.rev),
-                role, "", format_initial(watcher), watcher_name(watcher))  # fmt: skip
+            add_row(
+                f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", format_int(watcher.rev),
+                role, "", format_initial(watcher), watcher_name(watcher),
+            )  # fmt: skip
         if hidden:
             count = sum(w.gone == math.inf for w in (*visible, *hidden))
             add_row(

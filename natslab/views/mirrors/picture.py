@@ -51,8 +51,10 @@ SOURCES = "seen in the server's report of each stream"
 TOP = 158.0  # centre y of the first origin's row
 NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catching up
 #: The label for each reason why a message was removed from its stream.
-REASON_LABELS = {"": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
-       "max_msgs_per_subject": "made room", "rollup": "rolled up"}  # fmt: skip
+REASON_LABELS = {
+    "": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
+    "max_msgs_per_subject": "made room", "rollup": "rolled up",
+}  # fmt: skip
 
 
 def draw(state: State) -> Scene:
@@ -267,7 +269,10 @@ class _Block:
         if not stream.messages or last < first:
             self.pen.label(f"{key}/empty", self.dims.grid, y + 4.5, "empty", "t12 ink3")
             return
-        title = f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, {format_range(stream)}."
+        title = (
+            f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, "
+            f"{format_range(stream)}."
+        )
         details = {"first": first, "last": last}
         self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
         holes = ""
@@ -304,7 +309,10 @@ class _Block:
                 room=dims.side - dims.grid - 30,
             )
         pen.add(*self.status_notes(key, link, y, kept))
-        title = f"{short_name(link.copy, 40)}, {format_kind(link, copy)} of {short_name(link.origin, 40)}: {text}."
+        title = (
+            f"{short_name(link.copy, 40)}, {format_kind(link, copy)} of "
+            f"{short_name(link.origin, 40)}: {text}."
+        )
         if cut_off_reason(state, link):
             title = f"{title[:-1]}: {cut_off_reason(state, link)}."
         details = {"behind": lag, "reached": reached(state, link), "kept": kept}

@@ -233,12 +233,16 @@ def table(state: State) -> Table:
         )
         for link in block.links:
             copy = stream_of(state, link.copy)
-            add_row(f"link/{link.origin}>{link.name}", link.copy, link.origin, format_kind(link, copy), format_range(copy),
-                format_int(copy.messages), "; ".join(_link_notes(state, link)))  # fmt: skip
+            add_row(
+                f"link/{link.origin}>{link.name}", link.copy, link.origin, format_kind(link, copy),
+                format_range(copy), format_int(copy.messages), "; ".join(_link_notes(state, link)),
+            )  # fmt: skip
         if block.rest:
             lagging = sum(behind(state, li) > 0 for li in block.rest)
-            add_row(f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
-                f"{lagging} behind")  # fmt: skip
+            add_row(
+                f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
+                f"{lagging} behind",
+            )  # fmt: skip
     for stream in multi_source_streams(state):
         for link in stream.links:
             if not link.mirror and link.cut == math.inf:

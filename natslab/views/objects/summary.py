@@ -70,7 +70,10 @@ def _describe_section(section: Section) -> tuple[str, str]:
 def format_detail(row: Row) -> str:
     """Return the detail shown with a row's status, e.g. "1 of 3 chunks missing"."""
     if row.meta is None:
-        return f"{pluralize(row.kept, 'chunk')}, {'in no list' if row.status == 'orphaned' else 'owner not seen'}"
+        return (
+            f"{pluralize(row.kept, 'chunk')}, "
+            f"{'in no list' if row.status == 'orphaned' else 'owner not seen'}"
+        )
     expected = pluralize(row.meta.chunks or 0, "chunk")
     match row.status:
         case "damaged":

@@ -250,8 +250,17 @@ def _on_recv(state: State, event: Recv) -> None:
             return
         lane.count += 1
         n = min(d.n for d in message.due.values()) if message and message.due else 0
-        _insert_brick(state, lane, Brick(event.id or f"{lane.label}#{lane.count}", n, "here",
-                                message.t if message else event.t, event.t))  # fmt: skip
+        _insert_brick(
+            state,
+            lane,
+            Brick(
+                event.id or f"{lane.label}#{lane.count}",
+                n,
+                "here",
+                message.t if message else event.t,
+                event.t,
+            ),
+        )
         return
     group = state.groups.get(qualify_name(state, event.queue, event.client))
     lane = _find_lane(group.lanes, event.client, event.sid) if group else None

@@ -83,8 +83,15 @@ def find_partitions(state: State, group: Group) -> list[Side]:
     partitions: list[Side] = []
     while remaining:
         # Start from a leader, or else from the member that reaches the most peers.
-        hub = min(remaining, key=lambda p: (p not in leading, leading.index(p) if p in leading else 0,
-                                       -len(reachable_peers(state, group, p)), group.peers.index(p)))  # fmt: skip
+        hub = min(
+            remaining,
+            key=lambda p: (
+                p not in leading,
+                leading.index(p) if p in leading else 0,
+                -len(reachable_peers(state, group, p)),
+                group.peers.index(p),
+            ),
+        )
         names = reachable_peers(state, group, hub)
         near = [p for p in frozen if _is_link_open(state, hub, p)]
         partitions.append(Side(hub, names, near, len(names) >= group.quorum))

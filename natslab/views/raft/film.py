@@ -389,12 +389,16 @@ def _format_caption(state: State, group: Group) -> str:
             return text
         in_flight = [v for v in granted if v not in received]
         grant = f"{_format_names(granted)} {inflect(granted, 'grants', 'grant')}"
-        return f"{text} {_capitalize(group, grant)}{f'; {election.who} does not know it yet' if in_flight else ''}."
+        unaware = f"; {election.who} does not know it yet" if in_flight else ""
+        return f"{text} {_capitalize(group, grant)}{unaware}."
     waiting = [p for p in group.peers if is_up(state, p) and p != group.leader]
     line = next((x for x in reversed(group.story) if x.what in FAULT_KINDS), None)
     cut = leader is not None and len(reachable_peers(state, group, leader.name)) < group.quorum
     if (leader is None or cut) and line is not None:
-        wait = f"{_format_names(waiting)} {inflect(waiting, 'waits', 'wait')} ≈ {TIMEOUT_MIN:g}–{TIMEOUT_MAX:g} s"
+        wait = (
+            f"{_format_names(waiting)} {inflect(waiting, 'waits', 'wait')} ≈ "
+            f"{TIMEOUT_MIN:g}–{TIMEOUT_MAX:g} s"
+        )
         return f"{_capitalize(group, line.text)}; {wait}."
     if leader is None:
         return "Nobody leads."

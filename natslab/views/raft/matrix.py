@@ -107,7 +107,10 @@ class LogMatrix:
         )
         title = f"Entry {format_int(entry.index)}, made by {entry.by} in term {entry.term}: {contents}."
         if entry.guess:
-            title = f"Entry {format_int(entry.index)} of {entry.by} in term {entry.term}: nobody saw it being sent."
+            title = (
+                f"Entry {format_int(entry.index)} of {entry.by} in term {entry.term}: nobody "
+                f"saw it being sent."
+            )
         marks: list[Mark]
         if not entry.messages:
             marks = [rect(f"{key}/o", x - 2.5, y - 2.5, 5, 5, "fill ink3", 2.5)]

@@ -336,7 +336,10 @@ class Ring:
     def group_votes(self, key: str, election: Election, marks: list[Mark]) -> Mark:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
         acked, votes = election.knows(self.state.now), election.granted()
-        title = f"{election.who} asks in term {election.term}. {join_names(votes)} voted for it; it knows of {join_names(acked)}."
+        title = (
+            f"{election.who} asks in term {election.term}. {join_names(votes)} voted for it; "
+            f"it knows of {join_names(acked)}."
+        )
         state = {"term": election.term, "knows": acked, "given": votes}
         return Marks(key=key, marks=marks, title=title, state=state)
 

@@ -449,10 +449,19 @@ def table(state: State) -> Table:
             if analysis.entry_status(state, group, holder, entry.index) == "divergent"
             else "not committed"
         )
-        rows.append([
-            f"entry {entry.index}", f"{status}, on {join_names(holders)}", format_int(entry.term), "", "", "", "", "",
-            f"{len(holders)} of {len(group.peers)}",
-        ])  # fmt: skip
+        rows.append(
+            [
+                f"entry {entry.index}",
+                f"{status}, on {join_names(holders)}",
+                format_int(entry.term),
+                "",
+                "",
+                "",
+                "",
+                "",
+                f"{len(holders)} of {len(group.peers)}",
+            ]
+        )
         keys.append(f"entry/{entry.index}/{entry.term}")
     total = len(group.peers)
     if total > 1 or analysis.stale_leaders(state, group):
@@ -545,10 +554,18 @@ def _groups_table(state: State) -> Table:
         leader = leader_of(state, group)
         lags = analysis.follower_lags(state, group)
         worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
-        rows.append([
-            group.title, group.type, leader.name if leader else "nobody", format_int(group.term),
-            format_int(group.commit), f"{len(group.peers)}", format_int(worst[1]) if leader else "-", worst[0] or "-",
-        ])  # fmt: skip
+        rows.append(
+            [
+                group.title,
+                group.type,
+                leader.name if leader else "nobody",
+                format_int(group.term),
+                format_int(group.commit),
+                f"{len(group.peers)}",
+                format_int(worst[1]) if leader else "-",
+                worst[0] or "-",
+            ]
+        )
         keys.append(analysis.group_key(group))
     if rows:
         rows.append([f"{len(analysis.list_groups(state))} groups", *[""] * 7])

@@ -131,8 +131,10 @@ def table(state: State) -> Table:
     outcomes = ", ".join(f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items())
     requests = state.requests
     late, discarded = sum(r.late for r in requests), sum(r.discarded for r in requests)
-    add_row("requests", f"{state.total} in all", "", "", outcomes, "", str(sum(r.answers for r in requests)),
-        _format_ignored(late, discarded))  # fmt: skip
+    add_row(
+        "requests", f"{state.total} in all", "", "", outcomes, "", str(sum(r.answers for r in requests)),
+        _format_ignored(late, discarded),
+    )  # fmt: skip
     for outcome, subject, n in older:
         add_row(f"old/{outcome}/{subject}", f"{n} older", subject, "", OUTCOMES[outcome], "", "", "")
     for r in shown:

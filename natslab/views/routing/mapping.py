@@ -29,7 +29,10 @@ def draw_card(state: State, shown: Shown, centre: float) -> list[Mark]:
     pen.label(
         "to", x, 57, highlight_diff(step.to, step.subject, max_width, "t11 mono", "w6") if step.to else lost
     )
-    title = f"The mapping of {sanitize_text(source)} made {sanitize_text(step.subject)} into {sanitize_text(step.to) or 'nothing'}."
+    title = (
+        f"The mapping of {sanitize_text(source)} made {sanitize_text(step.subject)} into "
+        f"{sanitize_text(step.to) or 'nothing'}."
+    )
     return [pen.group(title, x=CARD_X, y=centre - CARD_H / 2, state={"from": source, "to": step.to})]
 
 

@@ -342,7 +342,10 @@ def _draw_publishers(
         if name:
             subject = message.published_as if message is not None and active else publisher.subject
             title, second = sanitize_text(name), fit(subject, plan.at.pub - 33, "t11 mono")
-            tooltip = f"{title} published {pluralize(publisher.count, 'message')}, the last to {sanitize_text(subject)}."
+            tooltip = (
+                f"{title} published {pluralize(publisher.count, 'message')}, the last to "
+                f"{sanitize_text(subject)}."
+            )
             if state.foreign:
                 tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
             elif name not in state.publishers and name in state.sent:
@@ -450,7 +453,8 @@ def _draw_streams(
                 key=f"stream/{name}",
                 y=round(y, 2),
                 marks=pen.marks,
-                title=f"The stream {sanitize_text(name)} keeps a copy of {sanitize_text(patterns) or 'what it captures'}: "
+                title=f"The stream {sanitize_text(name)} keeps a copy of "
+                f"{sanitize_text(patterns) or 'what it captures'}: "
                 f"{pluralize(stream.messages, 'message')}.",
                 state={"stream": name, "messages": stream.messages},
                 light=[f"way/store/{name}"],
@@ -478,11 +482,19 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
         outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
         return [
             Flight(
-                key=f"fly/{message.id}", d=points_path(entry), x=entry[-1][0], y=entry[-1][1], t0=t0, t1=t1,
-                group=group, end="refused" if outcome == "refused" else "lost", classes="dead fill",
-                label=outcome, title=f"{sanitize_text(message.published_as)} ended here.",
+                key=f"fly/{message.id}",
+                d=points_path(entry),
+                x=entry[-1][0],
+                y=entry[-1][1],
+                t0=t0,
+                t1=t1,
+                group=group,
+                end="refused" if outcome == "refused" else "lost",
+                classes="dead fill",
+                label=outcome,
+                title=f"{sanitize_text(message.published_as)} ended here.",
             )
-        ]  # fmt: skip
+        ]
     flights: list[Flight] = []
     for leaf in plan.leaves:
         for i, v in enumerate(leaf.verdicts):

@@ -51,7 +51,9 @@ def draw(state: State) -> Scene:
     columns, pen = _build_columns(state, shown), Pen("axis")
     for column in columns:
         pen.label(column.field, column.left, TOP - 24, summary.FIELDS[column.field], "t11 w6")
-        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{summary.format_value(column.field, column.max_value)}"
+        scale = ("0 to " if state.width == WIDTH else "≤ ") + summary.format_value(
+            column.field, column.max_value
+        )
         pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
     end = TOP + ROW * len(shown)
     span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."

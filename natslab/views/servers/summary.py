@@ -70,7 +70,10 @@ def _headline(state: State) -> str:
         return "Rates come with the next report."
     name = max(shown, key=lambda name: _peak_rate(state, name))
     qualifier = " the most:" if len(shown) > 1 else ""
-    return f"{short_name(name)} took in{qualifier} up to {pluralize(_peak_rate(state, name), 'message')} a second."
+    return (
+        f"{short_name(name)} took in{qualifier} up to "
+        f"{pluralize(_peak_rate(state, name), 'message')} a second."
+    )
 
 
 def table(state: State) -> Table:

@@ -103,7 +103,8 @@ class Row:
             marks=glyphs.draw_ghost(
                 key, str(column.first), self.belt.box, self.height, opacity, self.is_selected(column.first)
             ),
-            title=f"Message {column.first}{subject} is gone: {describe_removal(self.stream, column.first)}{inferred}.",
+            title=f"Message {column.first}{subject} is gone: "
+            f"{describe_removal(self.stream, column.first)}{inferred}.",
             state={"seq": column.first, "state": "gone", "why": gone.why if gone is not None else ""},
             light=self.linked_keys(column.first),
         )
@@ -265,7 +266,10 @@ class Row:
             return f"Message {seq} is given up: {status}."
         if status in ("nak", "expired"):
             return f"Message {seq} comes again: {'nak' if status == 'nak' else 'its ack_wait passed'}."
-        return f"{client} has message {seq} and {format_duration(max(0.0, remaining * reader.wait))} left to ack it."
+        return (
+            f"{client} has message {seq} and "
+            f"{format_duration(max(0.0, remaining * reader.wait))} left to ack it."
+        )
 
 
 def _reader_group(pen: Pen, reader: Reader) -> Mark:

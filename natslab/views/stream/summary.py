@@ -236,7 +236,10 @@ def _origin_notes(stream: Stream) -> Iterator[str]:
     if stream.limits.mirror:
         yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
-        yield f"{display_name(stream)} copies from {join_names([short_name(s) for s in stream.limits.sources[:4]])}."
+        yield (
+            f"{display_name(stream)} copies from "
+            f"{join_names([short_name(s) for s in stream.limits.sources[:4]])}."
+        )
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
@@ -262,7 +265,9 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     if duplicate is not None:
         yield f"A second message with the id of {format_int(duplicate.seq)} was not stored."
     if refused is not None and not (stream.full and limits.discard == "new"):
-        yield f"{short_name(refused.subject, 30)} was refused: {refusal_reason(refused)}, error {refused.code}."
+        yield (
+            f"{short_name(refused.subject, 30)} was refused: {refusal_reason(refused)}, error {refused.code}."
+        )
     yield from _retention_notes(stream)
     if gap is not None:
         yield f"{format_int(gap.seq)} was deleted: no message gets that number again."
@@ -282,7 +287,10 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
         yield "Publish there with -J, and the server answers when the message is stored."
     elif limits.retention == "limits" and stream.readers:
         n = len(stream.readers)
-        yield f"{spell_number(n).capitalize()} cursor{'s' if n > 1 else ''} over it: reading takes nothing away."
+        yield (
+            f"{spell_number(n).capitalize()} cursor{'s' if n > 1 else ''} over it: reading takes "
+            f"nothing away."
+        )
     elif limits.retention == "limits" and not stream.reasons:
         yield "It keeps them whether or not anybody reads."
 
@@ -504,7 +512,8 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
             n = stream.subjects.get(subject, 0)
             limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}", format_answer(answer) if answer else "",
+                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}",
+                format_answer(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
@@ -513,8 +522,10 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     for c in columns:
         if c.kind == "slot" and c.first in stream.slots:
             slot = stream.slots[c.first]
-            yield f"msg/{stream.name}/{c.first}", [
-                name, str(c.first), sanitize_text(slot.subject), "kept", describe_slot_status(stream, slot)]  # fmt: skip
+            yield (
+                f"msg/{stream.name}/{c.first}",
+                [name, str(c.first), sanitize_text(slot.subject), "kept", describe_slot_status(stream, slot)],
+            )
         elif c.kind == "gone":
             subject = gone[c.first].subject if c.first in gone else ""
             yield (

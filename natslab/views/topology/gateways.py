@@ -52,7 +52,10 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
                 f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL_RISE, _cluster_names(a, b)
             )
         )
-    title = f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: {_format_status(wires)}."
+    title = (
+        f"Gateways between {sanitize_text(a.group.name)} and {sanitize_text(b.group.name)}: "
+        f"{_format_status(wires)}."
+    )
     if rates is not None:
         from_, back = (pluralize(round(r), "message") for r in rates)
         title += f" {from_} per second from {sanitize_text(a.group.name)}, {back} back."

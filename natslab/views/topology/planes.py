@@ -83,7 +83,10 @@ def _draw_import(topo: Seen, name: str, y: float, rows: dict[str, float]) -> lis
             pen.path(side, translate_path(d, x, end_y), "edge ink base-ground round", 1.5)
             pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", room=108)
             pen.label(f"{side}/word", x + 13, end_y + 4, caption, "t11 ink3")
-        title = f"{sanitize_text(name)} takes the {kind} {sanitize_text(remote)} of {sanitize_text(exporter)}, as {sanitize_text(local)}."
+        title = (
+            f"{sanitize_text(name)} takes the {kind} {sanitize_text(remote)} of "
+            f"{sanitize_text(exporter)}, as {sanitize_text(local)}."
+        )
         marks.append(pen.group(title))
     return marks
 

@@ -48,8 +48,10 @@ def table(state: State) -> Table:
         note = pluralize(connected, "connection")
         add_row(f"gw/{a.name}>{b.name}", name, "gateways", _format_gateways(wires), "", pace, note)
     for wire in single_links(topo):
-        add_row(wire.key, f"{wire.a} – {wire.b}", wire.type, format_link_state(wire), "", _format_rates(topo, wire),
-            ", ".join(_link_notes(state, wire)))  # fmt: skip
+        add_row(
+            wire.key, f"{wire.a} – {wire.b}", wire.type, format_link_state(wire), "",
+            _format_rates(topo, wire), ", ".join(_link_notes(state, wire)),
+        )  # fmt: skip
     for name in account_names(state):
         count = sum(c.account == name for c in state.clients.values())
         add_row(f"acct/{name}", name, "account", "", format_int(count), "", _format_imports(state, name))

@@ -231,7 +231,8 @@ def _format_tooltip(wire: Wire, rates: Rates) -> str:
         text += f" {a} dials {b}, and never the other way."
     if rates is not None:
         text += (
-            f" {pluralize(round(rates[0]), 'message')} per second from {a}, {format_int(round(rates[1]))} back,"
+            f" {pluralize(round(rates[0]), 'message')} per second from {a}, "
+            f"{format_int(round(rates[1]))} back,"
             " the servers' own included."
         )
     if subjects_to_hub(wire):
