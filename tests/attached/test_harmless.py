@@ -11,11 +11,12 @@ import nats.micro
 import pytest
 
 import natslab.commands.run  # noqa: F401  (fills the tree of commands)
+from natslab.auth.read_only import INBOX
 from natslab.clients.workload import ignore
 from natslab.commands.common.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.sources.survey.observer import INBOX, Observer
+from natslab.sources.survey.observer import Observer
 from natslab.views._contract import list_views as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import refused

@@ -22,7 +22,7 @@ while True:
 OWNER = """\
 import sys, time
 from natslab.commands.learning import own_run
-own_run.begin(sys.argv[1])
+own_run.start_run(sys.argv[1])
 time.sleep(60)
 """
 

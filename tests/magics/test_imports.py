@@ -16,7 +16,7 @@ wrong = []
 def warm():
     Loaded(MagicMock()).connect()
 def panel():
-    CommTargets(MagicMock(), print).hub()
+    CommTargets(MagicMock(), print).panel_session()
 def cell():
     from natslab.commands import parse
 def begin(i, what):

@@ -18,8 +18,8 @@ FAST = """
 import gc, itertools, resource, time
 from natslab.magics import register
 from natslab.magics.panel import session as hubs
-hub = register._loaded._door.hub()
-hubs.SHARE = 0.9
+hub = register._loaded._comm_targets.panel_session()
+hubs.MAX_LOOP_SHARE = 0.9
 snapshot, ticks = hub.snapshot, itertools.count()
 hub.snapshot = lambda: {**snapshot(), "rate": {"in": next(ticks), "out": 1}}
 def updates(count):
@@ -31,7 +31,7 @@ def updates(count):
         time.sleep(0.002)
     gc.collect()
     pages = open("/proc/self/statm").read().split()[1]
-    views = {v.name: v.stages for v in hub._facts.lab.views}
+    views = {v.name: v.stages for v in hub._lab_panel.lab.views}
     comms = len(get_ipython().kernel.comm_manager.comms)
     return [int(pages) * resource.getpagesize() // 1000, comms, len(hub._docked), sum(views.values())]
 """

@@ -65,7 +65,9 @@ def queue_group(owed, readings=6, answers=10):
     histories = [
         deque((n, 10 * n, answers * n - behind * bool(n)) for n in range(readings)) for behind in (owed, 0)
     ]
-    return shop(None, None, *members, members={("n1", n): history for n, history in enumerate(histories)})
+    return shop(
+        None, None, *members, queue_readings={("n1", n): history for n, history in enumerate(histories)}
+    )
 
 
 def service(requests_, errors):
@@ -168,7 +170,7 @@ def test_finding_names_its_domain_or_account():
 def test_coverage_lists_what_was_and_was_not_checked(snapshot):
     reading = consumer(config__filter_subject="a", delivered__last_active=ago(1))
     little = shop(consumers={BILLING: reading}, seen={"streams"}, links=[ServerLink("n1", "route", "n2")])
-    much = shop(varz={"n1": {}}, services_asked=True, sample=sample(), watched=60, closed_listed=True)
+    much = shop(varz={"n1": {}}, services_polled=True, sample=sample(), observed_for=60, closed_listed=True)
     assert coverage.list_unchecked(much) == []
     assert [
         coverage.list_checked(little),
