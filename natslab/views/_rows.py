@@ -29,6 +29,6 @@ def draw_caption(
     pen: Pen, name: str, x: float, y: float, lines: tuple[str, str], max_width: float, classes: str = "t13 w6"
 ) -> None:
     """Draw a title and an optional smaller second line with `pen`, centred on `y` and cut to fit."""
-    pen.label(name, x, y - 3 if lines[1] else y + 4.5, lines[0], classes, room=max_width)
+    pen.label(name, x, y - 3 if lines[1] else y + 4.5, lines[0], classes, max_width=max_width)
     if lines[1]:
-        pen.label(f"{name}/more", x, y + 13, lines[1], "t12 ink3", room=max_width)
+        pen.label(f"{name}/more", x, y + 13, lines[1], "t12 ink3", max_width=max_width)

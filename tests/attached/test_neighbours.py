@@ -13,7 +13,12 @@ from tests.kit.foreign import Foreign, go, until
 
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):
-    for module, name in ((clients, "LATELY"), (consumers, "LATELY"), (backlog, "LATELY"), (limits, "RATE")):
+    for module, name in (
+        (clients, "MIN_SPAN"),
+        (consumers, "MIN_SPAN"),
+        (backlog, "MIN_SPAN"),
+        (limits, "MIN_RATE_SPAN"),
+    ):
         monkeypatch.setattr(module, name, 0.001)
 
 

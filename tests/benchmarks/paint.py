@@ -32,7 +32,7 @@ def measure(name):
     seen, told = painted.setdefault(name, []), sent.setdefault(name, [])
     stage = lab.view(name).widget()
     stage.measure = True
-    out, heard = stage.frames._out, stage.frames._heard
+    out, heard = stage.frames._transport, stage.frames._handle
     def send(frame):
         if "seq" in frame:
             told.append((frame["seq"], frame["cursor"]["n"]))
@@ -41,7 +41,7 @@ def measure(name):
         if message["op"] == "painted":
             seen.append((message["seq"], message["at"] / 1000))
         heard(message)
-    stage.frames._out, stage.frames._heard = send, hear
+    stage.frames._transport, stage.frames._handle = send, hear
     return lab.view(name)
 """
 MESSAGES_CELL = """

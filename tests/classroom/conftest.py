@@ -16,6 +16,7 @@ from natslab.commands.learning import attendance, bet
 from natslab.learning import bets
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
+from natslab.session import current_session
 from tests.kit.foreign import go, until
 
 BET = "How many copies?\n- 1\n- 5"
@@ -64,7 +65,7 @@ def forward():
 @pytest.fixture(autouse=True)
 def own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(bet, "_asked", {})
+    current_session().state(bet.BetCards).clear()
     for module, pace in ((protocol, "HEARTBEAT"), (teacher_module, "HEARTBEAT"), (member, "TICK")):
         monkeypatch.setattr(module, pace, 0.1)
     yield

@@ -299,8 +299,11 @@ def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
     with Lab.up(websocket=True, watch=False) as lab:
         chat = go("natslab browser")
         info = json.dumps({"server_id": lab.server("n1").report("varz")["server_id"]})
-        assert lab.login["password"] in chat._login(info) and chat._address() == lab.websocket.url
+        assert (
+            lab.login["password"] in chat._build_connect_line(info)
+            and chat._websocket_url() == lab.websocket.url
+        )
         with pytest.raises(ClientError):
-            chat._login('{"server_id": "another"}')
+            chat._build_connect_line('{"server_id": "another"}')
     with pytest.raises(LabError):
-        chat._address()
+        chat._websocket_url()

@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.common import shell_words
 from natslab.commands.learning import own_run
 from natslab.commands.learning.recall import RecallCard
 from natslab.errors import CommandError
 from natslab.learning import progress
 from natslab.learning.progress import Record
+from natslab.session import current_session
 from tests.kit.refusals import assert_message, raises
 from tests.kit.wording import mentions, stable
 
@@ -96,7 +96,7 @@ def test_bet_shows_its_position_in_the_lesson(
 
 def test_answer_needs_a_run_after_the_prediction(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     cells = ["", "%%natslab predict n\nHow many?\n- 1\n- 2", "%%natslab answer n 2"]
-    monkeypatch.setattr(shell_words, "_cells", lambda: cells)
+    monkeypatch.setattr(current_session(), "cells", lambda: cells)
     parse("natslab predict n", "How many?\n- 1\n- 2").run()
     with raises(CommandError, snapshot):
         parse("natslab answer n 2").run()

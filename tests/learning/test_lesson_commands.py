@@ -20,7 +20,7 @@ def lesson_folder(tmp_path, monkeypatch):
     lessons.lay_out(lessons.shipped(), tmp_path)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / LESSON))
-    monkeypatch.setattr(bet, "_asked", {})
+    current_session().state(bet.BetCards).clear()
     current_session().state(task.TaskCards).clear()
     return tmp_path
 

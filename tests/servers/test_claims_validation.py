@@ -14,7 +14,7 @@ SUBJECTS = {kind: keys.public_key(keys.generate_seed(kind)) for kind in ("operat
 
 
 def problems(kind, fields):
-    content = getattr(claims, kind)("x", SUBJECTS[kind])
+    content = getattr(claims, f"new_{kind}")("x", SUBJECTS[kind])
     content["nats"] |= fields
     return validation.find_problems(content, kind)
 

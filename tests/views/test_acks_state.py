@@ -11,7 +11,7 @@ from tests.views.acks_story import Story
 @pytest.fixture
 def four_cells(monkeypatch):
     """Let a consumer track four messages singly; the others become runs, and after two runs a count."""
-    for name, value in (("KNOWN", 4), ("LEAST", 4), ("RUNS", 2)):
+    for name, value in (("MAX_TRACKED", 4), ("MIN_TRACKED", 4), ("MAX_RUNS", 2)):
         monkeypatch.setattr(settle, name, value)
 
 

@@ -60,7 +60,7 @@ def test_a_drop_may_include_unknown_revisions():
 
 
 def test_old_revisions_watchers_and_inboxes_are_forgotten(monkeypatch):
-    for name in ("ENTRIES", "WATCHERS", "INBOXES"):
+    for name in ("MAX_ENTRIES", "MAX_WATCHERS", "MAX_INBOXES"):
         monkeypatch.setattr(folding, name, 10)
     story = Story(history=1)
     for n in range(11):

@@ -93,7 +93,7 @@ def test_a_consumer_falls_behind_catches_up_and_is_deleted():
 
 
 def test_least_urgent_lane_is_evicted(monkeypatch):
-    monkeypatch.setattr(importlib.import_module("natslab.views.slow.fold"), "LANES", 2)
+    monkeypatch.setattr(importlib.import_module("natslab.views.slow.fold"), "MAX_LANES", 2)
     state = slow.start(())
     for name, pending in (("a", 5), ("b", 5), ("b", 0), ("c", 5)):
         consumer(state, 1, pending, name)

@@ -111,7 +111,13 @@ def test_messages_that_are_only_counted():
 
 
 def test_memory_stays_bounded(monkeypatch):
-    for name, value in {"SUBJECTS": 2, "SLOTS": 5, "LEAST": 5, "BLOCK": 1, "RANGES": 3}.items():
+    for name, value in {
+        "MAX_SUBJECTS": 2,
+        "MAX_SLOTS": 5,
+        "MIN_SLOTS": 5,
+        "BLOCK": 1,
+        "MAX_RANGES": 3,
+    }.items():
         monkeypatch.setattr(folding, name, value)
     story = Story()
     orders = story.add_stream()

@@ -49,8 +49,10 @@ def draw_benchmark(run: Measured) -> Scene:
         y = _draw_latencies(pen, run, y)
     y = _draw_notes(pen, run, y)
     pen.rect("ground", _LEFT, y, 852, 48, "panel2 fill", 8)
-    pen.label("line", 40, y + 20, f"%{run.line}", "t12 mono", room=820)
-    pen.label("where", 40, y + 38, f"{run.where}. Another machine gives other numbers.", "t11 ink3", room=820)
+    pen.label("line", 40, y + 20, f"%{run.line}", "t12 mono", max_width=820)
+    pen.label(
+        "where", 40, y + 38, f"{run.where}. Another machine gives other numbers.", "t11 ink3", max_width=820
+    )
     headline = "Too few messages to tell how fast they were."
     if run.rate:
         headline = f"{format_rate(run.rate)} messages a second."
@@ -198,7 +200,7 @@ def _draw_notes(pen: Pen, run: Measured, y: float) -> float:
     """Draw the receivers' results and the run's notes, one per line, and return the y below them."""
     lines = [line for receiver in run.heard for line in receiver.text().splitlines()]
     for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
-        pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", room=852)
+        pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", max_width=852)
         if i == len(lines) + len(run.notes) - 1:
             return y + 18 * i + 18
     return y - 12

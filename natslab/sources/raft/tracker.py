@@ -6,8 +6,8 @@ get none (those that a server ignores while it catches up).
 
 An idle group sends one heartbeat a second to each follower. These are emitted singly, because their absence
 is what leads to an election; with more than MANY_GROUPS groups they are merged, except the meta group's.
-Under load (more than RATE appends in WINDOW between two servers in one group) everything but votes is merged,
-with exact counts.
+Under load (more than MAX_PER_WINDOW appends in WINDOW between two servers in one group) everything but
+votes is merged, with exact counts.
 """
 
 from __future__ import annotations

@@ -59,15 +59,17 @@ def _draw_row(row: Row, width: int, top: float) -> Mark:
     pen.label("kind", 24, 40, fit(row.kind, 200, "t11", tail=6), "t11 ink3")
     if row.alarm:
         pen.rect("alarm", 13, 12, 4, 30, DEAD, 2)
-    pen.label("figure", right, 23, row.figure, "t12 w6 end", room=side_width)
-    pen.label("more", right, 40, row.detail, "t11 ink2 end", room=side_width)
+    pen.label("figure", right, 23, row.figure, "t12 w6 end", max_width=side_width)
+    pen.label("more", right, 40, row.detail, "t11 ink2 end", max_width=side_width)
     if row.gauge is not None:
         pen.rect("limit", right - 120, 45, 120, 3, FREE)
         pen.rect("used", right - 120, 45, 120 * min(1, row.gauge), 3, USED)
     _draw_bar(pen, row, x, y, bar_width)
     _draw_members(pen, row, x, y, bar_width)
     right_text = fit(row.right or row.timed, bar_width / 2, "t11")
-    pen.label("left", x, y + 28, row.left, "t11 ink2", room=bar_width - text_width(right_text, "t11") - 10)
+    pen.label(
+        "left", x, y + 28, row.left, "t11 ink2", max_width=bar_width - text_width(right_text, "t11") - 10
+    )
     pen.label("right", x + bar_width, y + 28, right_text, "t11 ink2 end")
     return pen.group(f"{join_parts(*row.cells(), row.timed)}.", y=top)
 

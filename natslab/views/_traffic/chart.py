@@ -119,7 +119,7 @@ class Chart:
             if not section.rows:
                 continue
             pen = Pen(f"counted/{i}")
-            pen.label("title", 24, y + 28, section.title, "t12 w6", room=right - 180)
+            pen.label("title", 24, y + 28, section.title, "t12 w6", max_width=right - 180)
             pen.label("rate", right - 92, y + 28, "a second", "t11 ink3 end")
             pen.label("total", right, y + 28, "messages", "t11 ink3 end")
             pen.path("rule", f"M24 {y + 36.5:g}H{right}", "edge hair")
@@ -145,8 +145,10 @@ class Chart:
     def _draw_row(self, key: str, row: Row, classes: str, longest: float, width: int, y: float) -> Mark:
         """Return the mark for one row at `y`; a value of `longest` fills the bar, and 0 omits the bar."""
         pen, right, is_wide = Pen(key), width - 24, width == WIDTH
-        pen.label("name", 24, 17, row.name, classes, room=226 if is_wide else 270)
-        pen.label("detail", 260 if is_wide else 24, 17 if is_wide else 32, row.detail, "t11 ink2", room=250)
+        pen.label("name", 24, 17, row.name, classes, max_width=226 if is_wide else 270)
+        pen.label(
+            "detail", 260 if is_wide else 24, 17 if is_wide else 32, row.detail, "t11 ink2", max_width=250
+        )
         x, top, bar_width, height = (520.0, 7, 200, 12) if is_wide else (right - 170.0, 25, 170, 7)
         parts = sorted(
             (self._bar_value(m) * bar_width / longest for _, m in row.members if longest), reverse=True

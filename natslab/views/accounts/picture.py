@@ -70,7 +70,7 @@ def _draw_border(
     for name, side in sides.items():
         classes = ("t14 w6" if name else "t13 ink3") + side.anchor
         frame.label(
-            str(side.away), side.text, top, name or "other accounts", classes, room=plan.text_width - 20
+            str(side.away), side.text, top, name or "other accounts", classes, max_width=plan.text_width - 20
         )
     frame.label("word", plan.wall, top, "border", "t11 ink3 middle")
     wall, y = f"M{plan.wall} {top + 10}", top - 14
@@ -103,10 +103,15 @@ def _draw_endpoint(pen: Pen, plan: Plan, side: Side, subject: str, caption: str)
         -1 - plan.lift,
         subject,
         f"t13 mono{side.anchor}",
-        room=plan.text_width,
+        max_width=plan.text_width,
     )
     pen.label(
-        f"what{side.away}", side.text, 16 - plan.lift, caption, f"t11 ink2{side.anchor}", room=plan.text_width
+        f"what{side.away}",
+        side.text,
+        16 - plan.lift,
+        caption,
+        f"t11 ink2{side.anchor}",
+        max_width=plan.text_width,
     )
     pen.add(port(f"{pen.key}/port{side.away}", side.port, 0))
 

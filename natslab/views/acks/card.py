@@ -74,7 +74,7 @@ class Card:
             pen.add(*self.draw_timeline(), *self.draw_subject())
         else:
             max_width = self.right - X0 - 12 if self.narrow else 0
-            pen.label("why", X0, self.inner + 58, self.explain_no_timeline(), "t12 ink2", room=max_width)
+            pen.label("why", X0, self.inner + 58, self.explain_no_timeline(), "t12 ink2", max_width=max_width)
         return pen.marks
 
     def draw_header(self) -> list[Mark]:

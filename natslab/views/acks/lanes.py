@@ -212,7 +212,7 @@ class Lanes:
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
         title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
         clients = list(consumer.clients)
-        pen.label("name", 24, y, consumer.name, f"{size} w6", room=84)
+        pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
         if clients:
             shared = len(clients) > 1
             title += f" Handed to {', '.join(short_name(client) for client in clients[:6])}" + (
@@ -222,7 +222,7 @@ class Lanes:
             if shared and text_width(text, "t11") > 88:
                 text = f"shared by {len(clients)}"
             if consumer not in self.plan.bands:
-                pen.label("who", 24, y + 14, text, "t11 ink3", room=88)
+                pen.label("who", 24, y + 14, text, "t11 ink3", max_width=88)
         if consumer.filters:
             title += f" It wants {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
         if consumer.reconstructed:

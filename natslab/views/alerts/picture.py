@@ -81,7 +81,7 @@ def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
         pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
         pen.path("line", f"M{x} {HEAD + 10}V{bottom}", "edge ink2", 1.5)
         if (max_width := min(starts[i + 1 :]) - x - 8) >= 30:
-            pen.label("words", x, HEAD, fault.words, "t11 w6", room=max_width)
+            pen.label("words", x, HEAD, fault.words, "t11 w6", max_width=max_width)
         triggered = [
             name for name, row in state.rows.items() if any(e.cause == fault.began for e in row.episodes)
         ]
@@ -93,9 +93,9 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     """Return one rule's row: its name, threshold, value curve, pending and firing periods, and timings."""
     rule = row.reading
     pen, threshold = Pen(f"rule/{rule.name}"), summary.format_value(rule, rule.threshold)
-    pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=140)
+    pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", max_width=140)
     if axis.wide:
-        pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", room=50)
+        pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", max_width=50)
     pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", "edge line dots")
     curve = "L".join(
         f"{axis.x(t)} {-LIMIT * min(1.2, v / (rule.threshold or 0.5)):.1f}" for t, v in row.points
@@ -120,7 +120,7 @@ def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
     if not row.episodes:
         peak = f"at most {summary.format_value(row.reading, row.peak)}"
-        pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", room=axis.edge - axis.right - 10)
+        pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", max_width=axis.edge - axis.right - 10)
         return
     episode = (row.alerts or row.episodes)[-1]
     end = episode.ended or axis.last

@@ -104,7 +104,7 @@ def _draw_row(trail: Trail, width: int, top: float) -> Group:
     )
     for i, sign in enumerate(_attempt_icons(trail)):
         pen.add(*glyphs.message(f"{trail.key}/attempt/{i}", sign, 212 + 23 * i, 19, 7.5))
-    pen.label("why", 204, 43, format_cause(trail), "t12 ink2", room=198 if width == WIDTH else 250)
+    pen.label("why", 204, 43, format_cause(trail), "t12 ink2", max_width=198 if width == WIDTH else 250)
     _draw_trail(pen, trail, _column_xs(width), 27 if width == WIDTH else 70)
     return pen.group(
         f"Message {original.seq}, {short_name(format_cause(trail), 200)}; {STATUS[trail.status][0]}.", y=top

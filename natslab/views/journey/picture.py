@@ -48,7 +48,7 @@ def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float) -> float:
     if wide:
         pen.label("suspects/head", 24, y + 21, "suspect", "t11 ink3")
     for server, x in plan.x.items():
-        pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", room=plan.pitch - 20)
+        pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", max_width=plan.pitch - 20)
     y += 48
     for suspect, (question, source) in SUSPECTS.items():
         pen.label(f"suspect/{suspect}", 24, y - 2, question, "t13 w6")
@@ -87,9 +87,9 @@ def _draw_verdict(pen: Pen, finding: Finding) -> None:
 def _draw_finding_text(pen: Pen, finding: Finding, max_width: float) -> float:
     """Draw a finding's text and evidence beside its symbol, and return the x at which the text ends."""
     classes = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[finding.verdict]
-    pen.label("words", 20, -2 if finding.evidence else 4, finding.words, classes, room=max_width)
+    pen.label("words", 20, -2 if finding.evidence else 4, finding.words, classes, max_width=max_width)
     if finding.evidence:
-        pen.label("evidence", 20, 13, finding.evidence, "t11 mono ink2", room=max_width)
+        pen.label("evidence", 20, 13, finding.evidence, "t11 mono ink2", max_width=max_width)
     return 20 + min(max_width, text_width(finding.words, classes))
 
 

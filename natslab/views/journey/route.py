@@ -59,14 +59,16 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
         if cluster and xs[1:]:
             span, height = xs[-1] - xs[0] + 84, y + 32 - top
             pen.rect(f"hull/{xs[0]}", xs[0] - 42, top, span, height, "edge hair base-floor", 12)
-            pen.label(f"hull/{xs[0]}/name", xs[0] + 12, top + 16, f"cluster {cluster}", "t11 ink3", room=140)
+            pen.label(
+                f"hull/{xs[0]}/name", xs[0] + 12, top + 16, f"cluster {cluster}", "t11 ink3", max_width=140
+            )
 
     publisher = Pen(f"pub/{case.publisher}")
     start, text_x, max_width = ((150.0, y), 24.0, 118) if wide else ((first, top - 26), first + 16, 380)
     publisher.path("way", points_path([start, (first, y)]), "way edge flight", 3)
     publisher.add(glyphs.port(f"{publisher.key}/port", *start))
-    publisher.label("name", text_x, start[1] - 3, case.publisher, "t14 w6", room=max_width)
-    publisher.label("subject", text_x, start[1] + 13, case.subject, "t11 mono ink2", room=max_width)
+    publisher.label("name", text_x, start[1] - 3, case.publisher, "t14 w6", max_width=max_width)
+    publisher.label("subject", text_x, start[1] + 13, case.subject, "t11 mono ink2", max_width=max_width)
     pen.add(publisher.group(sanitize_text(f"{case.publisher} published to {case.subject}.")))
 
     for column in sorted(joined, key=lambda c: c.status == "told"):
@@ -158,10 +160,12 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
             row.circle("copy", x + 21, y, 7, "fill flight halo")
         if entry.name:
             row.add(glyphs.port(f"{row.key}/port", x + 40, y, got))
-            row.label("name", x + 52, y - 1, entry.name, "t13 ink2" if passed else "t13 w6", room=max_width)
-            row.label("words", x + 52, y + 13, entry.words, "t11 ink2", room=max_width)
+            row.label(
+                "name", x + 52, y - 1, entry.name, "t13 ink2" if passed else "t13 w6", max_width=max_width
+            )
+            row.label("words", x + 52, y + 13, entry.words, "t11 ink2", max_width=max_width)
         else:
-            row.label("words", x + 38, y + 4, entry.words, "t12 w6", room=max_width + 14)
+            row.label("words", x + 38, y + 4, entry.words, "t12 w6", max_width=max_width + 14)
         pen.add(row.group(sanitize_text(f"{entry.name or column.server}: {entry.words}.")))
     if hidden:
         pen.label(f"listener/{column.server}/more", x + 52, bottom - 2, f"{len(hidden)} more", "t11 ink3")

@@ -243,7 +243,7 @@ class _Section:
         kept, depth = key.kept, bucket.history
         text = format_kept(bucket, key)
         full = bool(depth) and kept >= depth
-        pen.label("name", NAMES, y - 1.5, key.name, "mono t12 w5", room=self.plan.at.grid - NAMES - 14)
+        pen.label("name", NAMES, y - 1.5, key.name, "mono t12 w5", max_width=self.plan.at.grid - NAMES - 14)
         pen.label("kept", NAMES, y + 14.5, text, f"t11 num {'w6' if full else 'ink3'}")
         x = NAMES + text_width(text, "t11 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
@@ -283,7 +283,7 @@ class _Section:
                 height = (SLOT - 4) * min(1.0, max(0.0, (entry.t + ttl - self.state.now) / ttl))
                 pen.rect("level", left + 2, SLOT / 2 - 2 - height, width - 4, height, "fill odd", 3)
             style_ = f"{style} middle" if entry.kept else f"{style} ink3 middle"
-            pen.label("value", left + width / 2, 4, text, style_, room=width - 8)
+            pen.label("value", left + width / 2, 4, text, style_, max_width=width - 8)
         elif entry.op == "purge":
             pen.rect("blade", -2.5, -19, 5, 19 + BOARD, "fill ink" if entry.kept else "fill ink3", 1)
         else:
@@ -364,7 +364,7 @@ class _Section:
         pen = Pen(mark_key)
         pen.add(*sign(mark_key, x + 8, line - 1))
         pen.label("head", x + 24, line - (-3 if below else 1), head, "t13 w6")
-        pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", room=max_width)
+        pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", max_width=max_width)
         title = f"A write of {short_name(key.name, 40)}{writer} was {format_verdict(attempt)}."
         self.pen.add(pen.group(title, state={"expected": attempt.expected, "ok": attempt.ok}))
         target = attempt.rev or attempt.actual
@@ -432,9 +432,9 @@ class _Section:
         pen.path("way", d, "edge line way", dash="4 3" if gone else "")
         style = "t13 ink3 strike" if gone else "t13 w6"
         max_width, base = self.plan.at.grid - NAMES - 14, y - 1 if watcher.pattern else y + 4.5
-        pen.label("name", NAMES, base, name, style, room=max_width)
+        pen.label("name", NAMES, base, name, style, max_width=max_width)
         if watcher.pattern:
-            pen.label("pattern", NAMES, y + 12.5, watcher.pattern, "mono t11 ink3", room=max_width)
+            pen.label("pattern", NAMES, y + 12.5, watcher.pattern, "mono t11 ink3", max_width=max_width)
         if watcher.done > 0 and watcher.done in plan.revs and watcher.done < watcher.rev:
             done_x = plan.x(watcher.done)
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
@@ -445,7 +445,7 @@ class _Section:
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
         text = "gone" if gone else format_initial(watcher)
-        pen.label("words", text_x, y + 4.5, text, "t12 ink2", room=self.plan.at.end - text_x)
+        pen.label("words", text_x, y + 4.5, text, "t12 ink2", max_width=self.plan.at.end - text_x)
         late = ", behind" if is_behind(bucket, watcher) and not gone else ""
         scope = short_name(watcher.pattern, 60) or "all keys"
         title = f"{name} watches {scope}: last told revision {watcher.rev}{late}; {text}."

@@ -57,7 +57,7 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     rest = format_unsourced(stream)
     if rest:
         max_width = places.end - places.grid
-        pen.label(f"braid/{stream.name}/rest", places.grid, bottom + 6, rest, "t12 ink3", room=max_width)
+        pen.label(f"braid/{stream.name}/rest", places.grid, bottom + 6, rest, "t12 ink3", max_width=max_width)
         bottom += 20
     return pen.marks, bottom
 
@@ -101,7 +101,7 @@ def _draw_slot(
 def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> Mark:
     """Return the label of a source's row: the origin's name and how many messages came from it."""
     pen = Pen(f"braid/{stream.name}/{link.index}")
-    pen.label("name", NAMES, y + 4, link.origin, "t13", room=places.grid - NAMES - 20)
+    pen.label("name", NAMES, y + 4, link.origin, "t13", max_width=places.grid - NAMES - 20)
     if link.carried:
         pen.label("count", places.side, y + 6, format_int(link.carried), "t20 w6 num")
         x = places.side + text_width(format_int(link.carried), "t20 w6") + 6

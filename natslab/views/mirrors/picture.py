@@ -208,7 +208,7 @@ class _Block:
             return
         count_text = "deleted" if origin.gone < math.inf else pluralize(origin.messages, "message")
         self.pen.label(
-            f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", room=dims.end - dims.side
+            f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", max_width=dims.end - dims.side
         )
         if not self.block.slots:
             self.draw_bar(key, origin, y, origin.first, origin.last)
@@ -294,8 +294,8 @@ class _Block:
         lag, kept = behind(state, link), spared(state, link)
         text = format_status(state, link)
         pen = Pen(key)
-        pen.label("name", NAMES, y - 1, link.copy, "t14 w6", room=dims.name)
-        pen.label("kind", NAMES, y + 14, format_kind(link, copy), "t11 ink3", room=dims.name)
+        pen.label("name", NAMES, y - 1, link.copy, "t14 w6", max_width=dims.name)
+        pen.label("kind", NAMES, y + 14, format_kind(link, copy), "t11 ink3", max_width=dims.name)
         pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
         ink = "t13 w6 num" if lag or link_problem(state, link) else "t13 ink2"
         pen.label("standing", dims.side, y + 1, fit(text, dims.end - dims.side, "t13 w6"), ink)
@@ -306,7 +306,7 @@ class _Block:
                 y - 19,
                 format_filters(link),
                 "mono t11 ink2",
-                room=dims.side - dims.grid - 30,
+                max_width=dims.side - dims.grid - 30,
             )
         pen.add(*self.status_notes(key, link, y, kept))
         title = (
@@ -341,7 +341,7 @@ class _Block:
             text = f"was up to {format_int(link.peak)} behind"
         pen = Pen(key)
         if text:
-            pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", room=dims.end - dims.side)
+            pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", max_width=dims.end - dims.side)
         bounce = next((b for b in reversed(self.state.bounces) if b.stream == link.copy), None)
         if bounce is not None and link.mirror and link.cut == math.inf:
             y += 16 if text else 0
@@ -351,7 +351,7 @@ class _Block:
             details = {"what": "refused"}
             pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
             text = f"write refused, {bounce.code}"
-            pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", room=dims.end - dims.side - 16)
+            pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", max_width=dims.end - dims.side - 16)
         return pen.marks
 
     def draw_copy_slots(self, link: Link, copy: Stream, y: float) -> None:

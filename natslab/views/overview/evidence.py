@@ -33,7 +33,7 @@ def draw_evidence(pen: Pen, evidence: Evidence, x: float, y: float, width: float
         _draw_name_diff(pen, evidence.names, x, y + 35, width)
     if evidence.more:
         offset = 66 if len(evidence.bars) > 1 else 56
-        pen.label("more", x + width, y + offset, evidence.more, "t12 ink2 end", room=width)
+        pen.label("more", x + width, y + offset, evidence.more, "t12 ink2 end", max_width=width)
 
 
 def _draw_bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
@@ -43,7 +43,7 @@ def _draw_bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> N
     for i, bar in enumerate(bars):
         top, left = y + 16 * i, x + indent
         if bar.label:
-            pen.label(f"bar{i}", x, top + 9.5, bar.label, "t11 ink2", room=indent - 6)
+            pen.label(f"bar{i}", x, top + 9.5, bar.label, "t11 ink2", max_width=indent - 6)
         parts = [(amount, kind) for amount, kind in bar.parts if amount > 0]
         available = width - indent + _GAP - len(parts) * (_MIN_WIDTH + _GAP)
         for amount, kind in parts:

@@ -40,7 +40,7 @@ def draw_map(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: floa
             x, top = 24.0, bottom + 10
         pen = Pen(f"cluster/{i}")
         pen.rect("floor", x, top, width, height, "fill panel", 10)
-        pen.label("name", x + 14, top + 20, cluster, "t12 w6", room=width - 28)
+        pen.label("name", x + 14, top + 20, cluster, "t12 w6", max_width=width - 28)
         scene.marks += pen.marks
         for j, node in enumerate(members):
             pos = x + 34 + _CELL_WIDTH * (j % per_row), top + head + 28 + _CELL_HEIGHT * (j // per_row)

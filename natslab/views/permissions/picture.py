@@ -84,7 +84,7 @@ def _draw_block(
         if lit is not None and lit.user == user:
             pen.rect("lit", x - pitch / 2 + 4, top, pitch - 8, HEAD + ROW * len(subjects), "fill panel", 8)
         head = Pen(f"user/{user}")
-        head.label("name", x, top + 24, user, "t13 w6 middle", room=pitch - 10)
+        head.label("name", x, top + 24, user, "t13 w6 middle", max_width=pitch - 10)
         head.label("pub", x - CELL_OFFSET, top + 45, "pub", "t11 ink3 middle")
         head.label("sub", x + CELL_OFFSET, top + 45, "sub", "t11 ink3 middle")
         pen.add(head.group(sanitize_text(f"The user {user}.")))
@@ -146,7 +146,7 @@ def _draw_card(
 ) -> float:
     """Draw a card of (label, text) rows that points at x = `tip` (0: nowhere); return the y below it."""
     text, y = Pen("card"), 52
-    text.label("head", 42, 27, head, "t14 w6", room=state.width - 84)
+    text.label("head", 42, 27, head, "t14 w6", max_width=state.width - 84)
     for name, value in rows:
         if value:
             text.label(name, 42, y, name, "t12 ink3")

@@ -106,7 +106,12 @@ class Lanes:
         pen.label("count", at.end, y + (4.5 if tight else 7), format_int(lane.count), ink)
         if server_of(self.state, lane) and not tight:
             pen.label(
-                "place", at.names, y + 19, f"at {server_of(self.state, lane)}", "t11 ink3", room=max_width
+                "place",
+                at.names,
+                y + 19,
+                f"at {server_of(self.state, lane)}",
+                "t11 ink3",
+                max_width=max_width,
             )
         details = {"messages": lane.count, "lost": lane.lost, "state": lane.gone or "open"}
         return pen.group(title, state=details)

@@ -118,8 +118,8 @@ class _Canvas:
         for i, publisher in enumerate(publishers[:MAX_PUBLISHERS]):
             port_y = self.publisher_y[publisher.client] = y + i * PUBLISHER_PITCH
             subject, pen = publisher.subjects[-1], Pen(f"pub/{publisher.client}")
-            pen.label("name", 24, port_y - 4, publisher.client, "t14 w6", room=self.at.source - 31)
-            pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", room=self.at.source - 18)
+            pen.label("name", 24, port_y - 4, publisher.client, "t14 w6", max_width=self.at.source - 31)
+            pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", max_width=self.at.source - 18)
             pen.add(port(f"{pen.key}/port", self.at.source, port_y))
             title = f"{short_name(publisher.client)} published {pluralize(publisher.count, 'message')}"
             title += f", the newest to {short_name(subject, 80)}."

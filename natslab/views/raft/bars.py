@@ -65,7 +65,7 @@ def _draw_bar(
     classes = "t12 w6" if side.enough else "t12"
     if text_width(text, classes) > plan.end - x:
         text = text.replace(" and commit", "")
-    pen.label("words", x, y + 4.5, text, classes, room=plan.end - x)
+    pen.label("words", x, y + 4.5, text, classes, max_width=plan.end - x)
     return pen.marks
 
 
@@ -100,6 +100,6 @@ def draw_story(group: Group, plan: Plan) -> list[Mark]:
             pen.rect("ground", plan.names - 12, y - 15, plan.end - plan.names + 12, 21, "fill panel2", 5)
         pen.label("t", plan.names, y, times[i], "mono t11 ink2" if newest else "mono t11 ink3")
         classes = "t12 w5" if newest else "t12 ink2"
-        pen.label("words", x, y, line.text, classes, room=plan.end - x - 8)
+        pen.label("words", x, y, line.text, classes, max_width=plan.end - x - 8)
         marks.append(pen.group(f"{line.text}.", at=line.n))
     return marks

@@ -91,7 +91,7 @@ class LogMatrix:
             for entry in entries:
                 pen.add(*self.draw_entry(entry, y))
             if server:
-                pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"at {server}", "t12 ink2", room=100)
+                pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"at {server}", "t12 ink2", max_width=100)
         return [*pen.marks, *self.draw_failures(self.plan.head + 25)]
 
     def draw_entry(self, entry: Entry, y: float) -> list[Mark]:

@@ -147,10 +147,10 @@ class _Canvas:
         pen.label("word", 50, y + 4.5, shown, "t14 w6")
         if narrow:
             max_width = right - 66 - text_width(shown, "t14 w6")
-            pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", room=max_width)
+            pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", max_width=max_width)
             height = 30 + 17.0 * len(lines)
         else:
-            pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", room=REASON_WIDTH)
+            pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", max_width=REASON_WIDTH)
         for i, line in enumerate(lines):
             pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
         title = f"{short_name(r.requester)} asked {short_name(r.subject, 80)}: {headline}"

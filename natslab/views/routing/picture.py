@@ -130,15 +130,15 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
     if state.foreign:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
-    marks.label("head/pubs", 24, y, pubs_title, "t11 ink3", room=at.box - 24 if at is SLIM else 0)
-    marks.label("srv/name", at.box + 13.5, y, _box_title(state, shown), "t11 ink3", room=max_width)
-    marks.label("head/subs", at.text, y, subs_title, "t11 ink3", room=at.right - at.text)
+    marks.label("head/pubs", 24, y, pubs_title, "t11 ink3", max_width=at.box - 24 if at is SLIM else 0)
+    marks.label("srv/name", at.box + 13.5, y, _box_title(state, shown), "t11 ink3", max_width=max_width)
+    marks.label("head/subs", at.text, y, subs_title, "t11 ink3", max_width=at.right - at.text)
     if shown.hidden:
         verb = "is" if shown.hidden == 1 else "are"
         services = any(s.open and s.subject.startswith("$SRV.") for s in state.subs.values())
         kind = ("other", "others") if services else ("inbox", "inboxes")
         text = f"{pluralize(shown.hidden, *kind)} {verb} not drawn"
-        marks.label("head/hidden", at.text, plan.bottom + 12, text, "t11 ink3", room=at.right - at.text)
+        marks.label("head/hidden", at.text, plan.bottom + 12, text, "t11 ink3", max_width=at.right - at.text)
     counted = state.published or any(v.sub.received for v in shown.verdicts)
     if counted and shown.verdicts and at is not SLIM:
         marks.label("head/received", at.right, y, "received", "t11 ink3 end")
@@ -184,7 +184,7 @@ def _draw_subject(plan: Plan, parts: list[str], base: float, pen: Pen) -> None:
     for i, text in enumerate(texts):
         middle = plan.lefts[i] + plan.widths[i] / 2
         max_width = plan.widths[i] + min(plan.gap - 16, 20 if i else 12)
-        pen.label(f"{i}", middle, base, text, f"{font} middle", room=max_width)
+        pen.label(f"{i}", middle, base, text, f"{font} middle", max_width=max_width)
         if i + 1 < len(texts):
             dot = plan.lefts[i] + plan.widths[i] + plan.gap / 2
             pen.label(f"dot{i}", dot, base, ".", f"{size} mono w6 ink3 middle")
@@ -443,7 +443,7 @@ def _draw_streams(
         runs = runs if narrow else join_runs(runs, [(tally, "t11 ink3")])
         pen.label(f"stream/{name}/name", left, 1, runs)
         if narrow:
-            pen.label(f"stream/{name}/what", left, 17, tally, "t11 ink3", room=110)
+            pen.label(f"stream/{name}/what", left, 17, tally, "t11 ink3", max_width=110)
         elif patterns:
             subjects = fit(patterns, max_width - 56, "t11 mono")
             runs = [("stream of ", "t11 ink3"), (subjects, "t11 mono ink3")]

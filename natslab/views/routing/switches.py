@@ -56,11 +56,11 @@ def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mar
         pen = Pen(rule.key)
         if at is SLIM:
             y += 22
-            pen.label("source", at.box + 12, -8, rule.source, "t12 mono w6", room=at.out - at.box - 24)
+            pen.label("source", at.box + 12, -8, rule.source, "t12 mono w6", max_width=at.out - at.box - 24)
         entry, height = _draw_token_moves(pen, rule, at) or _draw_switch(pen, rule, at)
         pen.add(glyphs.port(f"{pen.key}/in", at.box, entry))
         if at is FULL:
-            pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
+            pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", max_width=at.box - 34)
             pen.label("total", 24, entry + 14, f"{format_int(rule.total)} traced", "t11 ink3")
         shares = "; ".join(
             f"{sanitize_text(b.to) or 'lost'}: {rule.format_share(b)}" for b in rule.branches[:MAX_BRANCHES]
@@ -200,12 +200,12 @@ def _draw_token_moves(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] 
             x, pill_width = first + pitch * i, pitch - 14
             classes = f"edge {colour} base-ground"
             pen.rect(f"{y}/{i}/pill", x - pill_width / 2, y - 13, pill_width, 26, classes, 7, width=1.5)
-            pen.label(f"{y}/{i}/word", x, y + 4, part, "t12 mono middle", room=pill_width - 6)
+            pen.label(f"{y}/{i}/word", x, y + 4, part, "t12 mono middle", max_width=pill_width - 6)
             if i:
                 pen.circle(f"{y}/{i}/dot", x - pitch / 2, y + 3, 1.3, "fill ink3")
     for i, token in enumerate(to):
         if token.startswith(("{{", "$", ">")):
             x, name = first + pitch * i, (token if pitch > 76 else _abbreviate(token)).strip("{ }")
-            pen.label(f"by/{i}", x, bottom_y + 28, name, "t11 ink3 middle", room=pitch - 4)
+            pen.label(f"by/{i}", x, bottom_y + 28, name, "t11 ink3 middle", max_width=pitch - 4)
     _draw_bar(pen, "0", rule, branch, at, bottom_y)
     return top_y, bottom_y + 32

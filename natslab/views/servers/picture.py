@@ -54,7 +54,9 @@ def draw(state: State) -> Scene:
         scale = ("0 to " if state.width == WIDTH else "≤ ") + summary.format_value(
             column.field, column.max_value
         )
-        pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
+        pen.label(
+            f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", max_width=column.width + 4
+        )
     end = TOP + ROW * len(shown)
     span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."
     pen.label("span", 24, end + 14, span, "t11 ink3")

@@ -104,10 +104,10 @@ def _draw_service(scene: Scene, hull: ServicePanel, decades: tuple[int, int]) ->
     ]
     pen = Pen(f"service/{hull.rows[0].key}")
     queues = sorted({e.queue for e in endpoints_of(hull.rows)} - {""})
-    pen.label("name", 40, top + 27, hull.service, "t14 w6", room=left - 48)
+    pen.label("name", 40, top + 27, hull.service, "t14 w6", max_width=left - 48)
     if queues:
         groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups"
-        pen.label("queue", 40, top + 47, groups, "t12 ink2", room=left - 44)
+        pen.label("queue", 40, top + 47, groups, "t12 ink2", max_width=left - 44)
     rows, y = [], top
     for first in range(0, max(1, len(blocks)), per_band):
         band = blocks[first : first + per_band]
@@ -129,7 +129,7 @@ def _draw_service(scene: Scene, hull: ServicePanel, decades: tuple[int, int]) ->
 def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
     """Draw an endpoint's subject, column captions, and latency axis with grid lines `height` px long."""
     n, x = block.number, block.left
-    pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", room=block.right - x)
+    pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", max_width=block.right - x)
     pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "asked", "t11 ink3 end")
     pen.label(f"{n}/errors", x + ERRORS_X - 4, y - 9, "errors", "t11 ink3 end")
     next_x = 0.0
@@ -156,7 +156,7 @@ def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: fl
         )
         middle -= 7
         pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * requests / total:.0f} %", "t11 ink2 num")
-    pen.label(key, x + 7, middle, version, "t11 w6", room=48)
+    pen.label(key, x + 7, middle, version, "t11 w6", max_width=48)
 
 
 def _draw_instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
@@ -170,14 +170,14 @@ def _draw_instance(instance: Instance, band: int, max_width: float, y: float, sh
     if below := instance.gone or (
         ", ".join(sorted({e.queue for e in endpoints_of([instance])})) if show_queues else ""
     ):
-        pen.label("below", 57, 19, below, "t11 ink3", room=max_width)
+        pen.label("below", 57, 19, below, "t11 ink3", max_width=max_width)
     actions = []
     if not instance.gone and any(e.sid for e in endpoints_of([instance])):
         actions = [Action(command("natslab kill", instance.name), "Kill")]
     elif not instance.gone and "@" not in instance.service:  # the command cannot query another account
         actions = [Action(command("nats service stats", instance.service), "Ask for its counters")]
         if not instance.endpoints:
-            pen.label("ask", max_width + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", room=250)
+            pen.label("ask", max_width + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", max_width=250)
     title = (
         f"{instance.name}, an instance of {instance.service} {instance.version}: {instance.gone or 'runs'}."
     )

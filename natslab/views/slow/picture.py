@@ -61,14 +61,19 @@ def _draw_name(pen: Pen, lane: Lane, wide: bool) -> None:
         "stream": "in the stream",
     }
     if wide:
-        pen.label("name", 24, 26, lane.reader, "t14 w6", room=148)
-        pen.label("where", 24, 45, locations[lane.where], "t12 ink2", room=148)
-        pen.label("reads", 24, 63, lane.reads, "t12 mono ink2", room=148)
+        pen.label("name", 24, 26, lane.reader, "t14 w6", max_width=148)
+        pen.label("where", 24, 45, locations[lane.where], "t12 ink2", max_width=148)
+        pen.label("reads", 24, 63, lane.reads, "t12 mono ink2", max_width=148)
     else:
         pen.path("rule", "M24 -8.5H456", "edge hair")
-        pen.label("name", 24, 14, lane.reader, "t14 w6", room=200)
+        pen.label("name", 24, 14, lane.reader, "t14 w6", max_width=200)
         pen.label(
-            "where", 24, 36, f"{locations[lane.where]}: {lane.reads}".removesuffix(": "), "t12 ink2", room=208
+            "where",
+            24,
+            36,
+            f"{locations[lane.where]}: {lane.reads}".removesuffix(": "),
+            "t12 ink2",
+            max_width=208,
         )
 
 
@@ -134,13 +139,13 @@ def _draw_figures(pen: Pen, lane: Lane, wide: bool) -> None:
     """Draw a lane's four figures, the first one large: right of its tank if `wide`, else above it."""
     (_, caption, number), *lines = summary.lane_figures(lane)
     x, y = (672, 28) if wide else (252, 14)
-    pen.label("what", x, y, caption, "t13 w5", room=max(20, 198 - text_width(number, "t20 w6")))
+    pen.label("what", x, y, caption, "t13 w5", max_width=max(20, 198 - text_width(number, "t20 w6")))
     pen.label("number", x + 204, y, number, "t20 w6 num end")
     places = [(672, 51), (672, 70), (672, 89)] if wide else [(24, 55), (252, 36), (252, 55)]
     for i, ((colour, caption, number), (x, y)) in enumerate(zip(lines, places, strict=True)):
         if colour:
             pen.rect(f"{i}/sign", x, y - 9, 10, 10, f"{colour} fill", 2 if colour == "dead" else 5)
-        pen.label(f"{i}/what", x + 18, y, caption, "t12 ink2", room=180 - text_width(number, "t12 w6"))
+        pen.label(f"{i}/what", x + 18, y, caption, "t12 ink2", max_width=180 - text_width(number, "t12 w6"))
         pen.label(f"{i}/number", x + 204, y, number, "t12 w6 num end")
 
 

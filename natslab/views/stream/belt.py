@@ -117,7 +117,7 @@ class Row:
         why = describe_removal(self.stream, column.last) if len(reasons) < 2 else "for several reasons"
         x0, y0, span = 0.5 - box / 2, 0.5 - height / 2, low - y
         pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.FADED_OPACITY)
-        pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", room=box)
+        pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", max_width=box)
         title = f"{format_int(column.first)} to {format_int(column.last)} are gone: {why}."
         return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
 
@@ -149,7 +149,7 @@ class Row:
         at, floor = belt.after(reader.delivered), belt.after(min(reader.floor, reader.delivered))
         start = belt.left - 3
         right = max(start, belt.right + 4)
-        pen.label("name", name_x, y + 4, reader.name, "t12 ink2", room=label_width)
+        pen.label("name", name_x, y + 4, reader.name, "t12 ink2", max_width=label_width)
         pen.path("way", f"M{start:.2f} {y:g}H{right:.2f}", "edge hair")
         if at > start:
             pen.path("handed", f"M{start:.2f} {y:g}H{at:.2f}", "edge ink3", 1.25)
@@ -158,14 +158,14 @@ class Row:
         pen.add(glyphs.draw_caret(f"{pen.key}/caret", at, y, up=bool(end)))
         if end:
             status = format_position(reader, short=True)
-            pen.label("at", end, y + 4 + self.label_offset, status, "t11 num ink2", room=GAUGE)
+            pen.label("at", end, y + 4 + self.label_offset, status, "t11 num ink2", max_width=GAUGE)
         return _reader_group(pen, reader)
 
     def draw_tabs(self, reader: Reader, y: float, name_x: float, name_width: float) -> Mark:
         """Return an interest consumer's row: a tab per message that it wants, torn once settled."""
         stream = self.stream
         pen = Pen(f"reader/{stream.name}/{reader.name}")
-        pen.label("name", name_x, y + 4, reader.name, "t12 ink3", room=name_width)
+        pen.label("name", name_x, y + 4, reader.name, "t12 ink3", max_width=name_width)
         tab_width = min(18.4, self.belt.box - 3)
         for c in self.belt.columns:
             seq, slot, gone = c.first, stream.slots.get(c.first), self.removed.get(c.first)
@@ -208,7 +208,7 @@ class Row:
                 a, b = run[0][0], run[-1][0]
                 max_width = b.x - a.x + self.belt.pitch - 4
                 key, x = f"{self.key(a.first)}/worker", (a.x + b.x) / 2
-                pen.label(key, x, y_worker + 4, run[0][1], "t12 middle", room=max_width)
+                pen.label(key, x, y_worker + 4, run[0][1], "t12 middle", max_width=max_width)
             run.clear()
 
         previous_seq = 0

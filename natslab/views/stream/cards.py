@@ -95,7 +95,7 @@ class Cards:
         name = fit(stream.name, w - 240, "t14 w6")
         pen.rect("card", x, y, w, height, "edge line none", 10)
         pen.label("name", x + 19.5, y + 29.5, [(name, "t14 w6"), (f"   {kind}", "t14 ink3")])
-        pen.label("how", x + 19.5, y + 50.5, self.describe_retention(stream), "t12 ink2", room=w - 40)
+        pen.label("how", x + 19.5, y + 50.5, self.describe_retention(stream), "t12 ink2", max_width=w - 40)
         if stream.exists:
             total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
@@ -127,7 +127,9 @@ class Cards:
                 pen = Pen(f"rest/{stream.name}/{c.first}")
                 span = f"{format_int(c.first)} to {format_int(c.last)}"
                 bars = row.draw_histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
-                pen.label("words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", room=c.w + 10)
+                pen.label(
+                    "words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", max_width=c.w + 10
+                )
                 marks += [pen.group(f"{span} are not drawn singly."), *bars]
         left, right = self.captions(stream, belt.columns)
         start, foot = belt.columns[0].x - belt.box / 2 if belt.columns else x + 100, centre + 37

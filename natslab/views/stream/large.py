@@ -160,7 +160,7 @@ class Large:
             caption = subject if is_named else f"×{len(self.rest)} more"
             classes = "mono t12" if is_named else "t12 ink2"
             pen = Pen(key)
-            pen.label("name", LABEL, y - 1, caption, classes, room=max_width)
+            pen.label("name", LABEL, y - 1, caption, classes, max_width=max_width)
             pen.path("board", f"M{self.x0 - 4:.2f} {y + 17.5:g}H{right:g}", "edge line")
             if limit and is_named:
                 text = f"{format_int(n)} of {format_int(limit)}"
@@ -390,7 +390,7 @@ class Large:
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
             x += text_width(name_, "t13 w6") + 8 if narrow else 0
-            pen.label("why", x, line + (4.5 if narrow else 14), detail, "t12 ink3", room=self.at.end - x)
+            pen.label("why", x, line + (4.5 if narrow else 14), detail, "t12 ink3", max_width=self.at.end - x)
             client = f" to {short_name(answer.client)}" if answer.client else ""
             title = f"The server's answer{client}, {short_name(answer.subject, 60)}: {name}, {detail}."
             light = [self.row.key(answer.seq)] if answer.seq else []

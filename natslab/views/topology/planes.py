@@ -32,7 +32,7 @@ def draw_planes(topo: Seen, top: float) -> tuple[list[Mark], float]:
         pen.add(*_draw_import(topo, name, row_y, rows))
     bottom = y + len(rows) * (HEIGHT + GAP)
     for name in names[MAX_PLANES:]:
-        pen.label(f"acct/{name}", LABELS, bottom + 12, sanitize_text(name), "t12 ink3", room=300)
+        pen.label(f"acct/{name}", LABELS, bottom + 12, sanitize_text(name), "t12 ink3", max_width=300)
         bottom += 18
     return pen.marks, bottom
 
@@ -42,7 +42,7 @@ def _draw_plane(topo: Seen, name: str, y: float) -> Mark:
     pen, right, count = Pen(f"acct/{name}"), topo.plan.right, 0
     d = f"M{LABELS + SKEW:g} {y:g}H{right:g}L{right - SKEW:g} {y + HEIGHT:g}H{LABELS:g}Z"
     pen.path("plane", d, "edge line base-panel round")
-    pen.label("name", LABELS + 26, y + HEIGHT / 2 + 5, name, "t14 w6", room=86)
+    pen.label("name", LABELS + 26, y + HEIGHT / 2 + 5, name, "t14 w6", max_width=86)
     for box in topo.plan.boxes:
         members = [c for n in box.nodes for c in topo.clients(n.name) if c.account == name]
         count += len(members)
@@ -81,7 +81,7 @@ def _draw_import(topo: Seen, name: str, y: float, rows: dict[str, float]) -> lis
         for side, end_y, subject, caption in (("out", y0, remote, "export"), ("in", y1, local, "import")):
             d = "M0 -8L8 0L0 8L-8 0Z" if kind == "service" else "M-7 -6H7L0 7Z"
             pen.path(side, translate_path(d, x, end_y), "edge ink base-ground round", 1.5)
-            pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", room=108)
+            pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", max_width=108)
             pen.label(f"{side}/word", x + 13, end_y + 4, caption, "t11 ink3")
         title = (
             f"{sanitize_text(name)} takes the {kind} {sanitize_text(remote)} of "

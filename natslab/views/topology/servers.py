@@ -33,7 +33,7 @@ def draw_panel(topo: Seen, box: Box) -> Mark:
     kind = "Cluster" if box.group.cluster else "Leafnode" if box.group.leaf else "Server"
     pen.rect("box", box.x, box.top, box.w, box.bottom - box.top, "panel fill", 10)
     pen.label("name", box.x + 15, box.title, runs)
-    pen.label("note", box.x + 15, box.title + NOTE, ", ".join(notes), "t11 ink2", room=max_width)
+    pen.label("note", box.x + 15, box.title + NOTE, ", ".join(notes), "t11 ink2", max_width=max_width)
     return pen.group(f"{kind} {sanitize_text(box.group.name)}" + (f": {all_notes}." if all_notes else "."))
 
 
@@ -65,7 +65,7 @@ def draw_server(topo: Seen, box: Box, node: Node) -> Mark:
             r + (21 if leads else 15),
             sanitize_text(node.version),
             "t11 ink2 middle",
-            room=2 * r + 16,
+            max_width=2 * r + 16,
         )
     clients = topo.clients(node.name)
     title = f"{sanitize_text(node.name)} is {node.state}"

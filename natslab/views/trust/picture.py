@@ -95,7 +95,7 @@ def _draw_background(state: State, cols: Columns, placed: list[tuple[Account, fl
         heads[cols.login - 8] = "last login"
         heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
     for x, head in heads.items():
-        pen.label(str(x), x, 138, head, "t11 ink3", room=cols.box)
+        pen.label(str(x), x, 138, head, "t11 ink3", max_width=cols.box)
     return pen
 
 
@@ -122,7 +122,7 @@ def _draw_box(pen: Pen, holder: Account, x: float, y: float, width: float) -> No
         "box", x, y - 21, width, 42, f"edge base-ground {'ink2' if good else 'ink3 dash'}", 8, width=1.25
     )
     pen.label(
-        "name", x + 12, y + (-2 if holder.signed else 5), display_name(holder), "t14 w6", room=width - 16
+        "name", x + 12, y + (-2 if holder.signed else 5), display_name(holder), "t14 w6", max_width=width - 16
     )
     if holder.signed:
         pen.label("key", x + 12, y + 13, _short_key(holder.id), "t11 mono ink3")
@@ -156,7 +156,7 @@ def _draw_account(account: Account, cols: Columns, y: float) -> Group:
         title += f": {format_signature(account)}"
         if account.fault or account.stale:
             problem = account.fault.label.removesuffix(" account") if account.fault else "old JWT"
-            pen.label("why", cols.account - 60, y + 25, problem, "t12 w6 middle", room=96)
+            pen.label("why", cols.account - 60, y + 25, problem, "t12 w6 middle", max_width=96)
     _draw_box(pen, account, cols.account, y, cols.box)
     return pen.group(f"{title}.", actions=_push_actions(account))
 
@@ -185,10 +185,10 @@ def _draw_user(state: State, links: Pen, row: Row, cols: Columns, middle: float,
     _draw_check(pen, cols.port - 26, y, cols.port, style)
     pen.add(glyphs.port(f"{row.key}/port", cols.port, y, strong=style == VALID))
     x, max_width = cols.port + 14, (cols.login or state.width) - cols.port - 28
-    pen.label("name", x, y - 1, row.name, "t13 ink3" if style == CUT_OFF else "t13 w6", room=max_width)
+    pen.label("name", x, y - 1, row.name, "t13 ink3" if style == CUT_OFF else "t13 w6", max_width=max_width)
     method = f"role {user.role}" if user.role else _short_key(user.id) if user.issuer else user.method
     if cols.login:
-        pen.label("how", x, y + 14, method, "t11 mono ink3", room=max_width)
+        pen.label("how", x, y + 14, method, "t11 mono ink3", max_width=max_width)
         _draw_login(pen, row, cols.login, y, state.now)
         if not state.trust.operator:
             pen.label("proof", left + 40, y - 7, PROOFS.get(user.method, user.method), "t12 ink2")
@@ -196,7 +196,7 @@ def _draw_user(state: State, links: Pen, row: Row, cols: Columns, middle: float,
         status = ("" if state.trust.operator else f"{method}: ") + (
             row.fault.label if row.fault else row.outcome
         )
-        pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", room=max_width)
+        pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", max_width=max_width)
     finding = f"{row.fault.why}. {row.fault.fix}" if row.fault else f"last login: {row.outcome}."
     return pen.group(sanitize_text(f"{row.name}: {finding}"))
 
@@ -214,6 +214,6 @@ def _draw_login(pen: Pen, row: Row, x: float, y: float, now: float) -> None:
         units = (("days", 86400), ("h", 3600), ("min", 60))
         unit, seconds = next((u for u in units if remaining > 2 * u[1]), ("s", 1))
         detail = f"{math.ceil(remaining / seconds)} {unit} left"
-    pen.label("login", x + 16, y + (-1 if detail else 4), row.outcome, "t12 ink2", room=WIDTH - x - 36)
+    pen.label("login", x + 16, y + (-1 if detail else 4), row.outcome, "t12 ink2", max_width=WIDTH - x - 36)
     if detail:
-        pen.label("why", x + 16, y + 14, detail, "t12 w6", room=WIDTH - x - 36)
+        pen.label("why", x + 16, y + 14, detail, "t12 w6", max_width=WIDTH - x - 36)

@@ -17,7 +17,7 @@ from natslab.sources.diagnosis import (
 @pytest.fixture(autouse=True)
 def short_intervals(monkeypatch, request):
     for module in (backlog, consumers, coverage, error_counters, leaks, limits, links, replication, requests):
-        monkeypatch.setattr(module, "LATELY", 1.0)
+        monkeypatch.setattr(module, "MIN_SPAN", 1.0)
     monkeypatch.setattr(replication, "CATCH_UP", 0.5)
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.5)
     request.node.add_marker("live_pictures")  # real figures differ from run to run

@@ -99,6 +99,6 @@ def _describe(suspicion):
         f"{finding.name} ({finding.kind}): {finding.sentence}",
         " ".join([evidence.text(), *evidence.names, *(str(bar.parts) for bar in evidence.bars)]),
         finding.advice,
-        f"{finding.line}  [after {suspicion.patience:g} s, a note for {suspicion.note_for:g} s]",
+        f"{finding.line}  [after {suspicion.hold:g} s, a note for {suspicion.note_for:g} s]",
     ]
     return "\n  ".join(filter(None, lines))
