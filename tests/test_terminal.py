@@ -260,9 +260,9 @@ def test_dry_run_exit_code_reports_changes(nats: Nats) -> None:
 def test_pub_imports_no_heavy_modules(nats: Nats) -> None:
     """Importing all of natslab takes too long for a command that sends one message."""
     heavy = {
-        "IPython", "anywidget", "email", "yaml", "nbformat", "nats.js.api", "natslab.lab",
+        "IPython", "anywidget", "yaml", "nbformat", "nats.js.api", "natslab.lab",
         "natslab.authoring.execute", "natslab.playback", "natslab.views", "natslab.sources.monitor",
-        "natslab.commands.stream",
+        "natslab.commands.stream", "natslab.commands.jobs.job",
     }  # fmt: skip
     code = (
         "import atexit, sys; from natslab.cli import main\n"

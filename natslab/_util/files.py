@@ -9,7 +9,6 @@ import io
 import json
 import os
 import re
-import secrets
 import shutil
 import stat
 from collections.abc import Iterable, Iterator, Sequence
@@ -195,7 +194,7 @@ def is_temporary(path: Path) -> bool:
 def _temporary_name(target: Path) -> Path:
     """Return a random hidden path beside `target`, for its temporary file."""
     # 50 characters of four bytes each still fit into a file name.
-    return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}{_TEMP_SUFFIX}")
+    return target.with_name(f".{target.name[:50]}.{os.urandom(4).hex()}{_TEMP_SUFFIX}")
 
 
 def _replace(temporary: Path | None, target: Path) -> None:

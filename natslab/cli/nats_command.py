@@ -11,7 +11,7 @@ import shlex
 import sys
 import warnings
 from collections.abc import Iterator
-from typing import Any, NoReturn
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
@@ -24,10 +24,12 @@ from natslab.commands.common import stored_context
 from natslab.commands.common.flags import ENVIRONMENT
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Help, Result
-from natslab.commands.jobs.job import Handle
 from natslab.commands.run import Command
 from natslab.errors import Cancelled, CommandError, LabError, NatslabError, ServerError, render
 from natslab.loop import run
+
+if TYPE_CHECKING:
+    from natslab.commands.jobs.job import Handle
 
 #: Arguments whose text may come through a pipe.
 _STDIN_ARGUMENTS = ("payload", "body", "value")
@@ -109,7 +111,8 @@ def _run_and_print(command: Any) -> int:
     if isinstance(command, Command) and "full" in command.values:
         command.values["full"] = True  # terminal output need not be the same in every run
     result = command.run()
-    if isinstance(result, Handle):
+    # Most commands never load the module of jobs, and then their result cannot be one.
+    if (jobs := sys.modules.get("natslab.commands.jobs.job")) and isinstance(result, jobs.Handle):
         return _follow_job(result)
     if not isinstance(result, Result):
         return 0

@@ -12,11 +12,11 @@ import pytest
 
 from natslab.clients import external
 from natslab.clients.address import parse_addresses
+from natslab.clients.barrier import sync
 from natslab.clients.direct_get import StreamReader
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Text
-from natslab.commands.jobs.job import sync
 from natslab.commands.jobs.pull import Pull, send_ack
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, LabError, Timeout

@@ -15,7 +15,6 @@ A command returns one of these classes, or a subclass:
 
 from __future__ import annotations
 
-import html
 import re
 from collections.abc import Iterator, Sequence
 from copy import copy
@@ -75,6 +74,12 @@ _NUMERIC_CELL = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # a number with an optiona
 _ALIGN_LEFT = ' style="text-align:left"'
 
 
+def _escape_html(text: str) -> str:
+    import html  # slow to import, and a terminal never needs it
+
+    return html.escape(text)
+
+
 def format_html_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the headings and rows as an escaped HTML table.
 
@@ -85,7 +90,7 @@ def format_html_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> 
     def format_cells(tag: str, row: Sequence[str]) -> str:
         """Return the HTML of one row's cells, each escaped and wrapped in `tag`."""
         return "".join(
-            f"<{tag}{_ALIGN_LEFT if n in text_columns else ''}>{html.escape(one_line(cell))}</{tag}>"
+            f"<{tag}{_ALIGN_LEFT if n in text_columns else ''}>{_escape_html(one_line(cell))}</{tag}>"
             for n, cell in enumerate(row)
         )
 
@@ -213,11 +218,11 @@ class Result:
         tables = [] if self._show_json else [t for t in self.tables() if t[2]]
         if tables:
             parts = [
-                (f"<p>{html.escape(escape_controls(caption))}</p>" if caption else "")
+                (f"<p>{_escape_html(escape_controls(caption))}</p>" if caption else "")
                 + format_html_table(columns, rows)
                 for caption, columns, rows in tables
             ]
-            notes = "".join(f"<p>{html.escape(_format_note(n))}</p>" for n in self.notes)
+            notes = "".join(f"<p>{_escape_html(_format_note(n))}</p>" for n in self.notes)
             bundle["text/html"] = f'<div class="natslab-result">{"".join(parts)}{notes}</div>'
         return bundle
 

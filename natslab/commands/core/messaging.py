@@ -551,7 +551,7 @@ async def _measure_rtt(client: Client, timeout: float) -> float:
     started = time.perf_counter()
     await client._send_ping(pong)
     while not pong.done() and (remaining := started + timeout - time.perf_counter()) > 0:
-        # Do not cancel it on timeout: see _ping in jobs/job.py.
+        # Do not cancel it on timeout: see _ping in clients/barrier.py.
         await asyncio.wait({pong}, timeout=min(remaining, 0.1))
         if client.is_closed and not pong.done():
             raise client.last_error or nats.errors.ConnectionClosedError()

@@ -11,6 +11,7 @@ import click
 from nats.aio.client import Client
 from nats.nuid import NUID
 
+from natslab.clients.barrier import sync
 from natslab.clients.client import Client as LabClient
 from natslab.clients.js_publish import (
     MAX_SEQUENTIAL,
@@ -35,7 +36,6 @@ from natslab.commands.core.message import (
 )
 from natslab.commands.core.schedule import Schedule
 from natslab.commands.core.trace import trace_message
-from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.tape.subject import matches
 
