@@ -103,15 +103,17 @@ class Attached(Recording):
         )
         self.tape.close()
 
-    def look(self) -> Overview:
+    def refresh(self) -> Overview:
         """Poll all monitoring reports now, and return the overview; after `detach`, return the last one.
 
-        The overview has `findings`, `troubles` (findings that are more than notes), `servers` and `counts`.
+        The overview has `findings`, `problems` (findings that are more than notes), `servers` and `counts`.
 
-        >>> problems = [finding.sentence for finding in shop.look().troubles]
+        >>> [finding.sentence for finding in shop.refresh().problems]
         """
         self._changed = False
         return self.survey.overview if self.tape.over else run(self.survey.poll())
+
+    look = refresh  # the released name
 
     def settle(self) -> None:
         """Poll if the reports are older than MAX_REPORT_AGE or than the last command that changed something.
@@ -121,7 +123,7 @@ class Attached(Recording):
         if loop().inside() or self.tape.over:
             return
         if self._changed:
-            self.look()
+            self.refresh()
         elif self.survey.latest.seen:  # do not wait for a slow first poll
             run(self.survey.poll(full=False, max_age=MAX_REPORT_AGE))
 

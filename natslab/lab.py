@@ -454,7 +454,7 @@ class Lab:
 
         The lab's own servers have users, so they cannot also accept a token.
         """
-        return self.do(self.fleet.token_server())
+        return self.run_coroutine(self.fleet.token_server())
 
     def add_account(self, name: str, **limits: Any) -> None:
         """Add an account, or replace the limits of an existing one.
@@ -463,7 +463,7 @@ class Lab:
 
         >>> lab.add_account("SHOP", js_streams=2)
         """
-        self.do(self.fleet.accounts.add(name, **limits))
+        self.run_coroutine(self.fleet.accounts.add(name, **limits))
 
     def add_user(self, name: str, account: str | None = None, **permissions: Any) -> None:
         """Add a user to `account` (by default the learner's), or replace the permissions of an existing user.
@@ -474,7 +474,7 @@ class Lab:
         >>> lab.add_user("billing", pub_allow=["invoices.>"])
         >>> client = await nats.connect(**lab.login_of("billing"))
         """
-        self.do(self.fleet.accounts.add_user(name, account, **permissions))
+        self.run_coroutine(self.fleet.accounts.add_user(name, account, **permissions))
 
     @property
     def certificates(self) -> Certificates:
@@ -520,7 +520,7 @@ class Lab:
         if streams would be lost.
         """
         self.server(name)
-        return self.do(self.fleet.remove(name, force=force))
+        return self.run_coroutine(self.fleet.remove(name, force=force))
 
     def configure(
         self, text: str, server: str | None = None, *, reset: bool = False, force: bool = False
@@ -547,12 +547,12 @@ class Lab:
         """
         names = [server] if server else list(self.fleet.servers)
         clients = self.hub.clients_on_this_loop
-        result = self.do(
+        result = self.run_coroutine(
             configuring.configure(self.fleet, text, names, reset=reset, force=force, clients=clients)
         )
         if result.restarted:
-            self.do(self.reconnected())
-        self.look()
+            self.run_coroutine(self.reconnected())
+        self.refresh()
         return result
 
     def leader(self, stream: str | None = None, consumer: str | None = None) -> str:
@@ -574,8 +574,8 @@ class Lab:
     def _raft_group(self, stream: str | None, consumer: str | None) -> leaders.RaftGroup:
         """Query and return the RAFT group of a stream or consumer, or without `stream` the meta group."""
         if stream is None:
-            return self.do(leaders.find_meta_group(self.fleet))
-        return self.do(leaders.find_group(self.fleet, stream, consumer))
+            return self.run_coroutine(leaders.find_meta_group(self.fleet))
+        return self.run_coroutine(leaders.find_group(self.fleet, stream, consumer))
 
     # --- links ----------------------------------------------------------------------------------
 
@@ -617,7 +617,9 @@ class Lab:
         [('n1', 'n3'), ('n2', 'n3')]
         >>> healed = lab.heal()
         """
-        return [link.names for link in self.do(self.fleet.wiring.heal(*map(self._link_end, names)))]
+        return [
+            link.names for link in self.run_coroutine(self.fleet.wiring.heal(*map(self._link_end, names)))
+        ]
 
     def isolate(self, name: str) -> list[tuple[str, str]]:
         """Cut all remaining links that leave a server or cluster, and return their pairs of server names.
@@ -634,7 +636,7 @@ class Lab:
         Links whose state is in `but` are skipped. Returns the pairs of server names whose links were changed.
         Raises LabError if there are none.
         """
-        links = self.do(self.fleet.wiring.apply(act, but, *map(self._link_end, names)))
+        links = self.run_coroutine(self.fleet.wiring.apply(act, but, *map(self._link_end, names)))
         return [link.names for link in links]
 
     def _link_end(self, name: str) -> LinkEnd:
@@ -664,7 +666,7 @@ class Lab:
 
     def tap(self, *clients: str) -> None:
         """Route new connections of these clients through a relay; the "wire" view shows their frames."""
-        self.do(self._taps.add(*clients))
+        self.run_coroutine(self._taps.add(*clients))
 
     def kill_client(self, label: str) -> None:
         """Drop the connection of one of the lab's clients abruptly, as if its program had crashed.
@@ -728,9 +730,11 @@ class Lab:
         with self.session.pinned(None):
             return natslab._run_command(command, body)
 
-    def do(self, coro: Coroutine[Any, Any, T]) -> T:
+    def run_coroutine(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop, wait for it and return its result; an interrupt cancels it."""
         return run(coro)
+
+    do = run_coroutine  # the released name
 
     # --- tape and views -------------------------------------------------------------------------
 
@@ -813,10 +817,12 @@ class Lab:
             await self.fleet.sync_links()
             self._raft.flush()
 
-    def look(self) -> None:
+    def refresh(self) -> None:
         """Poll all servers' monitoring reports onto the tape now; this also happens once a second."""
         if self._watch and self.running:
             run(self._poll())
+
+    look = refresh  # the released name
 
     async def _poll(self) -> None:
         """Poll the link, monitoring, login and RAFT sources once."""
@@ -908,7 +914,7 @@ class Lab:
             # no server replies; only the activity of the lab's clients can be recorded
             self.settle(0.1)
             return
-        self.look()
+        self.refresh()
         self.settle()
 
     def save(self, path: str | Path) -> Path:

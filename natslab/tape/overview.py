@@ -84,6 +84,8 @@ class Overview(msgspec.Struct, omit_defaults=True):
     unchecked: list[str] = []  # what could not be checked with these credentials or in time, and why
 
     @property
-    def troubles(self) -> list[Finding]:
+    def problems(self) -> list[Finding]:
         """The findings that are problems rather than notes."""
         return [finding for finding in self.findings if finding.level == "trouble"]
+
+    troubles = problems  # the released name
