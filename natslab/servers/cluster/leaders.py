@@ -117,7 +117,7 @@ _JSZ_DETAILS = {"accounts": True, "streams": True, "consumer": True}
 async def _query_all(
     fleet: Fleet, names: list[str], endpoint: str, **options: Any
 ) -> dict[str, dict[str, Any]]:
-    """Query the monitoring endpoint `what` on the named servers; return the successful replies by name."""
+    """Query a monitoring `endpoint` on the named servers; return the successful replies by name."""
     results = await asyncio.gather(
         *(fleet.query(name, endpoint, **options) for name in names), return_exceptions=True
     )

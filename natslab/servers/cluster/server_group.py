@@ -75,11 +75,12 @@ class ServerGroup(abc.ABC):
         return [stream for account in accounts for stream in account.get("stream_detail") or []]
 
     async def query(self, server: str, endpoint: str, **options: Any) -> dict[str, Any]:
-        """Return a server's reply from the monitoring endpoint `what` (varz, connz, jsz, ...).
+        """Return a server's reply from a monitoring `endpoint` (varz, connz, jsz, ...).
 
         The request goes through the system account. `options` use the server's JSON names (account=,
         subscriptions=True, limit=; booleans must not be given as numbers), and it ignores unknown ones.
         Accounts and users are identified by name, in operator mode too.
+
         Raises ServerError if the server is down or frozen, does not reply, or refuses.
         """
         target = self.server(server)

@@ -148,7 +148,7 @@ class SystemConnections:
     ) -> dict[str, Any]:
         """Send a request on `connection` and return the decoded JSON reply.
 
-        Raises ServerError, naming the server `who`, if there is none within `timeout` seconds.
+        Raises ServerError, naming `server`, if there is none within `timeout` seconds.
         """
         try:
             reply = await connection.request(subject, body, timeout=timeout)

@@ -70,7 +70,10 @@ def logged_warnings(lines: Iterable[str]) -> list[str]:
 
 
 def without_line(message: str) -> str:
-    """Return a message without its leading "line N: " and its final period."""
+    """Return a message without its leading "line N: " and its final period.
+
+    Line numbers mean nothing to a user who did not write the file.
+    """
     return re.sub(r"^line \d+: ", "", message).rstrip(".")
 
 

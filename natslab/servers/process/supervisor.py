@@ -125,8 +125,9 @@ class Supervisor:
     ) -> int:
         """Start a program that is killed when this process exits, and return its process ID.
 
-        Its output goes to the file `output`, and it inherits the lock on `store`. The listener `heard(event,
-        code)` is called on the loop when it exits, is stopped or continues. Raises ServerError.
+        Its output goes to the file `output`, and it inherits the lock on `store`. `on_event(event, code)` is
+        called on the loop when it exits, is stopped or continues, or is lost with the supervisor. Raises
+        ServerError.
         """
         reply = await self._request(
             "start",
@@ -164,7 +165,7 @@ class Supervisor:
     ) -> dict[str, Any]:
         """Send the request `op` to the supervisor and return its reply. Raises ServerError.
 
-        The listener `heard` is registered for the events of the process that the request starts.
+        `on_event` is registered for the events of the process that the request starts.
         """
         loop = asyncio.get_running_loop()
         if self._loop is None:
