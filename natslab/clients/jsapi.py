@@ -80,8 +80,8 @@ class Api:
     client: the connection.
     prefix: the API's subject prefix, "$JS.API" or "$JS.<domain>.API".
     timeout: seconds to wait for each reply.
-    heard: stored as `on_exchange`; called with (subject, request, reply) of each exchange, for `--trace`.
-    again: stored as `should_retry`; returns whether an error is transient, to retry for up to `timeout`.
+    on_exchange: called with (subject, request, reply) of each exchange, for `--trace`.
+    should_retry: returns whether an error is transient, to retry for up to `timeout`.
     """
 
     def __init__(

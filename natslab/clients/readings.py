@@ -116,7 +116,7 @@ class _ServiceInstance:
     """A tracked service instance; `reported` is the data last yielded."""
 
     client: LabConnection
-    # a stopped service forgets its own
+    # Kept here, because a stopped service forgets its endpoints.
     endpoints: dict[Subscription, Any] = field(default_factory=dict)
     reported: dict[str, Any] = field(default_factory=dict)
 

@@ -65,7 +65,7 @@ class ClientRegistry:
         )
         #: The subjects that clients have used, by client name.
         self.usage: dict[str, Usage] = {}
-        #: Has the reports drained now. Set by a source.
+        #: Drains the queued reports now. Set by a source.
         self.flush: Callable[[], None] = lambda: None
         #: Traced messages whose trace has not arrived yet: ID -> publish time (time.time()).
         self.pending_traces: dict[str, float] = {}
