@@ -66,6 +66,10 @@ def __dir__() -> list[str]:
 
 
 def __getattr__(name: str) -> Any:
+    """Import and return a lazy public name or a moved module; else raise AttributeError.
+
+    `Lab`, `attach`, `current` and `open` also set a default frontend that runs the views' buttons.
+    """
     if f"natslab.{name}" in moved_modules.MOVED:
         return importlib.import_module(f"natslab.{name}")
     if name not in _LAZY:

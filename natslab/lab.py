@@ -469,7 +469,7 @@ class Lab:
         """Add a user to `account` (by default the learner's), or replace the permissions of an existing user.
 
         `permissions` are `pub_allow`, `pub_deny`, `sub_allow` and `sub_deny` (lists of subjects), and
-        `allow_responses`. Raises LabError for a bad name, account or subject.
+        `allow_responses`. Raises LabError for a bad name or account, and CommandError for a bad subject.
 
         >>> lab.add_user("billing", pub_allow=["invoices.>"])
         >>> client = await nats.connect(**lab.login_of("billing"))

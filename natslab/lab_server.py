@@ -35,7 +35,7 @@ class LabServer:
 
     @property
     def state(self) -> str:
-        """The server's state: "starting", "up", "down", "frozen" or "lame duck"."""
+        """The server's state: "starting", "up", "down", "frozen", "lame duck" or "removed"."""
         return self._server.state
 
     @property

@@ -65,8 +65,11 @@ class Loop:
     ) -> T:
         """Run `coro` on the loop, wait for it and return its result; an interrupt cancels it.
 
-        `waiting` is called in the caller's thread about every 0.25 s, with the elapsed seconds.
-        Raises Cancelled on an interrupt, TimeoutError after `timeout` seconds, and whatever `coro` raises.
+        If the caller is the main thread, `waiting` is called there about every 0.25 s, with the elapsed
+        seconds.
+
+        Raises Cancelled on an interrupt, TimeoutError after `timeout` seconds, RuntimeError on the loop's own
+        thread, and whatever `coro` raises.
         """
         if self.inside():
             coro.close()
