@@ -3,7 +3,7 @@
     TITLE: str                                 shown in the header
     SOURCES: str                               "seen by the server's message trace"
     class State(ViewState): ...                msgspec structs, lists, dicts, tuples only
-    def start(filters: tuple[str, ...])        a new State, limited to e.g. a subject or group
+    def start(of: tuple[str, ...]) -> State    `of` filters the view, e.g. by subject or group
     def fold(state, event) -> None             may change the state; depends on nothing else
     def draw(state) -> Scene
     def describe(state) -> tuple[str, str]     the headline, and the note under it ("" if none)
@@ -175,8 +175,7 @@ class Table(msgspec.Struct):
     """A view's content as text: one row per entity.
 
     `keys` holds the key of each row's mark. `apart` holds the keys of leading or trailing rows that keep
-    their
-    position when the user sorts the table.
+    their position when the user sorts the table.
     """
 
     columns: list[str]

@@ -1,7 +1,9 @@
-"""Types for views that offer a filmstrip. Such a view adds two functions to those in `_contract.py`:
+"""Types for views that offer a filmstrip.
 
-def moments(state) -> Film      the moments of the tape to show, and a summary of what happened
-def frame(state) -> Frame       a small drawing of the state at one of those moments
+Such a view adds two functions to those in `_contract.py`:
+
+    def moments(state) -> Film      the moments of the tape to show, and a summary of what happened
+    def frame(state) -> Frame       a small drawing of the state at one of those moments
 """
 
 from __future__ import annotations

@@ -37,10 +37,8 @@ class Row:
     members: list[tuple[str, str]] = field(default_factory=list)  # (server, style)
     left: str = ""
     right: str = ""
-    timed: str = (
-        # An age or a rate, drawn if `right` is empty. It is left out of text so that outputs are comparable.
-        ""
-    )
+    # An age or a rate, drawn if `right` is empty. It is left out of text so that outputs are comparable.
+    timed: str = ""
     gauge: float | None = None  # used fraction of the limit that `detail` names
     alarm: bool = False
     faded: bool = False

@@ -9,7 +9,7 @@ from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, Trace
 
-MAX_STOPS, MAX_TRACES = 200, 1_000
+MAX_STOPS, MAX_TRACES = 200, 1_000  # the newest are kept
 _REPLY_PREFIXES = ("_INBOX", "_R_.")  # the server routes replies back without an import
 
 

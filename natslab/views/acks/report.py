@@ -86,7 +86,7 @@ def on_consumer_report(state: State, event: Snap) -> None:
         live=event.t >= consumer.changed,
     )
     if not consumer.first and not floor.get("consumer_seq") and floor.get("stream_seq"):
-        # until the first ack, the floor is just before it
+        # Until the first ack, the floor is just before the consumer's first sequence.
         consumer.first = int(floor["stream_seq"]) + 1
     consumer.says = {
         "pending": int(data.get("num_ack_pending", 0)),

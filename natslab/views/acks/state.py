@@ -345,7 +345,7 @@ def last_per_subject(state: State, consumer: Consumer) -> frozenset[int]:
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """Return an empty state. `filters` is a stream name, then consumer names; empty means everything."""
+    """Return an empty state. `of` is a stream name, then consumer names; empty means everything."""
     return State(of=of)
 
 

@@ -6,7 +6,7 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-MAX_ENTRIES = 300  # entries
+MAX_ENTRIES = 300  # the newest are kept
 MAX_ITEMS = 12  # names stored per entry; all are counted
 MERGE_DEPTH, MERGE_WINDOW = 4, 1.5  # similar events merge within this many entries and seconds
 REORDER_DEPTH = 12  # a late event is inserted at most this many entries back

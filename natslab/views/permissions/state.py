@@ -11,7 +11,7 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.permissions import OPERATIONS, Matrix, Operation, Right, Violation
 from natslab.views._contract import ViewState, fold_common
 
-MAX_VIOLATIONS = 50  # violations
+MAX_VIOLATIONS = 50  # the newest are kept
 
 
 class State(ViewState, kw_only=True):

@@ -148,9 +148,7 @@ class Lanes:
         return [*pen.marks, self.draw_heading(f"plain/{lane.label}", lane, y, title)]
 
     def draw_ticks(self, lane: Lane, pitch: float, y: float) -> list[Mark]:
-        """Return message numbers under a plain lane where they fit: lost ones in bold, last, first,
-        quartiles.
-        """
+        """Return the message numbers that fit under a plain lane: lost (bold), last, first, quartiles."""
         bricks, n = lane.bricks, len(lane.bricks)
         if n < 4 or not any(b.n for b in bricks):
             return []
@@ -245,9 +243,7 @@ class Lanes:
         return pen.marks
 
     def draw_share_label(self, key: str, lane: Lane, y: float, right: float) -> list[Mark]:
-        """Return the label with a lane's fair share, placed near its band's `right` edge; [] if it has no
-        space.
-        """
+        """Return a lane's fair share label, near its band's `right` edge; [] if it does not fit."""
         text = format_share(lane)
         width = text_width(text, "t11")
         taken = self.plan.x(lane.count) + 4

@@ -219,9 +219,7 @@ class _Canvas:
         return flights
 
     def legend(self) -> list[Legend]:
-        """Return legend entries, with message counts, for the states present, and one for the fair share
-        band.
-        """
+        """Return a legend entry, with its count, per message state present, and one for the share band."""
         lanes = [lane for _, lane in iter_lanes(self.state) if lane.count]
         lost = sum(lane.lost for lane in lanes)
         in_flight = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)

@@ -129,9 +129,8 @@ class Group(msgspec.Struct, omit_defaults=True):
         """The p-value: the probability that a fair draw is at least this uneven.
 
         None if there are too few messages, or a member is external or behind a leafnode. The degrees of
-        freedom
-        are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members were always present.
-        Uses the Wilson-Hilferty approximation.
+        freedom are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members were always
+        present. Uses the Wilson-Hilferty approximation.
         """
         lanes = self._testable_lanes()
         if self.mixed or self.apart or not lanes:

@@ -24,9 +24,7 @@ class Arrows:
         self.segments: list[tuple[Point, Point]] = []  # arrows of the request being drawn
 
     def hop_key(self, band: Band, a: str, b: str) -> str:
-        """Return the mark key of the arrow from node `a` to `b`: "hop/…" into the server, "msg/…@client" out
-        of it.
-        """
+        """Return the mark key of the arrow from node `a` to `b`: "hop/…" into the server, else "msg/…"."""
         r = band.request
         kind, _, i = a.partition(" ") if a.startswith(("rep ", "back ")) else ("", "", "")
         name = (r.replies[int(i)].id or f"{r.id}/reply{i}") if kind else r.id
@@ -111,9 +109,7 @@ class Arrows:
         return marks
 
     def place_side_label(self, key: str, x: float, y: float, text: str) -> list[Mark]:
-        """Return a label beside the lifeline at `x`, preferably right of it, and reserve its box; [] if none
-        fits.
-        """
+        """Return a label beside the lifeline at `x` and reserve its box; [] if it fits on neither side."""
         size = text_width(text, "t11")
         for dy in (0, 14, -14, 21):
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
@@ -167,9 +163,7 @@ class Arrows:
     def arrow_label(
         self, key: str, middle: float, baselines: tuple[float, ...], text: str, font: str
     ) -> list[Mark]:
-        """Return a label on the first baseline where it covers no other, and reserve its box; [] if none is
-        free.
-        """
+        """Return a label on the first free one of `baselines` and reserve its box; [] if none is free."""
         half = text_width(text, font) / 2
         for y in baselines:
             box = (middle - half, y - 8, middle + half, y + 2)

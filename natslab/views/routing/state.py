@@ -33,7 +33,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     sid: int
     subject: str  # the subscribed pattern
     queue: str = ""
-    limit: int = 0  # auto-unsubscribe after this many messages
+    limit: int = 0  # auto-unsubscribe after this many messages; -limit - 1 while its client reconnects
     told: int = 0  # deliveries seen in the server's traces
     got: int = 0  # messages with a trace id, as reported by the client
     bulk: int = 0  # untraced messages, which are only counted

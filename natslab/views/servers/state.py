@@ -11,7 +11,7 @@ from natslab.tape.event import Event, Server, Snap
 from natslab.tape.measurements import MIN_INTERVAL, Reading, append_reading
 from natslab.views._contract import ViewState, fold_common
 
-MAX_SERVERS = 6  # servers
+MAX_SERVERS = 6  # servers that are drawn
 RATES = ("in_msgs", "out_msgs")
 
 

@@ -17,10 +17,8 @@ from natslab.views.services.state import (
     select_services,
 )
 
-MIN_REQUESTS, MIN_DIFFERENCE = (
-    10,
-    0.002,
-)  # versions are compared only above these: requests, seconds of difference
+# Versions are compared from this many requests on, and must differ by this many seconds.
+MIN_REQUESTS, MIN_DIFFERENCE = 10, 0.002
 
 
 def format_latency(endpoint: Endpoint) -> str:

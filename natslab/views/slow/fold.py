@@ -75,7 +75,7 @@ def _add_sample(state: State, lane: Lane, new: Sample) -> None:
         last, held = lane.samples[-1], new.t - POLL_INTERVALS[lane.where]
         if new.waiting == last.waiting and not (new.dropped or lane.cut):
             return
-        # an external system is polled too rarely
+        # An external system is polled too rarely to infer that the old level held.
         if held - last.t > POLL_INTERVALS[lane.where] / 2 and not state.foreign:
             if not lane.peak:
                 lane.samples.clear()  # the time it spent empty is irrelevant

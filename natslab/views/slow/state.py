@@ -60,7 +60,7 @@ class Lane(msgspec.Struct, kw_only=True):
 
     @property
     def urgency(self) -> tuple[bool, bool, int]:
-        """A sort key, highest first: lanes with losses, then those with a backlog, then the fullest."""
+        """A sort key, largest for the most urgent: lanes with losses, then a backlog, then the fullest."""
         # coarse, so that the selection is stable
         quarters = 4 * self.waiting // self.limit if self.limit else 0
         return bool(self.cut or self.lost), bool(self.waiting) and not self.ended, quarters

@@ -143,7 +143,7 @@ class Row:
     def draw_cursor(self, reader: Reader, y: float, name_x: float, label_width: float, end: float) -> Mark:
         """Return a consumer's row: a thick line up to its ack floor, and a caret at its last delivery.
 
-        Its name is cut to `room` pixels. Its status text is drawn at x = `end`, unless that is 0.
+        Its name is cut to `label_width` pixels. Its status text is drawn at x = `end`, unless that is 0.
         """
         pen, belt = Pen(f"reader/{self.stream.name}/{reader.name}"), self.belt
         at, floor = belt.after(reader.delivered), belt.after(min(reader.floor, reader.delivered))
@@ -256,9 +256,7 @@ class Row:
         return None
 
     def describe_delivery(self, reader: Reader, hand: Hand, seq: int, status: str, remaining: float) -> str:
-        """Return a sentence on a delivered message's status; `remaining` is the unused fraction of its ack
-        wait.
-        """
+        """Return a sentence on a delivery's status; `remaining` is the unused fraction of its ack wait."""
         client = short_name(hand.client) if hand.client else f"a client of {short_name(reader.name)}"
         if status == "acked":
             return f"{client} acked message {seq}."

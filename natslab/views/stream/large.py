@@ -270,8 +270,7 @@ class Large:
     def draw_countdown(
         self, slot: Slot, taken: list[tuple[float, float, float]], signs: list[tuple[float, float, float]]
     ) -> Mark | None:
-        """Return a label with the time until `slot` expires, or None if the slot is not drawn or it does not
-        fit.
+        """Return a label with the time until `slot` expires; None if it is not drawn or none fits.
 
         The label's extent is appended to `taken` if it is beside the slot, or to `signs` if it is above.
         """

@@ -247,9 +247,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
         return slot.t + min(ages) if ages else 0.0
 
     def lets_in(self, subject: str) -> bool:
-        """Return whether the limits would accept a message to `subject` now; always True unless discard is
-        "new".
-        """
+        """Return whether the limits would accept a message to `subject` now; True with discard "old"."""
         if self.limits.discard != "new":
             return True
         at_its_limit = (

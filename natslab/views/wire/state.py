@@ -9,7 +9,7 @@ from natslab.errors import CommandError
 from natslab.tape.event import Event, Snap
 from natslab.views._contract import ViewState, fold_common
 
-MAX_CAPTURES, MAX_SHOWN = 50, 3  # connections
+MAX_CAPTURES, MAX_SHOWN = 50, 3  # connections kept, and drawn
 
 
 class Row(msgspec.Struct):
