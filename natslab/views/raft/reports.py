@@ -20,39 +20,39 @@ from natslab.views.raft.state import MAX_GROUPS, META, REPORT_LAG, Group, State,
 
 def ensure_group(state: State, name: str) -> Group | None:
     """Return the group called `name`, creating it if needed; None if unnamed or over the group limit."""
-    entry = state.groups.get(name)
-    if entry is None and name and len(state.groups) < MAX_GROUPS:
-        entry = state.groups[name] = Group(name=name)
+    group = state.groups.get(name)
+    if group is None and name and len(state.groups) < MAX_GROUPS:
+        group = state.groups[name] = Group(name=name)
         if name == META:
-            entry.type = "meta"
-    return entry
+            group.type = "meta"
+    return group
 
 
 def apply_group_report(state: State, event: Snap) -> None:
     """Set a group's type, stream, consumer and peers from a "group" report, or remove it if gone."""
     data = event.data
-    raft = ensure_group(state, str(data.get("group", "")))
-    if raft is None:
+    group = ensure_group(state, str(data.get("group", "")))
+    if group is None:
         return
     if data.get("gone"):
-        state.groups.pop(raft.name, None)
+        state.groups.pop(group.name, None)
         return
-    raft.type, raft.by = str(data.get("type") or raft.type), str(data.get("by") or raft.by)
-    raft.stream, raft.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
+    group.type, group.by = str(data.get("type") or group.type), str(data.get("by") or group.by)
+    group.stream, group.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
     peers = [str(p) for p in data.get("peers") or []]
-    if peers and peers != raft.peers:
-        if raft.peers and raft.told >= 0 and raft.type != "meta":
-            _note_peer_changes(raft, event, peers)
-        raft.peers = peers
-        raft.members = {name: raft.members[name] for name in raft.members if name in peers}
-        if raft.leader not in peers:
-            raft.leader = ""
-    for name in raft.peers:
-        ensure_member(raft, name)
+    if peers and peers != group.peers:
+        if group.peers and group.told >= 0 and group.type != "meta":
+            _note_peer_changes(group, event, peers)
+        group.peers = peers
+        group.members = {name: group.members[name] for name in group.members if name in peers}
+        if group.leader not in peers:
+            group.leader = ""
+    for name in group.peers:
+        ensure_member(group, name)
     # A stream that is recreated under the same name gets a new group.
     for older in list(state.groups.values()):
-        if older is not raft and older.type == raft.type and (older.stream, older.consumer) == (
-            raft.stream, raft.consumer,
+        if older is not group and older.type == group.type and (older.stream, older.consumer) == (
+            group.stream, group.consumer,
         ):  # fmt: skip
             del state.groups[older.name]
 
@@ -68,36 +68,36 @@ def _note_peer_changes(group: Group, event: Snap, peers: list[str]) -> None:
 def apply_raft_report(state: State, event: Snap) -> None:
     """Update a member's role, term and log, and its group's leader, from that server's raftz report."""
     data, name = event.data, event.place
-    raft = ensure_group(state, str(data.get("group", "")))
-    if raft is None or not name:
+    group = ensure_group(state, str(data.get("group", "")))
+    if group is None or not name:
         return
-    reporter = ensure_member(raft, name)
+    reporter = ensure_member(group, name)
     if data.get("gone"):
         reporter.role = ""  # it is starting, or no longer a member
         return
     reporter.seen = event.t
-    raft.active = event.t
-    raft.needed = int(data.get("quorum_needed") or 0)
+    group.active = event.t
+    group.needed = int(data.get("quorum_needed") or 0)
     peers: dict[str, Any] = data.get("peers") or {}
-    if len(raft.peers) < 1 + len(peers):
-        raft.peers = sorted({name, *peers, *raft.peers}, key=natural_key)
+    if len(group.peers) < 1 + len(peers):
+        group.peers = sorted({name, *peers, *group.peers}, key=natural_key)
     role, term = str(data.get("state", "")).lower(), int(data.get("term") or 0)
     if term >= reporter.term:
         if term > reporter.term:
             reporter.voted = ""
         reporter.voted = str(data.get("voted_for") or reporter.voted)
-        _apply_role(state, raft, event, role, term)
+        _apply_role(state, group, event, role, term)
         leader = str(data.get("leader") or "")
-        if leader and leader != name and term >= raft.term and leader in raft.peers and not raft.leader:
-            set_leader(state, raft, event, leader, term)
+        if leader and leader != name and term >= group.term and leader in group.peers and not group.leader:
+            set_leader(state, group, event, leader, term)
     old_last = reporter.log.last
-    _apply_log(raft, event)
+    _apply_log(group, event)
     if role == "leader" and 0 < old_last < reporter.log.last and int(data.get("pterm") or 0) == term:
-        infer_entries(state, raft, name, old_last + 1, reporter.log.last, event)
-    if role == "leader" and name == raft.leader:
+        infer_entries(state, group, name, old_last + 1, reporter.log.last, event)
+    if role == "leader" and name == group.leader:
         for peer, progress in peers.items():
             if isinstance(progress, dict) and progress.get("known", True):
-                raft.known[peer] = max(raft.known.get(peer, 0), int(progress.get("index") or 0))
+                group.known[peer] = max(group.known.get(peer, 0), int(progress.get("index") or 0))
 
 
 def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -> None:

@@ -335,12 +335,12 @@ class Ring:
 
     def group_votes(self, key: str, election: Election, marks: list[Mark]) -> Mark:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
-        acked, votes = election.knows(self.state.now), election.granted()
+        received, votes = election.knows(self.state.now), election.granted()
         title = (
             f"{election.who} asks in term {election.term}. {join_names(votes)} voted for it; "
-            f"it knows of {join_names(acked)}."
+            f"it knows of {join_names(received)}."
         )
-        state = {"term": election.term, "knows": acked, "given": votes}
+        state = {"term": election.term, "knows": received, "given": votes}
         return Marks(key=key, marks=marks, title=title, state=state)
 
     def draw_vote(
@@ -355,8 +355,8 @@ class Ring:
     ) -> list[Mark]:
         """Return the labelled dot for one member's vote.
 
-        Filled: the candidate has the vote. Half: the request arrived or the reply is in flight. Dash:
-            refused.
+        It is filled if the candidate has the vote, half filled if the request arrived or the reply is in
+        flight, crossed by a dash if the vote was refused, and otherwise hollow.
         """
         answer = election.answers.get(name)
         pen = Pen(key)

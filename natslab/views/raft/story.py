@@ -42,7 +42,7 @@ def _set_stop(group: Group, line: Line) -> None:
 
 
 def previous_line(group: Group, event: Event, kind: str) -> Line | None:
-    """Return the story line just before the event's time if its kind is `what`, else None."""
+    """Return the story line just before the event's time if it is of this `kind`, else None."""
     i = _insertion_index(group, event.t) - 1
     return group.story[i] if i >= 0 and group.story[i].what == kind else None
 

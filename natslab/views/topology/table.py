@@ -44,9 +44,9 @@ def table(state: State) -> Table:
             add_row(f"srv/{node.name}", node.name, _format_kind(box.group), node.state, clients, "", notes)
     for a, b, wires in gateway_bundles(topo):
         connected = sum(w.there for w in wires)
-        name, pace = f"{a.name} – {b.name}", _format_rates(topo, *wires)
+        name, rates = f"{a.name} – {b.name}", _format_rates(topo, *wires)
         note = pluralize(connected, "connection")
-        add_row(f"gw/{a.name}>{b.name}", name, "gateways", _format_gateways(wires), "", pace, note)
+        add_row(f"gw/{a.name}>{b.name}", name, "gateways", _format_gateways(wires), "", rates, note)
     for wire in single_links(topo):
         add_row(
             wire.key, f"{wire.a} – {wire.b}", wire.type, format_link_state(wire), "",
