@@ -92,7 +92,7 @@ class SubjectListener:
 class ClusterSubscription:
     """One source's subscriptions, each kept open on every running server of a lab.
 
-    `connect` returns the connection to the server with a given name, e.g. `fleet.watcher`.
+    `connect` returns the connection to the server with a given name, e.g. `fleet.watcher_client`.
     """
 
     def __init__(self, fleet: Fleet, connect: Connect) -> None:

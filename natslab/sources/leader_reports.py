@@ -41,7 +41,7 @@ class AssetReport(NamedTuple):
     """A stream or consumer as reported by its leader."""
 
     key: Key
-    leader: str  # the leader
+    leader: str  # the leader's server name
     leader_since: float  # when it became leader, unix seconds; infinite for a single replica
     created: str  # the server's creation timestamp
     info: dict[str, Any]  # the leader's report; a stream's `consumer_detail` is local to that server
@@ -274,7 +274,10 @@ class DomainMerger:
 
 
 def _leader_since(server: str, info: dict[str, Any], stream: dict[str, Any], clustered: bool) -> float | None:
-    """Return the unix time since which `server` claims to lead an asset; inf if unreplicated, else None."""
+    """Return the unix time since which `server` claims to lead an asset; None if it makes no such claim.
+
+    Returns infinity if the server has the only replica.
+    """
     cluster = info.get("cluster") or {}
     if not clustered:
         return math.inf

@@ -77,9 +77,9 @@ def decode_message(raw: RawRecord) -> Message:
     pos += subject_length
     headers: list[tuple[str, str]] = []
     if length >> 31:
-        (block,) = struct.unpack_from("<I", chunk, pos)
-        headers = _parse_headers(chunk[pos + 4 : pos + 4 + block])
-        pos += 4 + block
+        (header_size,) = struct.unpack_from("<I", chunk, pos)
+        headers = _parse_headers(chunk[pos + 4 : pos + 4 + header_size])
+        pos += 4 + header_size
     limit = (
         MAX_META_PAYLOAD if subject.startswith("$O.") and subject.split(".")[2:3] == ["M"] else MAX_PAYLOAD
     )

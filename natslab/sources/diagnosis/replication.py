@@ -24,8 +24,8 @@ MAX_SILENCE = 30.0  # seconds after which an origin counts as silent: it sends a
 def check_origins(poll: PollResult) -> Iterator[Candidate]:
     """Yield the first problem of each stream that mirrors or sources another."""
     for key, entry in poll.streams.items():
-        copied = entry.origins
-        if not copied or has_threshold(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
+        origins = entry.origins
+        if not origins or has_threshold(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
             continue
         problems = (
             check(poll, key, entry, origin)
@@ -36,7 +36,7 @@ def check_origins(poll: PollResult) -> Iterator[Candidate]:
                 _check_copy_stalled,
                 _check_copy_behind,
             )
-            for origin in copied
+            for origin in origins
         )
         if candidate := next(filter(None, problems), None):
             yield candidate

@@ -54,16 +54,16 @@ def check_unsubscribed_subjects(poll: PollResult) -> Iterator[Candidate]:
             continue  # fixed since the sample
         lost, total = sum(sample.counts[subject] for subject in subjects), sum(sample.counts.values())
         evidence = Evidence(f"{format_int(lost)} of {format_int(total)}", "sampled messages", names=[first])
-        sent = next(
+        opening = next(
             (f"{requesters[subject]} asks there" for subject in subjects if subject in requesters),
             "Is published",
         )
-        rule, sentence = "nobody hears", f"{sent}, and nobody in this account hears it."
+        rule, sentence = "nobody hears", f"{opening}, and nobody in this account hears it."
         edits, closest = min(
             ((_distance(first, pattern), pattern) for pattern in idle), default=(MAX_EDITS + 1, "")
         )
         if edits <= MAX_EDITS:
-            rule, sentence = "near miss", f"{sent}, but {idle[closest]} waits for {closest} instead."
+            rule, sentence = "near miss", f"{opening}, but {idle[closest]} waits for {closest} instead."
             evidence.names.append(_fill_wildcards(closest, first))
         name = family if len(subjects) > 1 else first
         line = command("%nats trace", first)

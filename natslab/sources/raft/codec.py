@@ -184,8 +184,8 @@ def _decode_append(payload: bytes | bytearray | memoryview, size: int) -> Append
     ops: list[str] = []
     peers: tuple[str, ...] = ()
     for i in range(count):
-        data = offset + 5  # after length and type
-        if data > size:
+        start = offset + 5  # after length and type
+        if start > size:
             return None
         (length,) = _LENGTH.unpack_from(payload, offset)
         end = offset + 4 + length
@@ -196,9 +196,9 @@ def _decode_append(payload: bytes | bytearray | memoryview, size: int) -> Append
             if kind != _NORMAL:
                 ops.append(_TYPES.get(kind) or f"type {kind}")
             else:
-                ops.append(_op_name(payload[data]) if end > data else "empty")
+                ops.append(_op_name(payload[start]) if end > start else "empty")
         if kind == _PEER_STATE:
-            peers = _decode_peers(payload, data, end)
+            peers = _decode_peers(payload, start, end)
         offset = end
     if not _is_varint_or_empty(payload, offset, size):
         return None

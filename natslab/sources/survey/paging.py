@@ -106,7 +106,7 @@ class Pager:
         return sentences
 
     def is_partial(self, server_name: str, report: str) -> bool:
-        """Return whether that server's "streams" or "consumers" were left out."""
+        """Return whether any of that server's `report` ("streams", "consumers" or "JSZ") was left out."""
         return any(report in text and server_name in names for text, names in self._omitted.items())
 
     def _is_near(self, server: Json) -> bool:
