@@ -15,7 +15,7 @@ class Group(msgspec.Struct, kw_only=True, omit_defaults=True, gc=False):
     """A RAFT group (stream, consumer or meta group) with its replicas, as its leader reports it."""
 
     name: str
-    leader: str = ""  # "" if no server reports it as its leader
+    leader: str = ""  # "" if no server reports that it leads the group
     followers: list[str] = []
     lagging: dict[str, int] = {}  # followers that are not current -> operations behind
     unheard: list[str] = []  # followers whose server does not reply

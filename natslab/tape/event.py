@@ -1,8 +1,8 @@
 """The events on a tape, available as `natslab.events`. `Base` describes the fields that all of them have.
 
 A client is identified by its label: its connection name, with `#2`, `#3`, ... appended if several connections
-of one lab use that name at once. A message that one of the lab's clients published has the id `c/<client
-number>/<n>`. Payloads, subjects and headers are untrusted input.
+of one lab use that name at once. A message that one of the lab's clients published has the id
+`c/<client number>/<n>`. Payloads, subjects and headers are untrusted input.
 
 >>> lab.run("pub orders.new hello")
 >>> lab.settle()
@@ -289,7 +289,7 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     client: the publisher's label, or "".
     subject: the message's subject.
     seq: its stream sequence.
-    count: the number of messages; above 1 in a batch, which covers `seq - count + 1` to `seq`.
+    count: the number of messages; at high rates one event covers all from `seq - count + 1` to `seq`.
     size: the payload bytes of all `count` messages.
     payload: the first 256 bytes at most; 4096 of an object's metadata record that was read from a file.
     headers: the headers as (name, value) pairs.
