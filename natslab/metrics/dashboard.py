@@ -48,7 +48,7 @@ _Sums = dict[str, float]  # by server
 
 
 class Dashboard:
-    """Keeps the recent history of the charted metrics, and draws the charts."""
+    """Keeps the recent history of the charted metrics, fed by `Scraper.scraped`, and draws the charts."""
 
     def __init__(self) -> None:
         self._history: dict[Curve, deque[tuple[float, _Sums]]] = {
