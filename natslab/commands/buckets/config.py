@@ -1,7 +1,7 @@
 """Bucket configuration flags, and their translation to the configuration of the backing stream.
 
-A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20). Throughout
-this module, `kind` is "k" for a key-value bucket and "o" for an object store.
+A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20). Except in
+`create_bucket`, `kind` is "k" for a key-value bucket and "o" for an object store.
 """
 
 from __future__ import annotations
@@ -393,8 +393,7 @@ async def create_bucket(
 ) -> dict[str, Any]:
     """Create a bucket's stream and return its stream info. Raises JetStreamError.
 
-    `what` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name that is in
-    use.
+    `kind` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name in use.
     """
     try:
         return await create_stream(api, config)

@@ -381,7 +381,7 @@ def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) 
 
 
 def unmatched_filters(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
-    """Return the consumer's filters that overlap none of the stream's `subjects`; [] if it has none."""
+    """Return the consumer's filters that overlap none of the stream's `subjects`; [] without subjects."""
     return [
         f for f in filter_subjects(config) if subjects and not any(patterns_overlap(f, s) for s in subjects)
     ]

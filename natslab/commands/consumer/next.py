@@ -328,9 +328,9 @@ async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
     Raises ClientError if that takes longer than `timeout` seconds.
     """
     body = _ACK_BODIES.get(say)
-    if body is None or not (unanswered := _unacked_messages(result)):
+    if body is None or not (unacked := _unacked_messages(result)):
         return
-    *rest, last = unanswered
+    *rest, last = unacked
     for message in rest:
         await message.client.publish(message.reply, body)
         message.answer = say

@@ -173,7 +173,7 @@ def _check_queue_group(group: str) -> None:
         "answers publishes to that inbox. When nobody subscribes to the subject, the server itself answers "
         "with status 503."
     ),
-    wire=lambda line: message_wire_lines(line, INBOX),
+    wire=lambda context: message_wire_lines(context, INBOX),
 )
 @click.argument("subject")
 @click.argument("body", required=False)

@@ -618,7 +618,7 @@ class Replies(Handle):
 
     Parameters
     ----------
-    answer: an async function from a request and its number to (payload, headers), or None for no reply.
+    answer: an async function from a request and its number (from 0) to (payload, headers); None: no reply.
     pause: the maximum of a random delay before each reply, in seconds.
     """
 

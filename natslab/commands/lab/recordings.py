@@ -25,18 +25,18 @@ def record(context: Context, what: str) -> Text | Recording:
 
     In Python the same is: with lab.record() as rec: …
     """
-    lab = context.session.target()
+    target = context.session.target()
     if what == "on":
-        if lab.recording is not None:
+        if target.recording is not None:
             raise CommandError(
                 "This lab is being recorded already.", "End it first: rec = %natslab record off"
             )
-        lab.recording = lab.record()
-        lab.recording.start()
+        target.recording = target.record()
+        target.recording.start()
         return Text("Recording. End it with: rec = %natslab record off")
-    if lab.recording is None:
+    if target.recording is None:
         raise CommandError("Nothing is being recorded.", "Begin first: %natslab record on")
-    recording, lab.recording = lab.recording, None
+    recording, target.recording = target.recording, None
     recording.stop()
     return recording
 
@@ -45,9 +45,9 @@ def record(context: Context, what: str) -> Text | Recording:
 @click.argument("path", type=FILE)
 def save(context: Context, path: Path) -> Text:
     """Write the tape, all that happened, to a file."""
-    lab = context.session.target()
-    saved = lab.save(path)
-    cut = lab.tape.cut
+    target = context.session.target()
+    saved = target.save(path)
+    cut = target.tape.cut
     truncation = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
     return Text(
         f"The tape is in {path}.{truncation} Look at it again: %natslab open {quoted(path)}",

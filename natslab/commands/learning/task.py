@@ -151,12 +151,12 @@ def check(context: Context, name: str) -> TaskCard:
         title = next(
             (a.about for a in editions.find_exercises(current_author_edition()) if a.id == name), name
         )
-        looked = "solution" if task.saw_solution else ""
-        note = progress.Record(lesson.name[:2], "task", name, verdict.state == "done", title, seen=looked)
+        seen = "solution" if task.saw_solution else ""
+        note = progress.Record(lesson.name[:2], "task", name, verdict.state == "done", title, seen=seen)
         if problem := progress.append_record(lesson.parent, note):
             card.warn(problem)
     if os.environ.get("NBGRADER_EXECUTION") and verdict.state != "done":
-        # fail the cell
+        # A failing cell earns no points in nbgrader.
         raise CommandError(f"{verdict.state.capitalize()}: {verdict.sentence}.", verdict.detail)
     return card
 

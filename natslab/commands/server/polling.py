@@ -258,9 +258,9 @@ class Servers:
         self.filter = {k: v for k, v in filters.items() if v}
 
     async def request(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
-        """Request the monitoring endpoint `what` and return the successful replies, sorted by server name.
+        """Request a monitoring endpoint and return the successful replies, sorted by server name.
 
-        Raises ClientError if all replies are errors.
+        Raises ClientError if all replies are errors, and ClientError or CommandError if no server replies.
         """
         return self.drop_errors(await self.request_raw(endpoint, body))
 

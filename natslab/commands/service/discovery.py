@@ -41,7 +41,7 @@ def explain_discovery(operation: str, context: Context) -> list[str]:
 async def discover(
     context: Context, operation: str, name: str = "", id: str = "", most: int = _MAX_INSTANCES
 ) -> list[dict[str, Any]]:
-    """Send the request `what` (PING, INFO or STATS); return up to `most` responses by name, version and ID.
+    """Send a PING, INFO or STATS request; return up to `most` responses, sorted by name, version and ID.
 
     Each response gets its round-trip time in seconds as `rtt`. In a watched lab, STATS responses are also
     appended to the tape. Raises CommandError if no service responds.

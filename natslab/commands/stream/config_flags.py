@@ -189,7 +189,7 @@ def apply_flags(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, 
 
 
 def apply_placement(out: dict[str, Any], flags: Mapping[str, Any]) -> None:
-    """Update the placement in the stream configuration `out` from the --cluster and --tag flags in `said`.
+    """Update the placement in the stream configuration `out` from the --cluster and --tag flags.
 
     An empty string removes the cluster or the tags.
     """
