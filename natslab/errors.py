@@ -30,7 +30,7 @@ class NatslabError(Exception):
 
     Attributes
     ----------
-    what: a sentence that states the problem, with credentials redacted.
+    message: a sentence that states the problem, with credentials redacted; also called `what`.
     hint: a sentence that suggests what to do next; may be empty.
 
     Examples
@@ -38,7 +38,7 @@ class NatslabError(Exception):
     >>> try:
     ...     lab.server("n9")
     ... except natslab.NatslabError as error:
-    ...     print(error.what, error.hint)
+    ...     print(error.message, error.hint)
     """
 
     def __init__(self, what: str, hint: str = "") -> None:
@@ -46,6 +46,11 @@ class NatslabError(Exception):
         super().__init__(what, hint)
         self.what = what
         self.hint = hint
+
+    @property
+    def message(self) -> str:
+        """The sentence that states the problem, without the hint."""
+        return self.what
 
     def __str__(self) -> str:
         return "\n".join(render(self))

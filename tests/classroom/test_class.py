@@ -52,7 +52,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
     run(network.start())
     until(lambda: shown.html.count("width:50%") == 2)
 
-    run(first.end())
+    run(first.leave())
     until(lambda: teacher.roster.tally(card.bet).counts == {"1": 0, "5": 1})
     go("natslab class close")
     until(lambda: second.over)
@@ -84,7 +84,7 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     so_far = len(overheard)
     until(lambda: len(overheard) > so_far + 1)
     assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
-    assert other.valid()
+    assert other.check_ticket()
 
     with pytest.raises(LabError, match="has another code"):
         join("mistyped", code="aaaa-aaaa-aaaa")
@@ -181,4 +181,4 @@ def test_hub_refuses_forbidden_leafnode_messages(teacher, join):
         said.readline()
         leaf.sendall(f"CONNECT {login}\r\nLMSG {FROM_TEACHER} {len(closed)}\r\n{closed}\r\nPING\r\n".encode())
         assert "Permissions Violation" in next(line for line in said if line.startswith(("-ERR", "PONG")))
-    assert learner.valid()
+    assert learner.check_ticket()

@@ -73,7 +73,7 @@ def test_routing_view_does_not_show_mqtt_as_missed(snapshot) -> None:
 def test_the_browser_gets_a_login_only_for_a_server_of_the_lab(snapshot) -> None:
     Lab.up(websocket=True)
     with raises(ClientError, snapshot):
-        go("%natslab browser")._login('{"server_id": "another"}')
+        go("%natslab browser")._build_connect_line('{"server_id": "another"}')
 
 
 def test_invalid_endpoint_options_are_refused(snapshot) -> None:

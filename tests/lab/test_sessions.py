@@ -198,3 +198,14 @@ def test_an_unknown_option_starts_nothing():
     with pytest.raises(TypeError, match="tsl"):
         Lab.up(tsl=True)
     assert DEFAULT_SESSION.lab is None
+
+
+def test_clear_names_agree_with_the_released_ones(labs):
+    east, west = labs
+    assert (east.do, east.look) == (east.run_coroutine, east.refresh)
+    with pytest.raises(CommandError) as raised:
+        east.server("n9")
+    assert "n9" in raised.value.message == raised.value.what
+    with natslab.attach(west.url) as attached:
+        overview = attached.refresh()
+        assert attached.look == attached.refresh and overview.problems == overview.troubles

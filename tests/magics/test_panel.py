@@ -438,7 +438,9 @@ def test_undock_on_the_panel_comm_closes_the_view(hub: PanelSession, lab: Lab) -
 def test_dock_waits_for_a_page_that_is_connecting(monkeypatch: pytest.MonkeyPatch) -> None:
     kernel = MagicMock()
     targets = CommTargets(kernel, print)
-    view = SimpleNamespace(name="routing", player=SimpleNamespace(of=(), tape=SimpleNamespace(foreign=False)))
+    view = SimpleNamespace(
+        name="routing", player=SimpleNamespace(filters=(), tape=SimpleNamespace(foreign=False))
+    )
 
     def asked(session: str, comes: bool) -> bool:
         kernel.get_parent.return_value = {"header": {"session": session}}

@@ -42,7 +42,7 @@ def connected(*connections, at=0, closed=(), up=("n1",)):
     return shop(
         at=NOW + at,
         servers={name: {} for name in up},
-        listed=dict.fromkeys(up, NOW + at),
+        connz_times=dict.fromkeys(up, NOW + at),
         connections={("n1", connection.get("cid")): connection for connection in connections},
         closed={("n1", connection.get("cid"), connection.get("start")): connection for connection in closed},
     )

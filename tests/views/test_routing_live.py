@@ -292,7 +292,7 @@ def checked_state(lab: Lab) -> State:
 
 @pytest.mark.live_pictures
 def test_echoed_trace_header_counts_as_one_receiver() -> None:
-    with Lab.up() as lab:
+    with Lab.start() as lab:
 
         async def go() -> State:
             web, theirs = await lab.connect("web"), await nats.connect(**lab.login, name="theirs")
@@ -336,7 +336,7 @@ def test_traced_deliveries_imply_subscriptions() -> None:
 
 @pytest.mark.live_pictures
 def test_messages_from_external_publishers_are_counted() -> None:
-    with Lab.up() as lab:
+    with Lab.start() as lab:
 
         async def go() -> State:
             billing, theirs = await lab.connect("billing"), await nats.connect(**lab.login, name="theirs")
@@ -382,7 +382,7 @@ def test_bulk_in_flight_is_not_reported_as_external() -> None:
 
 @pytest.mark.live_pictures
 def test_untraced_delivery_to_external_client_is_unknown() -> None:
-    with Lab.up() as lab:
+    with Lab.start() as lab:
 
         async def go() -> State:
             web, theirs = await lab.connect("web"), await nats.connect(**lab.login, name="theirs")
