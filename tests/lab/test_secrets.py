@@ -10,9 +10,9 @@ import zipfile
 
 import pytest
 
+import natslab
 from natslab.commands.run import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
 from natslab.views import _contract as views
 
 LINES = """
@@ -65,7 +65,7 @@ def test_commands_views_and_exports_reveal_no_secret(mode, tmp_path, monkeypatch
         shown[line] = repr(result) + json.dumps(result.json(), default=str)
 
     go(f"natslab up {mode}")
-    with Lab.up() as lab:
+    with natslab.current() as lab:
         go(
             "natslab conf n1",
             f"trace: true, trace_verbose: true, debug: true, jetstream {{ key: {AT_REST} }}",
