@@ -54,8 +54,9 @@ def _ours(line: str) -> float:
 
 
 def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
-    """Run the command with the nats CLI, and return its messages per second. natslab publishes for `bench
-    sub`.
+    """Run the command with the nats CLI, and return its messages per second.
+
+    natslab publishes for `bench sub`, as in `_ours`, so that both subscribers have the same publisher.
     """
     running = subprocess.Popen(
         [program, "--server", lab.url, *line.split(), "--no-progress"],

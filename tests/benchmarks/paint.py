@@ -107,7 +107,7 @@ def run() -> list[Row]:
     if program is None:
         return [_left_out("there is no Chromium here")]
     if not (STATIC / "stage.js").exists():
-        return [_left_out("the stage is not built: python hatch_build.py")]
+        return [_left_out("the stage is not built: cd labextension && npm ci && npm run build")]
     names = NAMES
     cells = [SETUP, *(f"measure({name!r})" for name in names)]
     cells += [

@@ -232,7 +232,7 @@ def test_r1_stream_is_shown_as_down_with_its_server(go: Group, wait_for: WaitFor
 
 
 def test_stream_and_acks_views_report_a_missing_leader(snapshot) -> None:
-    """They do so until a new leader is elected. The events are synthetic."""
+    """Both views report it until a new leader is elected. The events are synthetic."""
     one = {"name": "S", "config": {"name": "S", "num_replicas": 3}, "state": {"messages": 2, "last_seq": 2}}
     said = [
         *(Server(name=name, state="up") for name in ("n1", "n2", "n3")),

@@ -110,7 +110,7 @@ def test_external_member_is_counted_without_fairness_test() -> None:
 
         await client.subscribe("orders.new", "workers", cb=count)
         await client.flush()
-        await client.flush()  # one flush is not enough
+        await client.flush()  # one flush is not a barrier
 
     with Lab.up() as lab:
 
@@ -122,7 +122,7 @@ def test_external_member_is_counted_without_fairness_test() -> None:
             for _ in range(5_000):
                 await web.publish("orders.new", b"x")
             await web.flush()
-            await web.flush()  # one flush is not enough
+            await web.flush()  # one flush is not a barrier
             async with asyncio.timeout(TIMEOUT):
                 while sum(heard.values()) < 5_000:
                     await asyncio.sleep(0.001)

@@ -304,7 +304,7 @@ def test_echoed_trace_header_counts_as_one_receiver() -> None:
             await theirs.subscribe("svc", cb=answer)
             await theirs.subscribe("log")
             await theirs.flush()
-            await theirs.flush()  # one flush is not enough
+            await theirs.flush()  # one flush is not a barrier
             await web.request("svc", b"?", timeout=TIMEOUT)
             state = checked_state(lab)
             (asked,) = lab.view("requests").state.requests
@@ -350,11 +350,11 @@ def test_messages_from_external_publishers_are_counted() -> None:
 
             await billing.subscribe("orders.*", cb=hear)
             await billing.flush()
-            await billing.flush()  # one flush is not enough
+            await billing.flush()  # one flush is not a barrier
             for _ in range(5):
                 await theirs.publish("orders.new", b"x")
             await theirs.flush()
-            await theirs.flush()  # one flush is not enough
+            await theirs.flush()  # one flush is not a barrier
             await asyncio.wait_for(got.wait(), TIMEOUT)
             state = checked_state(lab)
             for client in (billing, theirs):
@@ -388,10 +388,10 @@ def test_untraced_delivery_to_external_client_is_unknown() -> None:
             web, theirs = await lab.connect("web"), await nats.connect(**lab.login, name="theirs")
             await theirs.subscribe("big")
             await theirs.flush()
-            await theirs.flush()  # one flush is not enough
+            await theirs.flush()  # one flush is not a barrier
             await web.publish("big", b"x" * web.max_payload)  # no room for the trace header
             await web.flush()
-            await web.flush()  # one flush is not enough
+            await web.flush()  # one flush is not a barrier
             state = checked_state(lab)
             for client in (web, theirs):
                 await client.close()
