@@ -173,7 +173,9 @@ def _parse_band(text: str) -> tuple[float, float]:
 def normalize_answer(text: str) -> str:
     """Return a number in canonical form ("1,000" gives "1000"), and any other text stripped."""
     number = _parse_number(text)
-    return f"{number:g}" if number == number else text.strip()
+    if number != number:
+        return text.strip()
+    return f"{number:.15g}" if number.is_integer() else f"{number:g}"
 
 
 def _parse_number(text: str) -> float:

@@ -129,3 +129,8 @@ def test_sanitizer_masks_the_html_of_every_card() -> None:
     for shown in (card, answered, checked):
         stored = f'<div class="natslab-result">{shown.html(False)}</div>'
         assert re.sub(rule["regex"], rule["replace"], stored) == "CARD", stored
+
+
+def test_large_whole_numbers_stay_distinct():
+    answers = ["1,000,001", "1000002", "1e3", "0.30000000000000004", "inf"]
+    assert list(map(bets.normalize_answer, answers)) == ["1000001", "1000002", "1000", "0.3", "inf"]

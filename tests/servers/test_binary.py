@@ -69,3 +69,10 @@ def test_installed_server_is_at_least_2_15() -> None:
 def test_importing_the_module_does_not_import_nats() -> None:
     code = "import natslab.servers.process.binary, sys; assert 'nats' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
+
+
+@pytest.mark.parametrize("version", ["2.12.0-dev", "2.11.0-preview.1"])
+def test_version_of_a_prerelease(version, tmp_path):
+    assert (
+        binary.version(program(tmp_path / "server", f"#!/bin/sh\necho nats-server: v{version}\n")) == version
+    )

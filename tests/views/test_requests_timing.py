@@ -5,8 +5,9 @@ import random
 
 import pytest
 
-from natslab.tape.event import End, Hop
+from natslab.tape.event import End, Hop, Pub
 from natslab.views import requests
+from natslab.views.requests.summary import timed_headline
 from tests.views.pictures import assert_legible, check_narrow
 from tests.views.test_requests import three_outcomes
 
@@ -37,3 +38,16 @@ def test_labels_do_not_overlap(traced):
         state = replay_with_delays(story.log, random.Random(seed))
         assert_legible(requests.draw(state))
         check_narrow(requests, state)
+
+
+@pytest.mark.parametrize(
+    ("low", "high", "text"),
+    [(2, 3, "2.0 to 3.0 s"), (0.02, 0.03, "20 to 30 ms"), (0.02, 3, "20 ms to 3.0 s")],
+)
+def test_headline_names_a_shared_unit_once(low, high, text):
+    state = requests.start()
+    for number, took in enumerate((low, high)):
+        request = {"id": f"c/1/{number}", "client": "web"}
+        requests.fold(state, Pub(**request, subject="price", reply=f"_INBOX.{number}", timeout=5))
+        requests.fold(state, End(**request, of="request", outcome="answered", count=1, took=took))
+    assert text in timed_headline(state)

@@ -55,7 +55,7 @@ def version(path: Path | None = None) -> str:
         )
     except (OSError, subprocess.TimeoutExpired) as e:
         raise ServerError(f"{path} does not run: {e}.", _HINT) from None
-    _, _, number = process.stdout.strip().rpartition("v")
+    _, _, number = process.stdout.strip().partition(": v")
     if not process.stdout.startswith("nats-server") or not number:
         raise ServerError(f"{path} is not a nats-server.", _HINT)
     return number

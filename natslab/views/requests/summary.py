@@ -72,8 +72,8 @@ def timed_headline(state: State) -> str:
             low, high = format_latency(min(latencies)), format_latency(max(latencies))
             if low == high:
                 text += f" in {low}"
-            elif low[-3:] == high[-3:]:
-                text += f" in {low[:-3].strip()} to {high}"
+            elif low.split()[1] == high.split()[1]:
+                text += f" in {low.split()[0]} to {high}"
             else:
                 text += f" in {low} to {high}"
         parts.append((spell_number(n) if state.total > 1 else "", text))
