@@ -8,7 +8,7 @@ import pytest
 
 import natslab
 from natslab.commands import parse
-from natslab.commands.common import shell_words
+from natslab.session import current_session
 from tests.kit.wording import mentions
 
 
@@ -17,7 +17,7 @@ def visible(markup: str) -> str:
 
 
 def test_card_updates_after_its_button_starts_a_lab(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
-    monkeypatch.setattr(shell_words, "_names", lambda: {"look": natslab.current})
+    monkeypatch.setattr(current_session(), "namespace", lambda: {"look": natslab.current})
     card = parse("natslab check x", "assert look()").run()
     assert "%natslab up" in card.html(True)
     shown = card.widget()

@@ -19,7 +19,7 @@ def test_truncated_pending_and_redelivered_counts_are_exact(
 ) -> None:
     monkeypatch.setattr(acks, "MAX_ENTRIES", 10)
     tape = Tape()
-    fleet = SimpleNamespace(watcher=None)
+    fleet = SimpleNamespace(watcher_client=None)
     source = acks.AckSource(fleet, None, tape, None)  # type: ignore[arg-type]
     one = acks._TrackedConsumer(0.0)
     top = 100

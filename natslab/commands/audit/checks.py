@@ -381,9 +381,6 @@ def _check_auth_required(archive: AuditArchive, _: Mapping[str, float]) -> Findi
             yield WARN, server
 
 
-_SECURED = ("cluster", "gateway", "leaf", "mqtt", "websocket")
-
-
 @_register("SERVER_008", units="", tls_expire_critical=7, tls_expire_warning=30)
 def _check_certificates(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
     """No certificate ends soon."""

@@ -242,7 +242,7 @@ def _check_storage(target: _AuditTarget) -> _Results:
 
 @_check("trace", "payloads stay out of the log", "Set trace and trace_verbose to false.")
 def _check_trace(target: _AuditTarget) -> _Results:
-    """Yield (name, passes) for whether message tracing to the log is off, where that applies."""
+    """Yield (name, passes) for whether payloads stay out of the log."""
     traces = target.settings.get("trace") or target.settings.get("trace_verbose")
     # trace_headers omits the payloads
     yield "the server", not traces or target.settings.get("trace_headers")

@@ -69,20 +69,20 @@ class ControlProtocol(asyncio.BufferedProtocol):
 
     def pause_writing(self) -> None:
         """Stop reading from all servers while natslab is behind, so that no message is lost."""
-        self._call_on_ends("stop")
+        self._call_on_ends("pause")
 
     def resume_writing(self) -> None:
         """Resume reading from the servers once natslab has caught up."""
-        self._call_on_ends("go")
+        self._call_on_ends("resume")
 
     # to natslab
 
     def _call_on_ends(self, method: str) -> None:
-        """Call `method` ("stop" or "go") on both ends of every connection, to pause or resume reading."""
+        """Call `method` ("pause" or "resume") on both ends of every connection."""
         for relay in self._relays.values():
             for connection in relay.connections:
                 for end in (connection.near, connection.far):
-                    getattr(end, method)("unheard")
+                    getattr(end, method)("backlog")
 
     def _send_control(self, **fields: object) -> None:
         """Send a JSON control frame to natslab now, after all buffered and sampled messages."""

@@ -128,7 +128,7 @@ class ConnectionEnd(asyncio.BufferedProtocol):
             self._queue.append((now, data))
             self._queued_bytes += len(data)
             if self._queued_bytes > _MAX_QUEUED:
-                self.stop("waiting")
+                self.pause("waiting")
             self.pump()
         if not self.unparsable:
             try:
@@ -144,11 +144,11 @@ class ConnectionEnd(asyncio.BufferedProtocol):
 
     def pause_writing(self) -> None:
         """Pause reading from the other server, because this one reads too slowly."""
-        self.other.stop("full")
+        self.other.pause("full")
 
     def resume_writing(self) -> None:
         """Resume reading from the other server, because this one has caught up."""
-        self.other.go("full")
+        self.other.resume("full")
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Mark this end as lost, and close the other end after the queued data has been forwarded."""
@@ -188,7 +188,7 @@ class ConnectionEnd(asyncio.BufferedProtocol):
             self._queue.popleft()
             self._queued_bytes -= len(data)
             out.write(data)
-        self.go("waiting")
+        self.resume("waiting")
         if self.lost:
             out.close()
             if self.other.lost:
@@ -214,13 +214,13 @@ class ConnectionEnd(asyncio.BufferedProtocol):
         """Pass a message parsed from this server to the relay."""
         self.relay.report_message(self, line, body)
 
-    def stop(self, reason: str) -> None:
-        """Pause reading from this server until `go` is called with the same `reason`."""
+    def pause(self, reason: str) -> None:
+        """Pause reading from this server until `resume` is called with the same `reason`."""
         if not self._pause_reasons and self.transport is not None and not self.lost:
             self.transport.pause_reading()
         self._pause_reasons.add(reason)
 
-    def go(self, reason: str) -> None:
+    def resume(self, reason: str) -> None:
         """Withdraw a reason for pausing, and resume reading from this server if none is left."""
         if reason in self._pause_reasons:
             self._pause_reasons.discard(reason)
