@@ -97,7 +97,7 @@ export const dockPlugin: JupyterFrontEndPlugin<void> = {
       return widget;
     };
 
-    /** Once its kernel has answered, close a restored view whose lab or attached NATS no longer exists. */
+    /** Once its kernel has answered, close a restored view whose lab or attached NATS is gone: it would only take up space. */
     const closeIfStale = async (widget: DockWidget): Promise<void> => {
       await app.restored;
       await links.notebookAt(widget.content.docking.path)?.sessionContext.ready;

@@ -25,7 +25,7 @@ export const DOWN = 'natslab down';
 export const DETACH = 'natslab detach';
 
 /** Return the command that makes `name` the target of later commands. */
-export function useCommand(name: string): string {
+export function selectTargetCommand(name: string): string {
   return buildCommand('natslab use', [name]);
 }
 

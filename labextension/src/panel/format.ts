@@ -35,7 +35,7 @@ export function formatOmitted({ total, rows }: Truncated<unknown>, trans: Trans)
   return omitted > 0 ? trans.__('%1 more are not shown', formatCount(omitted)) : '';
 }
 
-/** Return how many messages a client has sent and received; `in` and `out` are from the server's point of view. */
+/** Format a client's message counts as "5 sent, 1 received"; `in` and `out` are from the server's point of view. */
 export function formatTraffic(row: { in: number; out: number }, trans: Trans): string {
   const parts = [row.in > 0 && trans.__('%1 sent', formatCount(row.in)), row.out > 0 && trans.__('%1 received', formatCount(row.out))];
   return parts.filter(Boolean).join(', ') || trans.__('no messages');

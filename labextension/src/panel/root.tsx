@@ -5,7 +5,7 @@ import { useEffect, useState, type ReactNode } from 'react';
 import { runInBackground } from '../background';
 import { usePanel } from './context';
 import type { Phase } from './link';
-import { asMagic, DETACH, DOWN, LOAD, UP, useCommand } from './commands';
+import { asMagic, DETACH, DOWN, LOAD, selectTargetCommand, UP } from './commands';
 import { CommandButton, Icon, IconButton, TextButton } from './components';
 import { AttachForm } from './sections/attach';
 import { Buckets } from './sections/buckets';
@@ -69,7 +69,7 @@ function TargetSwitch({ state: { lab, places } }: { state: Snapshot }) {
     <div className="nlp-switch" role="group" aria-label={trans.__('Where lines go')}>
       <span>{lab ? trans.__('Lines go to') : trans.__('Go on with')}</span>
       {places.map(({ name, started, foreign }) => {
-        const command = useCommand(foreign ? name : 'lab');
+        const command = selectTargetCommand(foreign ? name : 'lab');
         const isCurrent = started === lab?.started;
         const blocked = foreign && !isCurrent && links.busy; // the rest of the running cell would go to the attached NATS
         return (

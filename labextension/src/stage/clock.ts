@@ -14,11 +14,6 @@ export class AnimationClock {
   /** While `isVisible` returns false, new animations jump to their end at once. */
   constructor(private isVisible: () => boolean) {}
 
-  /** The number of running animations. */
-  get jobCount(): number {
-    return this.jobs.size;
-  }
-
   /** Start an animation; finish it at once if the stage is not visible. Does nothing after `stop`. */
   add(job: FrameJob): void {
     if (this.stopped) {

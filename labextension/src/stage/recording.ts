@@ -291,9 +291,9 @@ const EMPTY: SceneState = { info: {}, header: [], legend: [], order: [], marks: 
 /** Return the scene that results from applying `frame` to `state`, which is not modified. */
 function applyFrame(state: SceneState, frame: RecordedFrame): SceneState {
   if (frame.scene) {
-    const { head = [], legend = [], marks = [], flights = [], ...strip } = frame.scene;
+    const { head = [], legend = [], marks = [], flights = [], ...info } = frame.scene;
     return {
-      info: strip,
+      info,
       header: head,
       legend,
       order: marks.map(({ key }) => key),

@@ -103,7 +103,7 @@ export class Timeline {
     return n0;
   }
 
-  /** Return the x at which the first collapsed gap that ends after `x` begins; Infinity if there is none. */
+  /** Return the left edge of the first collapsed gap that ends after `x`, or Infinity; a sign's name must end before it. */
   nextGapX(x: number): number {
     return this.segments.find(({ idle, x1 }) => idle && x1 > x)?.x0 ?? Infinity;
   }

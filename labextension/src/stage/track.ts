@@ -18,7 +18,7 @@ export function formatDuration(seconds: number): string {
   return seconds >= 10 ? `${Math.round(seconds)} s` : `${seconds.toFixed(1)} s`;
 }
 
-/** Return all SVG elements of the track. Each has its time as `data-t`; a collapsed gap has its start as `data-gap`. */
+/** Return the track's SVG elements. Bars, ticks, bands and signs have their time as `data-t`, gaps as `data-gap`. */
 export function drawTrack(timeline: Timeline): SVGElement[] {
   const signs = placeSigns(timeline);
   const stems = signs.map(({ x }) => x);
@@ -73,7 +73,7 @@ function drawBars(timeline: Timeline, stems: number[]): SVGElement[] {
     });
 }
 
-/** Return a short tick below the baseline for each beat: a later event of an existing message. */
+/** Return a short tick below the baseline for each beat (a delivery, ack, drop or RAFT activity). */
 function drawTicks(timeline: Timeline): SVGElement[] {
   const timeByX = new Map((timeline.track.beats ?? []).map(([, t]) => [Math.round(timeline.xAt(t) / PITCH) * PITCH, t]));
   return [...timeByX].map(([x, t]) => s('rect', { x: formatNumber(x - 0.5), y: BASELINE_Y + 2, width: 1, height: 3, class: 'fill ink3', 'data-t': t }));

@@ -134,7 +134,7 @@ export interface Track {
   t0: number;
   t1: number;
   pubs: [n: number, t: number, count: number][];
-  beats?: [n: number, t: number][]; // later events of existing messages
+  beats?: [n: number, t: number][]; // deliveries, acks, drops and RAFT activity
   signs: Sign[];
   bands?: Band[];
 }

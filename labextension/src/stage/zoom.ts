@@ -1,5 +1,5 @@
-// Zooms and pans the picture. The wheel zooms only with Ctrl or Meta; a drag pans only while zoomed, and not with
-// Shift.
+// Zooms and pans the picture. The wheel zooms only with Ctrl or Meta, so that the page can still scroll. A drag pans
+// only while zoomed, and not with Shift.
 
 import { formatNumber, h, swallowClick } from './dom';
 
