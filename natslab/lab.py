@@ -392,7 +392,8 @@ class Lab:
         run(self._close())
 
     def __enter__(self) -> Lab:
-        self._stop_on_exit.append(self._newly_started)
+        outermost = not self._stop_on_exit
+        self._stop_on_exit.append(self._newly_started or (self._owns_session and outermost))
         self._newly_started = False
         return self
 
@@ -510,6 +511,7 @@ class Lab:
         >>> Lab.up(3).add().name
         'n4'
         """
+        self._require_running()
         progress = frontend.Progress()
         return LabServer(self, progress.run(self.fleet.add(name, cluster, progress.update)))
 
@@ -545,6 +547,7 @@ class Lab:
         >>> lab.configure("max_connections: 50").reloaded
         ['n1']
         """
+        self._require_running()
         names = [server] if server else list(self.fleet.servers)
         clients = self.hub.clients_on_this_loop
         result = self.run_coroutine(
@@ -711,7 +714,8 @@ class Lab:
 
         `command` is what follows `%nats`; begin it with `natslab` or `js` for the commands of those magics.
         `body` is the cell body of the `%%` form. `{=expr}` is not evaluated, so use an f-string. A command
-        that keeps running, such as `sub`, returns its job. Several threads may call this at once.
+        that keeps running, such as `sub`, returns its job. Several threads may call this at once. It always
+        goes to this lab, even while an attached NATS is selected.
 
         Raises CommandError for a malformed command, LabError if the lab has stopped, and any other
         NatslabError of the command.
@@ -723,12 +727,16 @@ class Lab:
         >>> orders.wait(count=1).messages[0].data
         b'hello'
         """
+        self._require_running()
+        with self.session.pinned(None):
+            return natslab._run_command(command, body)
+
+    def _require_running(self) -> None:
+        """Raise LabError if the lab has stopped; nothing would ever stop a server that started now."""
         if not self.running:
             raise LabError(
                 f"The lab {self.name!r} has stopped.", "Start another with Lab.start() or Lab.up()."
             )
-        with self.session.pinned(None):
-            return natslab._run_command(command, body)
 
     def run_coroutine(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop, wait for it and return its result; an interrupt cancels it."""

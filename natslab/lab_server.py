@@ -66,6 +66,7 @@ class LabServer:
 
         Raises ServerError if it is running already or does not start.
         """
+        self._lab._require_running()
         self._lab.do(self._server.start())
         self._lab.do(self._lab.reconnected())
 
@@ -73,6 +74,7 @@ class LabServer:
         """Stop the server if it is running, start it on the same port and store, and wait for clients to
         reconnect.
         """
+        self._lab._require_running()
         self._lab.do(self._server.restart())
         self._lab.do(self._lab.reconnected())
 
@@ -84,6 +86,7 @@ class LabServer:
 
         >>> lab.server("n2").upgrade("2.14")
         """
+        self._lab._require_running()
         progress = frontend.Progress()
         result = progress.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, progress.update))
         self._lab.do(self._lab.reconnected())

@@ -14,7 +14,7 @@ from natslab.servers.config import callout
     [
         ("500us", 0.0005, 0.0005), ("500μs", 0.0005, 0.0005), ("1m2.5s", 62.5, 62.5), (".5h", 1800, 1800),
         ("2d", None, 172800), ("1.5", None, 1.5), ("1m30", None, None), ("", None, None), ("-1s", None, None),
-        ("1x", None, None), ("s", None, None), ("1s ", None, None), ("٣s", None, None),
+        ("1..5h", None, None), ("1x", None, None), ("s", None, None), ("1s ", None, None), ("٣s", None, None),
     ],
 )  # fmt: skip
 def test_parse_duration(text, go, cli):

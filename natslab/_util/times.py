@@ -27,7 +27,7 @@ def parse_duration(text: str, units: dict[str, float] = CLI_UNITS) -> float | No
     terms = _TERM.findall(text)
     if (
         not terms
-        or (len(terms) > 1 and not terms[-1][1])
+        or (len(terms) > 1 and not all(unit for _, unit in terms))
         or _TERM.sub("", text)
         or any(unit not in units for _, unit in terms)
     ):

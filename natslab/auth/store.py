@@ -440,7 +440,7 @@ class Account(Entity):
         missing = f"The account {self.name} has no user"
         return _lookup(self._user_paths(), name, lambda path: User(path, account=self), missing)
 
-    def add(self, name: str, role: str = "") -> User:
+    def draft_user(self, name: str, role: str = "") -> User:
         """Return a new user that `save` has yet to store. `role` is a role or a public key to sign with.
 
         Raises CommandError for a name that is taken, or a key that servers would not trust.

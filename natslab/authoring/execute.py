@@ -19,7 +19,7 @@ from natslab._util.files import LimitError, decode_text, load_json, read_bytes, 
 from natslab.authoring import kernels, nbval_marks
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
-from natslab.playback import html_page as pages
+from natslab.playback import html_page
 
 # Static images fit the page and use its theme, whatever the reader's system prefers.
 _IMAGE_CSS = ".jp-RenderedSVG svg, .jp-RenderedSVG img { max-width: 100%%; height: auto; color-scheme: %s }"
@@ -183,7 +183,7 @@ def _set_live_ends(notebook: Any, ends: list[int]) -> None:
     """Set the last event of each live view's output: where its section ended, or its lab went down."""
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            reference = out.get("data", {}).get(pages.PLACE_MIME, {})
+            reference = out.get("data", {}).get(html_page.PLACE_MIME, {})
             if "live" in reference:
                 reference["to"] = ends[reference.pop("live")]
 
@@ -191,17 +191,17 @@ def _set_live_ends(notebook: Any, ends: list[int]) -> None:
 @contextmanager
 def _scenes_file(enabled: bool) -> Iterator[Path]:
     """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it."""
-    before = os.environ.get(pages.SCENES_VARIABLE)
+    before = os.environ.get(html_page.SCENES_VARIABLE)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
         path = Path(folder) / "scenes.json"
         path.touch()
-        os.environ[pages.SCENES_VARIABLE] = str(path) if enabled else ""
+        os.environ[html_page.SCENES_VARIABLE] = str(path) if enabled else ""
         try:
             yield path
         finally:
-            os.environ.pop(pages.SCENES_VARIABLE)
+            os.environ.pop(html_page.SCENES_VARIABLE)
             if before is not None:
-                os.environ[pages.SCENES_VARIABLE] = before
+                os.environ[html_page.SCENES_VARIABLE] = before
 
 
 def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
@@ -209,9 +209,9 @@ def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
     count = 0
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            reference = out.get("data", {}).pop(pages.PLACE_MIME, None)
+            reference = out.get("data", {}).pop(html_page.PLACE_MIME, None)
             if reference and reference["reel"] in elements:
-                out.data = {"text/html": pages.placeholder(**reference)}
+                out.data = {"text/html": html_page.placeholder(**reference)}
                 count += 1
     return count
 
@@ -225,12 +225,11 @@ def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: 
     """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else."""
     body = _SCRIPT.sub("", _to_html(notebook, title, theme))
     body = _PLACEHOLDER.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
-    head = f"{pages.security_policy()}<style>{pages.stylesheet()}</style>"
+    head = f"{html_page.security_policy()}<style>{html_page.stylesheet()}</style>"
     body = re.sub(r"<head[^>]*>", lambda match: f"{match[0]}{head}", body, count=1)
     before, _, after = body.rpartition("</body>")
-    return (
-        f"{before}{pages.data_elements(elements)}\n<script>{pages.renderer_script()}</script>\n</body>{after}"
-    )
+    script = f"<script>{html_page.renderer_script()}</script>"
+    return f"{before}{html_page.data_elements(elements)}\n{script}\n</body>{after}"
 
 
 def _to_html(notebook: Any, title: str, theme: str) -> str:

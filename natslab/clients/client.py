@@ -724,9 +724,9 @@ class Client(LabConnection):
         """
         return await js_publish.store(self, subject, payload, headers, timeout)
 
-    def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
+    def tell_stored(self, request: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
         """Report or count that a stream acknowledged the publish `ask`, whose payload had `size` bytes."""
-        published, stream = ask.report, self.hub.stream_label(ack.domain, ack.stream)
+        published, stream = request.report, self.hub.stream_label(ack.domain, ack.stream)
         if published is not None:
             self.hub.add_report(
                 js_publish.make_stored_report(published, stream, ack.seq, duplicate=ack.duplicate)
@@ -736,9 +736,9 @@ class Client(LabConnection):
         else:
             self._store_meter.add(stream, subject, ack.seq, size)
 
-    def tell_refused(self, ask: PendingRequest, stream: str, code: int, error: str) -> None:
+    def tell_refused(self, request: PendingRequest, stream: str, code: int, error: str) -> None:
         """Report or count that a stream refused the publish `ask`, with the server's code and description."""
-        published = ask.report
+        published = request.report
         if published is not None:
             self.hub.add_report(js_publish.make_stored_report(published, stream, 0, code=code, error=error))
         else:

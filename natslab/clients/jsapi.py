@@ -18,8 +18,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
-from natslab._util.text import available_hint as there_are
-from natslab._util.text import closest, command, format_size, join_names
+from natslab._util.text import available_hint, closest, command, format_size, join_names
 from natslab.clients.in_flight import untraced
 from natslab.clients.jserrors import explain, parse_api_subject
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
@@ -354,7 +353,7 @@ def suggest_name(name: str, names: list[str], kind: str, list_command: str) -> s
     if match := closest(name.lower(), folded):
         return f"Did you mean {folded[match]}?"
     if len(names) <= 8:
-        return there_are(sorted(names))
+        return available_hint(sorted(names))
     return f"Which there are: {list_command}"
 
 
@@ -424,7 +423,7 @@ async def _explain_work_queue(
     names = sorted(await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers"))
     if not names:
         return None
-    return error.what, f"{there_are(names)} {error.hint}"
+    return error.what, f"{available_hint(names)} {error.hint}"
 
 
 async def _explain_reservations(

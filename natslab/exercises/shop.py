@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import secrets
 from pathlib import Path
-from typing import ClassVar
 
 import nats
 import nats.errors
@@ -21,11 +20,18 @@ from natslab.errors import CommandError, ServerError
 from natslab.loop import run
 from natslab.servers.config.quoting import quote
 from natslab.servers.process.standalone import StandaloneServer
+from natslab.session import current_session
 
 _ACK_WAIT = 0.5  # seconds
 _PAUSE = 0.1  # seconds between two messages of a program
 _START_TIMEOUT = 30.0  # seconds
 _EXPORTS = 15
+
+
+class _LatestShop:
+    """Holds the shop that a session started last."""
+
+    shop: Shop | None = None
 
 
 class Shop:
@@ -47,12 +53,11 @@ class Shop:
     >>> shop.close()
     """
 
-    _last: ClassVar[Shop | None] = None
-
     def __init__(self) -> None:
-        if Shop._last is not None:  # its cell is being run again
-            Shop._last.close()
-        Shop._last = self
+        latest = current_session().state(_LatestShop)
+        if latest.shop is not None:  # its cell is being run again
+            latest.shop.close()
+        latest.shop = self
         self.reserved = 0
         self._checkout_subject = "shop.resreve.tea"
         self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}

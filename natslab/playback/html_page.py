@@ -270,7 +270,7 @@ def register_output(
     return {PLACE_MIME: _collector.add(player, to) if settle is None else _collector.add_live(player, settle)}
 
 
-def turn(tape: Tape | None = None) -> None:
+def end_live_views(tape: Tape | None = None) -> None:
     """End the live views registered for export, at a new section; with `tape`, only those of that tape."""
     if _collector is not None:
         _collector.end_live(tape)
@@ -304,7 +304,7 @@ def renderer_script() -> str:
     try:
         return (STATIC / "page.js").read_text(encoding="utf-8").strip().replace("</", "<\\/")
     except OSError:
-        raise LabError("The stage was not built.", "In a checkout: python hatch_build.py") from None
+        raise LabError("The stage was not built.", "In a checkout: pip install -e .") from None
 
 
 def security_policy() -> str:

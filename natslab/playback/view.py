@@ -194,7 +194,7 @@ class View:
 
     def _on_lab_down(self) -> None:
         """End this tape's live views in an export now, so that the page does not show the shutdown."""
-        html_page.turn(self.player.tape)
+        html_page.end_live_views(self.player.tape)
 
     def _open_senders(self) -> list[FrameSender]:
         """Return the frame senders of this view that have a renderer connected."""

@@ -7,8 +7,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.authoring import execute as books
-from natslab.authoring import outputs
+from natslab.authoring import execute, outputs
 from natslab.learning import progress
 from tests.authoring.conftest import Typed
 from tests.kit.wording import mentions
@@ -22,7 +21,7 @@ def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: p
     new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
     assert mentions(typed(new), "30-authentication.ipynb")
     path = Path("30-parking-garage.ipynb")
-    book = books.read_notebook(path)
+    book = execute.read_notebook(path)
     sources.insert(4, *blocks(PAGE, "markdown"))
     for cell, source in zip(book.cells[2:-1], sources, strict=True):
         cell.source = source
@@ -30,7 +29,7 @@ def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: p
     outputs.write_notebook(path, book)
     _, tested = map(typed, store_and_test.splitlines())
     assert "wrong solution: [/] not yet: the guard hears the south gate too" in tested
-    proof = books.read_notebook(path).cells[5]
+    proof = execute.read_notebook(path).cells[5]
     assert proof.id.startswith("30-") and proof.metadata.tags == ["check"] and proof.outputs
     typed(hand_out)
 
@@ -38,7 +37,7 @@ def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: p
     copy = Path("workshop").rename("laptop").absolute() / path.name
     assert "garage.north.*" not in copy.read_text(encoding="utf-8")
     monkeypatch.setenv("JPY_SESSION_NAME", str(copy))
-    mine = books.read_notebook(copy)
+    mine = execute.read_notebook(copy)
     mine.cells[-3].source = sources[5]
     asks = ["hint guard", "solution guard", "progress", "lesson 30 --start-over"]
     mine.cells += [nbformat.v4.new_code_cell(f"%natslab {ask}") for ask in asks]

@@ -9,6 +9,7 @@ import pytest
 
 import natslab
 from natslab import CommandError, Lab, LabError, NoResponders, Session, Timeout
+from natslab.exercises.shop import Shop
 from natslab.servers.config.topology import LabOptions, Topology
 from natslab.servers.process.ports import free_port
 from natslab.session import DEFAULT_SESSION, current_session
@@ -194,9 +195,11 @@ def test_start_passes_every_option_on(tmp_path):
         )  # fmt: skip
 
 
-def test_an_unknown_option_starts_nothing():
+def test_an_invalid_option_starts_nothing():
     with pytest.raises(TypeError, match="tsl"):
         Lab.up(tsl=True)
+    with pytest.raises(LabError, match="max_payload"):
+        Lab.up(max_payload=0)
     assert DEFAULT_SESSION.lab is None
 
 
@@ -209,3 +212,39 @@ def test_clear_names_agree_with_the_released_ones(labs):
     with natslab.attach(west.url) as attached:
         overview = attached.refresh()
         assert attached.look == attached.refresh and overview.problems == overview.troubles
+
+
+def test_a_with_block_stops_an_independent_lab_whatever_ran_on_it():
+    lab = Lab.start()
+    lab.run("natslab up")
+    with lab:
+        with lab:
+            pass
+        assert lab.running
+    assert not lab.running
+
+
+def test_a_reply_handler_runs_in_the_session_of_its_lab(labs):
+    for lab in labs:
+        lab.run("reply who", "import natslab\ndef handle(msg): return natslab.current().name")
+    assert [lab.run("request who ''").data for lab in labs] == [b"east", b"west"]
+
+
+def test_a_stopped_lab_starts_no_server():
+    with Lab.start(clustered=True) as lab:
+        server = lab.server("n1")
+    for start in (
+        server.start,
+        server.restart,
+        server.upgrade,
+        lab.add,
+        lambda: lab.configure("debug: true"),
+    ):
+        with pytest.raises(LabError, match="stopped"):
+            start()
+    assert [server.state for server in lab.servers.values()] == ["down"]
+
+
+def test_a_shop_replaces_only_the_shop_of_its_session():
+    with contextlib.closing(Shop()) as first, Session().activate(), contextlib.closing(Shop()):
+        assert go(f"account info --server {first.url('app')}")

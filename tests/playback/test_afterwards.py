@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 import natslab
-from natslab.playback import html_page as pages
+from natslab.playback import html_page
 from natslab.playback.recording import Recording
 from natslab.tape.event import Pub, Server, Sub
 from natslab.tape.tape import Tape
@@ -27,25 +27,25 @@ def documented(start: str) -> str:
 
 
 @pytest.fixture
-def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.PageData:
+def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> html_page.PageData:
     """The page state of a kernel that is running a notebook for export."""
-    made = pages.PageData()
-    monkeypatch.setenv(pages.SCENES_VARIABLE, str(tmp_path / "scenes.json"))
-    monkeypatch.setattr(pages, "_collector", made)
+    made = html_page.PageData()
+    monkeypatch.setenv(html_page.SCENES_VARIABLE, str(tmp_path / "scenes.json"))
+    monkeypatch.setattr(html_page, "_collector", made)
     return made
 
 
 def test_early_picture_is_unaffected_by_later_events(
-    sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch
+    sheet: html_page.PageData, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("natslab.tape.tape.RING_SIZE", 100)
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 60)
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 60)
     tape = Tape()
     view = Recording(tape).view("routing")
     tape.append(Server(name="n1", state="up"))
     for i in range(12):
         tape.append(Sub(client=f"w{i}", sid=1, subject="jobs", t=1.0 + i))
-    early = view.picture()._repr_mimebundle_()[pages.PLACE_MIME]
+    early = view.picture()._repr_mimebundle_()[html_page.PLACE_MIME]
     for i in range(2_000):
         tape.append(Pub(id="", client="a", subject="", t=20.0) if i % 20 else Server(name="n1", state="up"))
     view.picture()
@@ -56,13 +56,13 @@ def test_early_picture_is_unaffected_by_later_events(
     assert (track["t1"], track["pubs"], [sign["n"] for sign in track["signs"]]) == (12.0, [], [1])
 
 
-def test_page_timeline_shows_leaders(sheet: pages.PageData, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 10)
-    place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE_MIME]
+def test_page_timeline_shows_leaders(sheet: html_page.PageData, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 10)
+    place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[html_page.PLACE_MIME]
     assert sheet.build()[f"{place['tape']}-{place['to']}"]["bands"]
 
 
-def test_a_live_view_ends_before_its_lab_goes_down(sheet: pages.PageData) -> None:
+def test_a_live_view_ends_before_its_lab_goes_down(sheet: html_page.PageData) -> None:
     with natslab.Lab.up() as lab:
         view = lab.view("topology")
         view._repr_mimebundle_()

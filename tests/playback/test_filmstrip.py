@@ -15,7 +15,7 @@ from natslab.playback.player import Player
 from natslab.playback.view import View
 from natslab.tape.event import Server, Snap
 from natslab.tape.tape import Tape
-from natslab.views.raft import analysis as facts
+from natslab.views.raft import analysis
 from tests.kit.replicas import TAPE
 from tests.kit.wording import mentions, stable
 from tests.views.outline import Frame, drawn_frames
@@ -102,7 +102,9 @@ def test_each_frame_matches_the_state_at_its_event(real: Player) -> None:
             term = keyed.get(f"frame/{i + 1}/srv/{name}/term")
             if isinstance(term, Text):
                 assert term.runs[0][0] == str(group.members[name].term)
-            kinds = [facts.entry_status(state, group, group.members[name], i + 1) for i in range(group.last)]
+            kinds = [
+                analysis.entry_status(state, group, group.members[name], i + 1) for i in range(group.last)
+            ]
             for kind in ("committed", "stored", "divergent", "missing"):
                 cells = keyed.get(f"frame/{i + 1}/log/{name}/{kind}")
                 drawn = cells.d.count("M") if isinstance(cells, Path) else 0

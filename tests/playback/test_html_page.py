@@ -14,7 +14,7 @@ import pytest
 from natslab import frontend
 from natslab.drawing.header import headline
 from natslab.errors import CommandError, LabError
-from natslab.playback import html_page as pages
+from natslab.playback import html_page
 from natslab.playback.player import Player
 from natslab.playback.recording import Recording
 from natslab.tape.event import Pub, Sub
@@ -52,11 +52,11 @@ def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", views.list_views())
 def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 40)
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 40)
     player = Player(tape, name)
-    reel = pages.build_reel(player, [700, tape.head], max_frames=20)
+    reel = html_page.build_reel(player, [700, tape.head], max_frames=20)
     assert len(reel["frames"]) <= 20
-    assert len(msgspec.json.encode(reel["frames"])) <= pages.MAX_REEL_SIZE
+    assert len(msgspec.json.encode(reel["frames"])) <= html_page.MAX_REEL_SIZE
     for n in (0, 700, tape.head):
         scene = player.scene(n, mode="paused")
         drawn = {m.key: m for m in [*headline(scene), *scene.marks]}
@@ -67,7 +67,7 @@ def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: p
 
 
 def test_frames_are_placed_where_the_scene_changes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 100)
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 100)
     tape = Tape()
     for i in range(1_000):
         # A long stretch with no visible change, between two short active ones.
@@ -77,9 +77,9 @@ def test_frames_are_placed_where_the_scene_changes(monkeypatch: pytest.MonkeyPat
             else Pub(id="", client="a", subject="")
         )
         tape.append(event)
-    reel = pages.build_reel(Player(tape, "queue", ("none",)), max_frames=60)
+    reel = html_page.build_reel(Player(tape, "queue", ("none",)), max_frames=60)
     assert len(reel["frames"]) == 1, "nothing that this view knows changes"
-    places = [f["n"] for f in pages.build_reel(Player(tape, "routing"), max_frames=60)["frames"]]
+    places = [f["n"] for f in html_page.build_reel(Player(tape, "routing"), max_frames=60)["frames"]]
     assert places == sorted(set(places))
     assert len(places) > 3
     assert places[-1] > 900
@@ -87,7 +87,7 @@ def test_frames_are_placed_where_the_scene_changes(monkeypatch: pytest.MonkeyPat
 
 def test_page_has_frames_at_the_story_stops() -> None:
     player = Player(Tape.open(TAPE), "raft", ("ORDERS",))
-    reel = pages.build_reel(player)
+    reel = html_page.build_reel(player)
     places = [frame["n"] for frame in reel["frames"]]
     assert len(reel["stops"]) > 20 and any(turn for _, turn in reel["stops"])
     n, walked = player.tape.first, list[int]()
@@ -98,7 +98,7 @@ def test_page_has_frames_at_the_story_stops() -> None:
     assert len(shown) > 0.8 * len(reel["stops"]), (
         "each has a picture of its own, where it shows something new"
     )
-    assert "stops" not in pages.build_reel(Player(player.tape, "topology"))
+    assert "stops" not in html_page.build_reel(Player(player.tape, "topology"))
 
 
 class ScriptCollector(HTMLParser):
@@ -172,28 +172,28 @@ def test_export_errors_name_the_problem(tmp_path: Path) -> None:
 def test_kernel_records_scenes_only_during_export(
     tape: Tape, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 10)
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 10)
     view = Recording(tape).view("queue")
-    assert pages.PLACE_MIME not in view.picture()._repr_mimebundle_()
+    assert html_page.PLACE_MIME not in view.picture()._repr_mimebundle_()
     note = tmp_path / "scenes.json"
-    monkeypatch.setenv(pages.SCENES_VARIABLE, str(note))
-    monkeypatch.setattr(pages, "_collector", None)
-    place = view.picture()._repr_mimebundle_()[pages.PLACE_MIME]
+    monkeypatch.setenv(html_page.SCENES_VARIABLE, str(note))
+    monkeypatch.setattr(html_page, "_collector", None)
+    place = view.picture()._repr_mimebundle_()[html_page.PLACE_MIME]
     assert place["to"] == tape.head
-    live = [view._repr_mimebundle_()[0][pages.PLACE_MIME]["live"]]
-    pages.turn()
+    live = [view._repr_mimebundle_()[0][html_page.PLACE_MIME]["live"]]
+    html_page.end_live_views()
     then = tape.head
     tape.append(Pub(id="c/9/9", client="late", subject="jobs", t=tape.now()))
-    live.append(view._repr_mimebundle_()[0][pages.PLACE_MIME]["live"])
-    pages.write()
+    live.append(view._repr_mimebundle_()[0][html_page.PLACE_MIME]["live"])
+    html_page.write()
     told = json.loads(note.read_text())
     assert set(told["carried"]) == {place["reel"], *(f"{place['tape']}-{n}" for n in (then, then + 1))}
     assert [told["ends"][n] for n in live] == [then, then + 1], "each goes to the end of its section"
 
 
 def test_a_page_over_its_budget_has_fewer_pictures(tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(pages, "MAX_SAMPLES", 60)
+    monkeypatch.setattr(html_page, "MAX_SAMPLES", 60)
     player = Player(tape, "queue")
-    unlimited = len(pages.build_reel(player)["frames"])
-    monkeypatch.setattr(pages, "MAX_REEL_SIZE", 1)
-    assert len(pages.build_reel(player)["frames"]) <= 20 < unlimited
+    unlimited = len(html_page.build_reel(player)["frames"])
+    monkeypatch.setattr(html_page, "MAX_REEL_SIZE", 1)
+    assert len(html_page.build_reel(player)["frames"]) <= 20 < unlimited

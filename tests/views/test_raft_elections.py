@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from natslab.drawing.scene import Circle, walk
 from natslab.tape.event import Pub, Quorum, Raft, Store
 from natslab.views import raft
-from natslab.views.raft import analysis as facts
+from natslab.views.raft import analysis
 from natslab.views.raft.plan import choose_columns
 from natslab.views.raft.state import Log
 from tests.kit.wording import mentions
@@ -19,7 +19,7 @@ from tests.views.rafts import Rig, look, mark, texts, told, words
 def cells(rig: Rig, name: str) -> dict[int, str]:
     group = rig.group
     columns = [c.a for c in choose_columns(rig.state, group) if c.a == c.b]
-    return {i: facts.entry_status(rig.state, group, group.members[name], i) for i in columns}
+    return {i: analysis.entry_status(rig.state, group, group.members[name], i) for i in columns}
 
 
 # --- logs ---------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ from natslab.commands.run import parse
 from natslab.drawing.scene import walk
 from natslab.playback.view import View
 from natslab.views import raft
-from natslab.views.raft import analysis as facts
+from natslab.views.raft import analysis
 from natslab.views.raft.state import is_up, leader_of
 from tests.kit.replicas import Trio, play, trio
 from tests.kit.wording import mentions
@@ -95,8 +95,8 @@ def test_quorum_is_lost_and_regained(three: Trio) -> None:
     three.lab.server(first).kill()
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
-    assert not any(side.enough for side in facts.find_partitions(three.state, three.group))
-    three.until(lambda: len(facts.uncommitted_entries(three.state, three.group)) == 1)
+    assert not any(side.enough for side in analysis.find_partitions(three.state, three.group))
+    three.until(lambda: len(analysis.uncommitted_entries(three.state, three.group)) == 1)
     three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)
     three.until(lambda: three.group.lost, 40)
@@ -112,7 +112,7 @@ def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> N
 
     def led_group(view: View) -> str | None:
         state = view.state
-        group = facts.focused_group(state)
+        group = analysis.focused_group(state)
         return group.title if group and leader_of(state, group) else None
 
     billing = three.lab.view("raft", "ORDERS", "billing")
@@ -121,9 +121,9 @@ def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> N
     every = three.lab.view("raft")
     three.until(lambda: led_group(every) == "ORDERS")
     state = every.state
-    others = facts.other_groups(state, state.group("ORDERS"))
+    others = analysis.other_groups(state, state.group("ORDERS"))
     assert sorted(group.type for group in others) == ["consumer", "meta"]
-    assert {facts.group_key(group) for group in others} <= set(keyed(check(raft, state)))
+    assert {analysis.group_key(group) for group in others} <= set(keyed(check(raft, state)))
     meta = three.lab.view("raft", "meta")
     three.until(lambda: led_group(meta) == state.groups["_meta_"].title)
     picture = three.lab.view("raft", "ORDERS").picture()

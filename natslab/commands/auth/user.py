@@ -94,7 +94,7 @@ def add(
     """Make a user. Servers accept it at once: its account has signed it."""
     _check_overwrite(credential, force)
     owner = find_account(operator, account)
-    user = owner.add(name, key or "")
+    user = owner.draft_user(name, key or "")
     _apply_flags(user, flags, frozenset(flags))
     _warn_of_unused_flags(user, context.explicit)
     return _save_user(user, credential)

@@ -8,8 +8,7 @@ import threading
 from pathlib import Path
 from typing import Any
 
-from natslab._util.text import format_size as in_bytes
-from natslab._util.text import format_wait
+from natslab._util.text import format_size, format_wait
 from natslab.bench.latency import measure
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import BenchError, RawClient
@@ -48,7 +47,7 @@ class Latency(Result):
     def text(self) -> str:
         """Return the message count and route, then a line with the latency percentiles and the maximum."""
         percentiles = ", ".join(f"{p:g} % within {format_wait(self.within(p))}" for p in (50, 90, 99, 99.9))
-        summary = f"{pluralize(len(self.took), 'message')} of {in_bytes(self.size)} went {self.where}"
+        summary = f"{pluralize(len(self.took), 'message')} of {format_size(self.size)} went {self.where}"
         return f"{summary}\nmeasured: {percentiles}, the last after {format_wait(self.took[-1])}"
 
     def json(self) -> Any:

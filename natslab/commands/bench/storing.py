@@ -14,8 +14,7 @@ from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import BenchJob
 from natslab.commands.bench.streams import StreamCounter, max_bytes_for
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import NANOS, Number, combine_flags, switch
-from natslab.commands.common.flags import flag as with_value
+from natslab.commands.common.flags import NANOS, Number, combine_flags, flag, switch
 from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, CommandError
 
@@ -29,7 +28,7 @@ _STREAM_FLAGS = combine_flags(
     switch("--create", help="make the stream first, or see that it is as these flags say"),
     STORAGE_FLAGS,
     switch("--dedup", help="give each message an id, by which the stream knows it again"),
-    with_value("--dedupwindow", type=NANOS, default="2m", show_default=True, help="for so long"),
+    flag("--dedupwindow", type=NANOS, default="2m", show_default=True, help="for so long"),
     PURGE,
     switch("--persistasync", help="answer before it is on the disk; only with one replica"),
 )
@@ -76,7 +75,7 @@ async def atomic(context: Context, **flags: Any) -> Measured:
 @JS_PUB.verb("fast", example="%nats bench js pub fast foo --create")
 @click.argument("subject")
 @BATCH
-@with_value(
+@flag(
     "--max-outstanding-acks", type=Number(1, _MAX_FLOW), default=1, show_default=True,
     help="send on until so many acks are missing",
 )  # fmt: skip

@@ -11,8 +11,7 @@ from typing import Any
 import click
 
 from natslab._util.files import load_json
-from natslab._util.text import available_hint as there_are
-from natslab._util.text import command, quoted
+from natslab._util.text import available_hint, command, quoted
 from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.js_publish import store
 from natslab.clients.jsapi import Api, JetStreamError
@@ -285,7 +284,7 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
             names = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
             if len(names) != 1:
                 problem = "Which stream?" if names else "No stream counts yet."
-                hint = f"{there_are(names)} Name one: --stream {quoted(names[0])}" if names else ""
+                hint = f"{available_hint(names)} Name one: --stream {quoted(names[0])}" if names else ""
                 raise CommandError(
                     problem, hint or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
                 )

@@ -13,7 +13,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, NUMBER, flag, parse_seconds, require_force
 from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import Result, Text, one_line
-from natslab.commands.consumer.config_flags import parse_deadline as time_of
+from natslab.commands.consumer.config_flags import parse_deadline
 from natslab.commands.consumer.manage import CONSUMER, consumer_path
 from natslab.commands.consumer.show import ConsumerState
 from natslab.errors import CommandError
@@ -136,7 +136,7 @@ async def pause(
             "consumer pause needs a duration or a time.",
             command("For example: %js consumer pause", stream or "ORDERS", consumer or "billing", "30s"),
         )
-    at = time_of(until, "until")
+    at = parse_deadline(until, "until")
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         response = await _call_consumer_api(api, "PAUSE", stream, consumer, {"pause_until": at})

@@ -13,8 +13,12 @@ from natslab._util.times import (
     unix_time,
 )
 from natslab.clients.jsapi import Api
-from natslab.commands.common.consumer_lookup import fetch_consumer_info, fetch_consumers, pick_consumer
-from natslab.commands.common.consumer_lookup import fetch_consumer_names as names_of
+from natslab.commands.common.consumer_lookup import (
+    fetch_consumer_info,
+    fetch_consumer_names,
+    fetch_consumers,
+    pick_consumer,
+)
 from natslab.commands.common.context import Context
 from natslab.commands.common.expression import compile_condition
 from natslab.commands.common.flags import DURATION, JSON, NUMBER, combine_flags, flag, switch
@@ -59,7 +63,7 @@ async def ls(context: Context, stream: str | None, names: bool, no_select: bool)
         stream = await pick_stream(api, stream, context.all)
         empty = f"{one_line(stream)} has no consumers."
         if names:
-            return Names(await names_of(api, stream), empty)
+            return Names(await fetch_consumer_names(api, stream), empty)
         return _make_listing(stream, await fetch_consumers(api, stream), empty)
 
 

@@ -11,8 +11,7 @@ import click
 from natslab._util.redaction import redact
 from natslab._util.text import command
 from natslab.clients.address import without_credentials
-from natslab.commands.common import locations
-from natslab.commands.common import stored_context as stored
+from natslab.commands.common import locations, stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, JSON, combine_flags, flag, require_force, switch
 from natslab.commands.common.info import Facts, Names
@@ -51,8 +50,8 @@ _SAVE_FLAGS = combine_flags(
 @_SAVE_FLAGS
 def add(context: Context, name: str, description: str | None, select: bool, embed: bool) -> Facts:
     """Keep the flags of the line that say where to connect and as whom, or change a context that is there."""
-    base = name if name in stored.list_names() else context.common.get("context")
-    settings = stored.load(base, or_file=base != name) if base else {}
+    base = name if name in stored_context.list_names() else context.common.get("context")
+    settings = stored_context.load(base, or_file=base != name) if base else {}
     return _save_context(context, name, settings, description, select, embed)
 
 
@@ -64,8 +63,8 @@ def copy(
     context: Context, source: str, name: str, description: str | None, select: bool, embed: bool
 ) -> Facts:
     """Make a context from another, with the flags of the line changed."""
-    settings = stored.load(source, or_file=True)
-    if name in stored.list_names():
+    settings = stored_context.load(source, or_file=True)
+    if name in stored_context.list_names():
         raise CommandError(
             f"There is a context {one_line(name, 60)} already.",
             f"Take another name, or remove it: {command('%nats context rm', name, flags='-f')}",
@@ -82,39 +81,42 @@ def _save_context(
     paths. Raises CommandError if two kinds of credentials are given.
     """
     flags = context.common
-    given = [kind for kind in stored.LOGIN_FLAGS if context.explicit & {*kind}]
+    given = [kind for kind in stored_context.LOGIN_FLAGS if context.explicit & {*kind}]
     if len(given) > 1:
         raise CommandError(
             f"--{given[0][0]} and --{given[1][0]} are two logins.", "A context has one: leave out the other."
         )
     if given:  # new credentials replace those of any other kind
         settings |= {
-            stored.FIELDS[key]: "" for kind in stored.LOGIN_FLAGS if kind not in given for key in kind
+            stored_context.FIELDS[key]: ""
+            for kind in stored_context.LOGIN_FLAGS
+            if kind not in given
+            for key in kind
         }
         settings["nsc"] = ""
-        if context.explicit & stored.SHADOWED_BY_URL:
+        if context.explicit & stored_context.SHADOWED_BY_URL:
             # credentials in the URL would win
             settings["url"] = without_credentials(settings.get("url") or "")
-    for key, field in stored.FIELDS.items():
+    for key, field in stored_context.FIELDS.items():
         if key in context.explicit or (key == "tlsfirst" and flags.get("tls_first")):
             value = flags.get(key) or flags.get("tls_first")
             settings[field] = locations.stored_path(value) if isinstance(value, Path) else value
     if "user" in context.explicit and not settings.get("password"):
         # as in the CLI, a user without a password is a token
         settings["token"], settings["user"] = settings["user"], ""
-    settings["url"] = settings.get("url") or stored.DEFAULT_URL
+    settings["url"] = settings.get("url") or stored_context.DEFAULT_URL
     if description is not None:
         settings["description"] = description
     if embed:
         for flag_name in ("creds", "nkey", "jwt", "seed"):
-            location = settings.get(field := stored.FIELDS[flag_name]) or ""
+            location = settings.get(field := stored_context.FIELDS[flag_name]) or ""
             scheme = locations.scheme_of(location)
-            if scheme == "file" or (location and not scheme and flag_name in stored.FILE_FLAGS):
+            if scheme == "file" or (location and not scheme and flag_name in stored_context.FILE_FLAGS):
                 content = locations.read(location, flag_name).encode()
-                settings[field] = stored.EMBEDDED + base64.b64encode(content).decode()
-    stored.save(name, settings)
+                settings[field] = stored_context.EMBEDDED + base64.b64encode(content).decode()
+    stored_context.save(name, settings)
     if select:
-        stored.select(name)
+        stored_context.select(name)
     return _make_result(name)
 
 
@@ -124,10 +126,10 @@ def _save_context(
 @switch("--names", help="only the names")
 def list_contexts(context: Context, completion: bool, names: bool) -> Names | Rows | Text:
     """List the contexts; a star marks the selected one."""
-    loaded, selected, notes = {}, stored.selected(), []
-    for name in stored.list_names():
+    loaded, selected, notes = {}, stored_context.selected(), []
+    for name in stored_context.list_names():
         try:
-            loaded[name] = stored.load(name)
+            loaded[name] = stored_context.load(name)
         except NatslabError as e:
             notes.append(e.what)
     if names:
@@ -157,16 +159,16 @@ def list_contexts(context: Context, completion: bool, names: bool) -> Names | Ro
 @FORCE
 def rm(context: Context, name: str, force: bool) -> Text:
     """Remove a context."""
-    if not stored.path_of(name).is_file():  # a damaged context can still be removed
-        stored.load(name)
+    if not stored_context.path_of(name).is_file():  # a damaged context can still be removed
+        stored_context.load(name)
     require_force(
         force,
         f"This removes the context {one_line(name, 60)}.",
         command("%nats context rm", name, flags="-f"),
     )
-    if stored.selected() == name:
-        stored.select("")
-    stored.remove(name)
+    if stored_context.selected() == name:
+        stored_context.select("")
+    stored_context.remove(name)
     return Text(f"The context {one_line(name, 60)} was removed.")
 
 
@@ -176,18 +178,18 @@ def select(context: Context, name: str | None) -> Facts:
     """Select the context that a terminal uses when a line names none."""
     if name is None:
         raise CommandError(
-            "Which context?", f"%nats context select {'|'.join(stored.list_names()) or 'NAME'}"
+            "Which context?", f"%nats context select {'|'.join(stored_context.list_names()) or 'NAME'}"
         )
-    stored.load(name)
-    stored.select(name)
+    stored_context.load(name)
+    stored_context.select(name)
     return _make_result(name)
 
 
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")
 def unselect(context: Context) -> Text:
     """Select none."""
-    selected = stored.selected()
-    stored.select("")
+    selected = stored_context.selected()
+    stored_context.select("")
     return Text(
         f"The context {one_line(selected, 60)} is no longer selected." if selected else "None was selected."
     )
@@ -196,7 +198,7 @@ def unselect(context: Context) -> Text:
 @CONTEXT.verb("previous", "-", example="%nats context -", records="")
 def previous(context: Context) -> Facts:
     """Select the one that was selected before."""
-    name = stored.previous()
+    name = stored_context.previous()
     if not name:
         raise CommandError("No context was selected before.", "See them all: %nats context ls")
     return select(context, name)
@@ -220,7 +222,7 @@ async def info(context: Context, name: str | None, connect: bool) -> Facts:
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
     """Check one context or all: that their files are there, and with --connect that they let one in."""
     rows = []
-    for candidate in [name] if name else stored.list_names():
+    for candidate in [name] if name else stored_context.list_names():
         try:
             probe = _probe_context(candidate)
             probe.credentials()
@@ -239,7 +241,7 @@ async def validate(context: Context, name: str | None, connect: bool) -> Rows:
 
 def _name_or_selected(name: str | None) -> str:
     """Return `name`, or else the selected context's name. Raises CommandError if there is neither."""
-    if not (resolved := name or stored.selected()):
+    if not (resolved := name or stored_context.selected()):
         raise CommandError(
             "No context is selected.", "Name one: %nats context info NAME; all: %nats context ls"
         )
@@ -251,7 +253,7 @@ def _probe_context(name: str) -> Context:
 
     Environment variables are ignored, so that their secrets are not sent to that server.
     """
-    flags = stored.load_flags(name, {}, environment=False)
+    flags = stored_context.load_flags(name, {}, environment=False)
     return Context("context", "nats context", {**flags, "timeout": 2.0}, None)
 
 
@@ -266,7 +268,7 @@ async def _try_connect(name: str) -> str:
 
 def _make_result(name: str) -> Facts:
     """Load stored context `name` and return the command result that shows it with secrets masked."""
-    settings = stored.load(name)
+    settings = stored_context.load(name)
     masked = _mask_secrets(settings)
     labels = {
         "description": "Description", "url": "Server URLs", "user": "Username", "password": "Password",
@@ -292,7 +294,7 @@ class _ContextInfo(Facts):
 
     def cli_json(self) -> Any:
         """Read the context's file and return its name and all its settings, including secrets."""
-        return {"name": self.facts["name"], **stored.load(self.facts["name"])}
+        return {"name": self.facts["name"], **stored_context.load(self.facts["name"])}
 
 
 def _mask_secrets(settings: dict[str, Any]) -> dict[str, Any]:

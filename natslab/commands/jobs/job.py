@@ -30,7 +30,7 @@ from natslab.commands.common.subscription_sync import wait_for_interest
 from natslab.commands.jobs.stream_readers import Reader
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
 from natslab.loop import loop, run
-from natslab.session import Session
+from natslab.session import Session, current_session
 
 MAX_KEPT = 100_000  # messages that a handle keeps; its count includes older ones
 MAX_SHOWN = 20  # messages that its text shows
@@ -569,6 +569,7 @@ class Worker:
             queue.SimpleQueue()
         )
         self._loop = loop().asyncio
+        self._session = current_session()
         # A daemon thread, so that a handler that never returns does not keep the kernel alive.
         threading.Thread(target=self._run_calls, name=name, daemon=True).start()
 
@@ -586,7 +587,8 @@ class Worker:
         """Run queued calls until `stop`, passing each result or exception to its future on natslab's loop."""
         while (call := self._calls.get()) is not None:
             try:
-                result, error = call[0](), None
+                with self._session.activate():
+                    result, error = call[0](), None
             except BaseException as e:  # the thread must survive whatever the user's code raises
                 result, error = None, e
             with contextlib.suppress(RuntimeError):  # the loop is closed, so the process is exiting

@@ -13,7 +13,7 @@ from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, one_line
 from natslab.commands.common.server_names import pick_server
-from natslab.commands.jobs.job import running_jobs as running
+from natslab.commands.jobs.job import running_jobs
 from natslab.errors import CommandError
 from natslab.playback.view import Picture, View
 from natslab.session import DEFAULT_SESSION, current_session
@@ -103,7 +103,7 @@ def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
 @NATSLAB.verb("jobs", example="%natslab jobs", records="")
 def jobs(context: Context) -> Rows:
     """List the live verbs that run: subscriptions, responders, listeners."""
-    handles = dict(running(context.session))
+    handles = dict(running_jobs(context.session))
     rows = [
         [str(number), h.kind, h.name, one_line(h.what, 80), str(h.count)] for number, h in handles.items()
     ]
@@ -123,7 +123,7 @@ def jobs(context: Context) -> Rows:
 @click.argument("ids", type=NUMBER, nargs=-1)
 def stop(context: Context, ids: tuple[int, ...]) -> Text:
     """End live verbs by their number in %natslab jobs, or all of them."""
-    handles = dict(running(context.session))
+    handles = dict(running_jobs(context.session))
     for number in ids:
         if number not in handles:
             available = ", ".join(map(str, handles)) or "none"

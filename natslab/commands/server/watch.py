@@ -215,7 +215,7 @@ class _ApiRequestWatch(Watching):
         self._times: dict[tuple[str, str, str], deque[float]] = {}
         self._flags = flags
         self._account = account
-        self._undo: list[Any] = []
+        self._api_subs: list[Any] = []
 
     async def listen(self) -> _ApiRequestWatch:
         """Subscribe to `$JS.API.>`, start refreshing the table in the background and return `self`."""
@@ -226,7 +226,7 @@ class _ApiRequestWatch(Watching):
             else await context.lab.fleet.system_client()
         )
         self._client = client if context.is_external else None
-        self._undo.append(await client.subscribe("$JS.API.>", cb=self._on_request))
+        self._api_subs.append(await client.subscribe("$JS.API.>", cb=self._on_request))
         await sync(client)
         await self.go()
         return self
@@ -261,7 +261,7 @@ class _ApiRequestWatch(Watching):
 
     async def finish(self, why: str) -> None:
         """Unsubscribe and end the watch; call this on natslab's loop."""
-        subscriptions, self._undo = self._undo, []
+        subscriptions, self._api_subs = self._api_subs, []
         for subscription in subscriptions:
             await subscription.unsubscribe()
         await super().finish(why)

@@ -107,8 +107,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
     """
     import click
 
-    from natslab.commands.common import registry as trees
-    from natslab.commands.common import shell_words
+    from natslab.commands.common import registry, shell_words
     from natslab.commands.common.flags import File
     from natslab.errors import CommandError
 
@@ -117,7 +116,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
         words = shell_words.split(before)
     except CommandError:
         return [], False
-    command: Group | Verb = trees.ROOTS[magic]
+    command: Group | Verb = registry.ROOTS[magic]
     groups: list[Group] = []
     open_option: click.Option | None = None
     given: list[str] = []
@@ -128,7 +127,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
             option = _find_option(command, groups, word.partition("=")[0])
             if option is not None and not option.is_flag and "=" not in word:
                 open_option = option
-        elif isinstance(command, trees.Group):
+        elif isinstance(command, registry.Group):
             subcommand = command.find(word)
             if subcommand is None:
                 return [], False
@@ -150,7 +149,7 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
         )
     if typed.startswith("-"):
         return _flags(command, groups, typed), True
-    if isinstance(command, trees.Group):
+    if isinstance(command, registry.Group):
         return list(_subcommands(command, typed)), True
     arguments = [p for p in command.params if isinstance(p, click.Argument)]
     position = len(given)

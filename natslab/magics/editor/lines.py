@@ -13,7 +13,7 @@ from typing import Any
 import click
 
 from natslab.commands.catalogue import load_all
-from natslab.commands.common import registry as trees
+from natslab.commands.common import registry
 from natslab.commands.common.registry import Group, Verb
 from natslab.commands.common.shell_words import proves_claim
 from natslab.errors import CommandError, NatslabError
@@ -112,7 +112,7 @@ def check(cell: str) -> list[dict[str, Any]]:
         if not text.strip() or len(text) > MAX_LINE_LENGTH:
             continue
         try:
-            trees.parse_command(f"{magic} {text}", python=False, has_body=body is not None)
+            registry.parse_command(f"{magic} {text}", python=False, has_body=body is not None)
         except CommandError as e:
             span = _find_word(text, e.word)
             if span is None:
@@ -176,7 +176,7 @@ def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
 def root_group(magic: str) -> Group:
     """Return the root command group of a magic, with all commands loaded."""
     load_all()
-    return trees.ROOTS[magic]
+    return registry.ROOTS[magic]
 
 
 def _find_option(commands: list[Group | Verb], flag: str) -> click.Option | None:

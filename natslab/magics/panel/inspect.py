@@ -7,7 +7,7 @@ from typing import Any
 
 from natslab.commands.common.results import one_line
 from natslab.magics.panel.attached import AttachedPanel
-from natslab.magics.panel.snapshot import LabPanel as Known
+from natslab.magics.panel.snapshot import LabPanel
 
 _VARZ_KEYS = (
     "version", "start", "port", "mem", "cpu", "connections", "total_connections", "subscriptions",
@@ -24,13 +24,13 @@ _UNSET: tuple[object, ...] = (None, "", [], {}, -1, False, 0)
 Fields = list[list[str]]  # [name, formatted value] pairs
 
 
-def inspect_entity(panel: Known | AttachedPanel, kind: str, name: str, parent: str = "") -> Fields:
+def inspect_entity(panel: LabPanel | AttachedPanel, kind: str, name: str, parent: str = "") -> Fields:
     """Return [field, value] pairs for a server, stream, consumer or client; [] if it is unknown.
 
     `parent` is a consumer's stream or a client's server; a client's `name` is its cid. The field names are
     the server's own.
     """
-    reports = panel.lab.monitor.reports if isinstance(panel, Known) else {}
+    reports = panel.lab.monitor.reports if isinstance(panel, LabPanel) else {}
     if kind == "server" and name in reports:
         return list(_fields(reports[name].varz, _VARZ_KEYS))
     if kind == "client" and parent in reports:

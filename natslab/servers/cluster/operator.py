@@ -110,7 +110,7 @@ class LabOperator:
             account.nats.setdefault("revocations", {})[signed[name].subject] = int(time.time())
             signed[name].remove()
         for spec in (u for u in after if u not in before):
-            user = signed.get(spec.name) or account.add(spec.name)
+            user = signed.get(spec.name) or account.draft_user(spec.name)
             for field, direction in (("pub", "publish"), ("sub", "subscribe")):
                 rules = {rule: list(getattr(spec, f"{direction}_{rule}")) for rule in ("allow", "deny")}
                 user.nats[field] = {rule: subjects for rule, subjects in rules.items() if subjects}

@@ -148,10 +148,10 @@ class ProxyProcess(asyncio.BufferedProtocol):
         finally:
             self._pending.pop(request_id, None)
 
-    def _send(self, no: int, op: str, link: int, **body: object) -> None:
+    def _send(self, request_id: int, op: str, link: int, **body: object) -> None:
         """Send a control frame with request ID `no` (0: no reply) to the proxy, if it is connected."""
         if self._transport is not None:
-            self._transport.write(encode_control(id=no, op=op, link=link, **body))
+            self._transport.write(encode_control(id=request_id, op=op, link=link, **body))
 
     async def _start(self) -> None:
         """Start the proxy process, wait for it to connect, and send it all links. Raises ServerError."""

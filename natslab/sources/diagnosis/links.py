@@ -64,24 +64,24 @@ def _min_peers(varz: Json) -> int:
     return len(addresses) - any(port == str(cluster["cluster_port"]) for _, port in addresses)
 
 
-def check_gateways(now: PollResult) -> Iterator[Candidate]:
+def check_gateways(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each configured gateway to which a server has no outbound connection."""
-    responding = {server.get("cluster") for server in now.servers.values()}
-    down = {absence.cluster for absence in servers.find_absent_servers(now).values()} - responding
+    responding = {server.get("cluster") for server in poll.servers.values()}
+    down = {absence.cluster for absence in servers.find_absent_servers(poll).values()} - responding
     lacking: dict[tuple[str, str], list[str]] = {}
     urls: dict[str, list[str]] = {}
-    for name, varz in now.varz.items():
+    for name, varz in poll.varz.items():
         gateway = varz.get("gateway") or {}
         # Without GATEWAYZ: the servers of a cluster can only have answered over its gateway.
         reached = responding
-        if (name, "gateway") in now.link_reports:
-            reached = {link.cluster for link in now.links if link.server == name and link.kind == "gateway"}
+        if (name, "gateway") in poll.link_reports:
+            reached = {link.cluster for link in poll.links if link.server == name and link.kind == "gateway"}
         for remote in gateway.get("gateways") or []:
             if remote["name"] not in (*reached, gateway.get("name")):
                 lacking.setdefault((gateway["name"], remote["name"]), []).append(name)
                 urls[remote["name"]] = remote.get("urls") or []
     for (cluster, remote), names in lacking.items():
-        members = sum(server.get("cluster") == cluster for server in now.servers.values())
+        members = sum(server.get("cluster") == cluster for server in poll.servers.values())
         detail = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
         evidence = _link_evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
         sentence = f"No gateway connection from {join_names(sorted(names, key=natural_key)[:3])}: "
@@ -138,20 +138,20 @@ def check_duplicate_leafnodes(poll: PollResult) -> Iterator[Candidate]:
             yield Candidate(finding)
 
 
-def check_leafnodes(now: PollResult) -> Iterator[Candidate]:
+def check_leafnodes(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server with a leafnode remote that is not connected."""
-    for name, varz in now.varz.items():
+    for name, varz in poll.varz.items():
         remotes = (varz.get("leaf") or {}).get("remotes") or []
         connected, suspects = varz.get("leafnodes", 0), remotes
-        if (name, "leafnode") in now.link_reports:  # VARZ also counts the leafnodes that dial this server
-            dialled = Counter(link.account for link in now.links if link.server == name and link.dials)
+        if (name, "leafnode") in poll.link_reports:  # VARZ also counts the leafnodes that dial this server
+            dialled = Counter(link.account for link in poll.links if link.server == name and link.dials)
             wanted = Counter(remote.get("local_account") or "$G" for remote in remotes)
             connected = dialled.total()
             suspects = [r for r in remotes if (r.get("local_account") or "$G") in wanted - dialled]
         if connected >= len(remotes):
             continue
         urls = sorted({url for remote in suspects for url in remote.get("urls") or []})
-        accounts = sorted({now.account_name(remote.get("local_account") or "$G") for remote in suspects})
+        accounts = sorted({poll.account_name(remote.get("local_account") or "$G") for remote in suspects})
         evidence = _link_evidence(connected, len(remotes), "remotes are connected", f"hub: {', '.join(urls)}")
         sentence = f"A leafnode remote of {' or '.join(accounts[:3])} is not connected to its hub."
         finding = server_finding(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")

@@ -58,12 +58,12 @@ class CounterView:
         """Return the view's table, which lists more rows than the scene draws."""
         return self._build_sheet(state).table()
 
-    def draw(self, known: state.State) -> Scene:
+    def draw(self, report_state: state.State) -> Scene:
         """Return the scene: the headline and the highest-ranked rows."""
-        sheet = self._build_sheet(known)
-        scene = blank_scene(known, self.name, self.TITLE, self.SOURCES, sheet.sentence, sheet.note)
-        scene.width = known.width
-        picture.draw(scene, sheet, known.scrape.gaps if sheet.rows else [])
+        sheet = self._build_sheet(report_state)
+        scene = blank_scene(report_state, self.name, self.TITLE, self.SOURCES, sheet.sentence, sheet.note)
+        scene.width = report_state.width
+        picture.draw(scene, sheet, report_state.scrape.gaps if sheet.rows else [])
         return scene
 
     def _build_sheet(self, state: state.State) -> Sheet:

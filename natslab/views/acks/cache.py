@@ -42,12 +42,12 @@ def per_render(func: F) -> F:
     return cast(F, wrapper)
 
 
-def with_render_scope(find: F) -> F:
+def with_render_scope(function: F) -> F:
     """Decorate a function so that each call runs inside a `render_scope`."""
 
-    @functools.wraps(find)
+    @functools.wraps(function)
     def wrapper(*args: Any) -> Any:
         with render_scope():
-            return find(*args)
+            return function(*args)
 
     return cast(F, wrapper)

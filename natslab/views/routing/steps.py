@@ -82,7 +82,7 @@ def _format_offset(seconds: float, first: bool) -> str:
     return f"+{format_int(us)} µs" if us < 10_000 else f"+{format_int(us // 1000)} ms"
 
 
-def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: float) -> Group:
+def draw_step(step: Step, x: float, y: float, pitch: float, start_time: float, end: float) -> Group:
     """Return the mark of a step at (x, y): dot, label, and time since tape time `first`.
 
     The label must fit into `pitch` pixels, or may run up to x = `end` if that is not 0.
@@ -103,5 +103,5 @@ def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: f
     if step.detail and left > 24:
         runs.append((" " + fit(step.detail, left, "t12", 3), "t12 ink2"))
     pen.label("word", -5, 22, runs)
-    pen.label("time", -5, 38, _format_offset(step.t - first, step.t == first), "t11 mono ink3")
+    pen.label("time", -5, 38, _format_offset(step.t - start_time, step.t == start_time), "t11 mono ink3")
     return pen.group(step.title, x=x, y=y)

@@ -97,7 +97,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
 
 
 def _draw_bracket(
-    pen: Pen, steps: list[Step], count: int, pitch: float, y: float, free: float, right: float
+    pen: Pen, steps: list[Step], count: int, pitch: float, y: float, min_x: float, right: float
 ) -> None:
     """Draw a bracket labelled with `count` over the delivery steps in `steps`, if there are two or more.
 
@@ -109,7 +109,7 @@ def _draw_bracket(
     x0, x1 = 25 + pitch * indices[0], min(right, 25 + pitch * indices[-1] + min(pitch - 12, 96))
     text = pluralize(count, "delivery", "deliveries")
     half = text_width(text, "t11") / 2
-    x = max((x0 + x1) / 2, free + 12 + half)
+    x = max((x0 + x1) / 2, min_x + 12 + half)
     if x + half > x1:
         return  # the label does not fit; the legend has the number
     top = y - 22.5

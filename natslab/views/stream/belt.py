@@ -24,9 +24,9 @@ HISTOGRAM_BINS = 12
 class Row:
     """Draws the marks of one stream whose columns are already laid out in `belt`."""
 
-    def __init__(self, state: State, stream: Stream, belt: Belt, down: float = 0.0) -> None:
+    def __init__(self, state: State, stream: Stream, belt: Belt, label_offset: float = 0.0) -> None:
         """`down` is how many pixels below a consumer's row its status text is drawn."""
-        self.label_offset = down
+        self.label_offset = label_offset
         self.state = state
         self.stream = stream
         self.belt = belt
@@ -140,7 +140,9 @@ class Row:
 
     # --- consumers ---------------------------------------------------------------------------
 
-    def draw_cursor(self, reader: Reader, y: float, name_x: float, label_width: float, end: float) -> Mark:
+    def draw_cursor(
+        self, reader: Reader, y: float, name_x: float, label_width: float, status_x: float
+    ) -> Mark:
         """Return a consumer's row: a thick line up to its ack floor, and a caret at its last delivery.
 
         Its name is cut to `label_width` pixels. Its status text is drawn at x = `end`, unless that is 0.
@@ -155,10 +157,10 @@ class Row:
             pen.path("handed", f"M{start:.2f} {y:g}H{at:.2f}", "edge ink3", 1.25)
         if floor > start and reader.ack != "none":
             pen.path("acked", f"M{start:.2f} {y:g}H{floor:.2f}", "edge ink", 3)
-        pen.add(glyphs.draw_caret(f"{pen.key}/caret", at, y, up=bool(end)))
-        if end:
+        pen.add(glyphs.draw_caret(f"{pen.key}/caret", at, y, up=bool(status_x)))
+        if status_x:
             status = format_position(reader, short=True)
-            pen.label("at", end, y + 4 + self.label_offset, status, "t11 num ink2", max_width=GAUGE)
+            pen.label("at", status_x, y + 4 + self.label_offset, status, "t11 num ink2", max_width=GAUGE)
         return _reader_group(pen, reader)
 
     def draw_tabs(self, reader: Reader, y: float, name_x: float, name_width: float) -> Mark:

@@ -26,7 +26,7 @@ from natslab.views.stream.summary import (
     awaits_ack,
     describe_end,
     format_limits,
-    format_size,
+    format_storage,
     is_exhausted,
     is_unwanted,
 )
@@ -99,7 +99,7 @@ class Cards:
         if stream.exists:
             total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
-        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_size(stream)}."
+        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
         details = {"messages": stream.messages, "bytes": stream.bytes}
         if not stream.exists:
             return [pen.group(title, state=details)]

@@ -28,7 +28,7 @@ from natslab.views.stream.summary import (
     format_bytes,
     format_duration,
     format_limits,
-    format_size,
+    format_storage,
     next_to_expire,
     refusal_reason,
 )
@@ -117,7 +117,7 @@ class Large:
         pen.label("per", LABEL, 142, each or RETENTION_LABELS.get(limits.retention, ""), "t11 ink3")
         if runs := self.discard_runs():
             pen.label("discard", self.discard_end(), 142, runs)
-        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_size(stream)}."
+        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
         return pen.group(title, actions=actions, state={"messages": stream.messages, "bytes": stream.bytes})
 

@@ -378,7 +378,7 @@ def next_to_expire(stream: Stream) -> Slot | None:
 # --- the table --------------------------------------------------------------------------------
 
 
-def format_size(stream: Stream) -> str:
+def format_storage(stream: Stream) -> str:
     """Return a stream's size against its limits, e.g. "16 of 16 messages, 9.8 KiB of 32 KiB"."""
     limits = stream.limits
     messages = pluralize(stream.messages, "message")
@@ -503,7 +503,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     mismatch = f"; the slots say {format_int(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
         name, format_limits(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
-        format_size(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
+        format_storage(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
     ]  # fmt: skip
     if large:
         named, rest = assign_shelves(stream)
