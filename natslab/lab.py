@@ -95,14 +95,7 @@ class Lab:
     ...     lab.server(lab.leader("ORDERS")).kill()
     """
 
-    def __init__(
-        self,
-        fleet: Fleet,
-        hub: ClientRegistry,
-        tape: Tape,
-        name: str,
-        watch: bool,
-    ) -> None:
+    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, name: str, watch: bool) -> None:
         self.name = name
         self.session = current_session()
         self.running = False

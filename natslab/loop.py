@@ -187,9 +187,7 @@ def loop() -> Loop:
 
 
 def run(
-    coro: Coroutine[Any, Any, T],
-    timeout: float | None = None,
-    waiting: Callable[[float], None] | None = None,
+    coro: Coroutine[Any, Any, T], timeout: float | None = None, waiting: Callable[[float], None] | None = None
 ) -> T:
     """Run `coro` on natslab's loop, wait for it and return its result; see `Loop.run`."""
     return loop().run(coro, timeout, waiting)

@@ -61,8 +61,7 @@ def read_notebook(path: Path) -> Any:
         raise CommandError(f"{path} is empty.", "Save the notebook again, or take it from a copy.")
     if all(mark.search(text) for mark in _CONFLICT_MARKS):
         raise CommandError(
-            f"{path} has the marks of a merge conflict (<<<<<<<).",
-            "Choose one side of each of them.",
+            f"{path} has the marks of a merge conflict (<<<<<<<).", "Choose one side of each of them."
         )
     try:
         load_json(text)

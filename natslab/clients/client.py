@@ -305,12 +305,7 @@ class Client(LabConnection):
                 )
             else:
                 self._recv_meter.add(
-                    sid,
-                    text,
-                    len(data),
-                    pattern=sub._subject,
-                    sid=sid,
-                    queue=sub._queue or "",
+                    sid, text, len(data), pattern=sub._subject, sid=sid, queue=sub._queue or ""
                 )
             if is_last:
                 self._report_subscription(sub, "closed", sub._max_msgs)
@@ -319,11 +314,7 @@ class Client(LabConnection):
     # --- publishing -------------------------------------------------------------------------
 
     async def publish(
-        self,
-        subject: str,
-        payload: bytes = b"",
-        reply: str = "",
-        headers: dict[str, str] | None = None,
+        self, subject: str, payload: bytes = b"", reply: str = "", headers: dict[str, str] | None = None
     ) -> None:
         """Publish a message as nats-py does, and report it to the lab.
 
@@ -711,11 +702,7 @@ class Client(LabConnection):
         return ReportingContext(self, self.tell_stored, self.tell_refused, **options)
 
     async def store(
-        self,
-        subject: str,
-        payload: bytes = b"",
-        headers: dict[str, str] | None = None,
-        timeout: float = 5.0,
+        self, subject: str, payload: bytes = b"", headers: dict[str, str] | None = None, timeout: float = 5.0
     ) -> PubAck:
         """Publish a message to a stream, and return its PubAck, waiting at most `timeout` seconds.
 

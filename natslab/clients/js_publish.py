@@ -242,9 +242,6 @@ def make_publish_error(
     explanation = explain(exc.code, subject, headers, exc.description)
     if explanation is None:
         # The generic hints have a placeholder for the stream's name.
-        explanation = (
-            exc.what,
-            exc.hint.replace(" NAME ", f" {stream} ") if stream else exc.hint,
-        )
+        explanation = (exc.what, exc.hint.replace(" NAME ", f" {stream} ") if stream else exc.hint)
     exc.what, exc.hint = exc.args = explanation
     return exc

@@ -216,11 +216,7 @@ class Api:
         return reply
 
     async def list_all(
-        self,
-        subject: str,
-        key: str,
-        body: dict[str, Any] | None = None,
-        leaderless: list[str] | None = None,
+        self, subject: str, key: str, body: dict[str, Any] | None = None, leaderless: list[str] | None = None
     ) -> list[Any]:
         """Return all entries of a paged list (STREAM.NAMES, CONSUMER.LIST.S, ...); `key` is their field.
 

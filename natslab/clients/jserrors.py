@@ -82,10 +82,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
         "{Place} may have no more consumers: its limit max_consumers is reached",
         "Remove one: %js consumer rm {stream} NAME -f. The limit of a stream cannot be changed later.",
     ),
-    10027: (
-        "The account may have no more streams",
-        "Remove one: %js stream rm NAME -f",
-    ),
+    10027: ("The account may have no more streams", "Remove one: %js stream rm NAME -f"),
     10028: (
         "There is not enough memory for {place}",
         "Ask for less (max_bytes), take file storage, or remove a stream in memory.",
@@ -122,20 +119,14 @@ MEANINGS: dict[int, tuple[str, str]] = {
         "Wait a moment, and do it again; %natslab log shows their side.",
     ),
     10042: ("The backup cannot be received: {said}", "%natslab log shows why."),
-    10043: (
-        "Message {seq} is not in {place}",
-        "What it has: %js stream state {stream}",
-    ),
+    10043: ("Message {seq} is not in {place}", "What it has: %js stream state {stream}"),
     10044: ("There is no such server in the cluster", "%natslab status shows the servers."),
     10045: ("{Place} cannot read one of its sources: {said}", "Is the origin there? %js stream ls"),
     10046: (
         "{Place} takes smaller messages than one of its sources may hold",
         "Leave out max_msg_size, or make it at least as large.",
     ),
-    10047: (
-        "There is not enough storage for {place}",
-        "Ask for less (max_bytes), or remove a stream.",
-    ),
+    10047: ("There is not enough storage for {place}", "Ask for less (max_bytes), or remove a stream."),
     10048: ("{Place} cannot be placed: {said}", "%natslab status shows the servers."),
     10049: ("{Place} cannot be made: {said}", "Change what the sentence names, and do it again."),
     10050: ("{Place} cannot be removed: {said}", _UNCHANGED_HINT),
@@ -153,10 +144,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
         "What {place} mirrors cannot be changed",
         "End the mirroring (--no-mirror), or make another stream.",
     ),
-    10056: (
-        "The request says {stream} and its configuration says {name}",
-        "Use one name.",
-    ),
+    10056: ("The request says {stream} and its configuration says {name}", "Use one name."),
     10057: ("The message cannot be removed from {place}: {said}", "What it has: %js stream state {stream}"),
     10058: (
         "{Place} is there already, configured in another way",
@@ -548,7 +536,7 @@ _BY_DESCRIPTION: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
                 "Leave out the cluster and the tags; %natslab status shows which servers are up.",
             ),
         ),
-    ],
+    ]
 }
 
 #: Replacements for problems that would say too little without the server's description.

@@ -12,14 +12,7 @@ import click
 
 from natslab._util.files import write_atomic
 from natslab.commands.catalogue import INDEX_FILE, build_index, load_all
-from natslab.commands.common.registry import (
-    LEFT_OUT,
-    NATS,
-    NATSLAB,
-    Group,
-    Verb,
-    flag_help_rows,
-)
+from natslab.commands.common.registry import LEFT_OUT, NATS, NATSLAB, Group, Verb, flag_help_rows
 
 INTRO = """\
 # Commands

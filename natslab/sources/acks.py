@@ -14,10 +14,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
-from natslab._util.times import (
-    GO_UNITS,
-    parse_duration,
-)
+from natslab._util.times import GO_UNITS, parse_duration
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError

@@ -18,9 +18,7 @@ import time
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple, TypeAlias
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 
 DELETION_GRACE = 1.0  # seconds that most replicas must be gone before an asset counts as deleted
 MAX_DELETED = 1_000  # deleted assets that are remembered

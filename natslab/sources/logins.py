@@ -9,15 +9,7 @@ from collections import Counter, deque
 from typing import TYPE_CHECKING, Any
 
 from natslab.auth.logins import configured, refusal
-from natslab.auth.logins.attempt import (
-    CLOSED,
-    NOT_PUSHED,
-    TIMEOUT,
-    UNKNOWN_ACCOUNT,
-    Attempt,
-    Reason,
-    Verdict,
-)
+from natslab.auth.logins.attempt import CLOSED, NOT_PUSHED, TIMEOUT, UNKNOWN_ACCOUNT, Attempt, Reason, Verdict
 from natslab.auth.logins.decision import TIMEOUT_LABELS, UNREACHED
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet

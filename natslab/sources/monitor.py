@@ -20,9 +20,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab._util.listeners import Listeners
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet

@@ -6,9 +6,7 @@ import time
 from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias
 
-from natslab._util.times import (
-    parse_duration,
-)
+from natslab._util.times import parse_duration
 from natslab.servers.cluster.fleet import Fleet
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape

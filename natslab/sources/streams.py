@@ -11,10 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from natslab._util.times import (
-    parse_ttl,
-    unix_time,
-)
+from natslab._util.times import parse_ttl, unix_time
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet

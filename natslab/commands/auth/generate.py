@@ -41,10 +41,7 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
         raise CommandError(f"There is {one_line(str(target), 200)} already.", "Take another name.")
     folder = target.absolute()
     name = re.sub(r"[^\w.-]+", "-", target.name)  # the server refuses spaces in its name
-    base = [
-        f'listen: "127.0.0.1:{port}"',
-        f"server_name: {quote(name or 'server')}",
-    ]
+    base = [f'listen: "127.0.0.1:{port}"', f"server_name: {quote(name or 'server')}"]
     jetstream = f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}"
     if operator is not None or Operator.all(nsc_home()):
         trusted = find_operator(operator)

@@ -102,8 +102,7 @@ async def _find_counter_stream(api: Api, subject: str, name: str | None) -> dict
             )
         if len(names) > 1:
             raise CommandError(
-                f"Several streams have {one_line(subject, 60)}.",
-                f"Say which: --stream {quoted(names[0])}",
+                f"Several streams have {one_line(subject, 60)}.", f"Say which: --stream {quoted(names[0])}"
             )
         name = str(names[0])
     config: dict[str, Any] = (await api.call(f"STREAM.INFO.{check_name(name, 'stream')}"))["config"]

@@ -18,9 +18,7 @@ from typing import Any
 
 from natslab._util.files import decode_text
 from natslab._util.text import available_hint, closest, format_ns
-from natslab._util.times import (
-    parse_timestamp,
-)
+from natslab._util.times import parse_timestamp
 from natslab.commands.common.config_value import Scalar, join_surrogates
 from natslab.commands.common.flags import MAX_INT, MAX_MESSAGE_SIZE, parse_seconds, parse_size
 from natslab.errors import CommandError

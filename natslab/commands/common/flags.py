@@ -9,9 +9,7 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab._util.times import (
-    parse_duration,
-)
+from natslab._util.times import parse_duration
 from natslab.commands.common.locations import scheme_of
 from natslab.errors import CommandError
 

@@ -59,12 +59,7 @@ class Led(Result):
 
     def json(self) -> Any:
         """Return a dict with the group ("of"), the old and the new leader, and the seconds taken."""
-        return {
-            "of": self.what,
-            "before": self.before,
-            "leader": self.leader,
-            "took": round(self.took, 6),
-        }
+        return {"of": self.what, "before": self.before, "leader": self.leader, "took": round(self.took, 6)}
 
 
 def is_clustered(info: Mapping[str, Any]) -> bool:

@@ -36,7 +36,7 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
         (
             "stream-check",
             "consumer-check",
-        ): "What the replicas of all streams say: %nats audit gather, analyze",
+        ): "What the replicas of all streams say: %nats audit gather, analyze"
     },
     "check": {
         ("exporter",): "Each check has --format prometheus, and --outfile for a file that is collected."
@@ -51,7 +51,7 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
             "add",
             "new",
             "validate",
-        ): "The server's own developers keep that list: %nats errors ls",
+        ): "The server's own developers keep that list: %nats errors ls"
     },
 }
 
@@ -352,9 +352,7 @@ class Group(click.Command):
 
 
 NATS = Group(
-    "nats",
-    help="The nats command line, on the lab of this notebook.",
-    example='%nats pub orders.new "hello"',
+    "nats", help="The nats command line, on the lab of this notebook.", example='%nats pub orders.new "hello"'
 )
 NATSLAB = Group("natslab", help="The lab of this notebook.", flags=False, example="%natslab up")
 JS = Group(

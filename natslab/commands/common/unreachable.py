@@ -16,9 +16,7 @@ from typing import Any
 import nats.errors
 
 from natslab._util.text import available_hint
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.jsapi import JetStreamError
 from natslab.clients.jserrors import parse_api_subject
 from natslab.commands.common.context import Context

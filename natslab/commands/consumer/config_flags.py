@@ -10,10 +10,7 @@ from typing import Any, TypeVar
 import click
 
 from natslab._util.text import format_ns
-from natslab._util.times import (
-    format_timestamp,
-    timestamp_in,
-)
+from natslab._util.times import format_timestamp, timestamp_in
 from natslab.clients.subject import check_subject
 from natslab.commands.common.config_schema import CONSUMER, format_config_value
 from natslab.commands.common.flags import (

@@ -9,9 +9,7 @@ from typing import Any
 import click
 
 from natslab._util.text import format_count, format_ns
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.jsapi import Api
 from natslab.commands.common.consumer_lookup import (
     fetch_consumer_info,

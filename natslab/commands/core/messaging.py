@@ -444,8 +444,7 @@ def _program_responder(program: external_program.Program, headers: HeaderTemplat
         code, output = await program.run(message.subject, message.data)
         if code != 0:
             raise HandlerError(
-                f"{program.argv[0]} ended with code {code}: {one_line(output, 100)}",
-                "h.errors has them all.",
+                f"{program.argv[0]} ended with code {code}: {one_line(output, 100)}", "h.errors has them all."
             )
         return output, _render_headers(headers, n, message)
 

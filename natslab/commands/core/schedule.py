@@ -5,9 +5,7 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from natslab._util.times import (
-    parse_timestamp,
-)
+from natslab._util.times import parse_timestamp
 from natslab.clients.subject import check_subject
 from natslab.commands.common.flags import parse_seconds
 from natslab.commands.common.results import one_line

@@ -11,9 +11,7 @@ from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
 from natslab._util.text import major_minor, natural_key
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.barrier import sync
 from natslab.clients.client import TRACE, TRACE_PREFIX
 from natslab.clients.client import Client as LabClient

@@ -16,9 +16,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab._util.text import command, quoted
-from natslab._util.times import (
-    timestamp_in,
-)
+from natslab._util.times import timestamp_in
 from natslab.clients import direct_get
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.consumer_lookup import (

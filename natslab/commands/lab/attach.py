@@ -64,12 +64,7 @@ TARGET_FLAGS = combine_flags(
 )
 
 
-@NATSLAB.verb(
-    "attach",
-    example="%natslab attach shop --system shop-sys",
-    records="",
-    help=READ_ONLY_HELP,
-)
+@NATSLAB.verb("attach", example="%natslab attach shop --system shop-sys", records="", help=READ_ONLY_HELP)
 @TARGET_FLAGS
 @flag("--name", help="what the pictures call it")
 @flag("--every", type=DURATION, default="30s", show_default=True, help="ask for reports so often")

@@ -24,11 +24,7 @@ _ACK_TIMEOUT = 1.0  # seconds for the server to confirm; it needs well below a m
 
 def _message_arguments(function: Any) -> Any:
     """Decorate a command function with the arguments STREAM, CONSUMER and SEQ."""
-    for argument in (
-        click.argument("seq", type=COUNT),
-        click.argument("consumer"),
-        click.argument("stream"),
-    ):
+    for argument in (click.argument("seq", type=COUNT), click.argument("consumer"), click.argument("stream")):
         function = argument(function)
     return function
 

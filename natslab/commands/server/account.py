@@ -20,12 +20,7 @@ from natslab.commands.server.listing import SERVER
 from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.errors import CommandError, Timeout
 
-ACCOUNT = SERVER.group(
-    "account",
-    "acct",
-    help="One account, as the servers know it.",
-    group_flags=JSON,
-)
+ACCOUNT = SERVER.group("account", "acct", help="One account, as the servers know it.", group_flags=JSON)
 
 _POLL_INTERVAL = 0.02  # seconds between checks that the streams are gone
 

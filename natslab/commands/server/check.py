@@ -267,8 +267,7 @@ async def check_meta(
     check = Check("JetStream Meta Cluster", "meta", flags)
     replies = await Servers(context).request("JSZ")
     group: dict[str, Any] = next(
-        (m for a in replies if (m := a.facts.get("meta_cluster") or {}) and m.get("leader") == a.name),
-        {},
+        (m for a in replies if (m := a.facts.get("meta_cluster") or {}) and m.get("leader") == a.name), {}
     )
     if not group:
         clustered = any(a.facts.get("meta_cluster") for a in replies)
@@ -317,10 +316,7 @@ def _check_certificate(check: Check, varz: dict[str, Any], warn: float | None, c
 
 
 @CHECK.verb(
-    "credential",
-    example="%nats server check credential --credential u.creds",
-    records="",
-    wire=lambda _: [],
+    "credential", example="%nats server check credential --credential u.creds", records="", wire=lambda _: []
 )
 @flag("--credential", type=FILE, required=True, help="this credentials file")
 @flag("--validity-warn", type=DURATION, help="warn when it expires so soon")

@@ -244,9 +244,7 @@ async def balance(
     if subject and not account:
         raise CommandError("--subject needs the account too.", "Add --account A, the learner's.")
     require_force(
-        force,
-        "balance would disconnect clients, whatever they are doing.",
-        "%nats server cluster balance -f",
+        force, "balance would disconnect clients, whatever they are doing.", "%nats server cluster balance -f"
     )
     servers = Servers(context, host=server_name, cluster=cluster)
     body = {"auth": True, "acc": account, "filter_subject": subject, "limit": 16_384}

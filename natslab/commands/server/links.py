@@ -78,11 +78,7 @@ _ROUTE_COLUMNS = [
 
 
 @REPORT.verb(
-    "routes",
-    "route",
-    example="%nats server report routes",
-    records="",
-    wire=lambda _: explain_poll("ROUTEZ"),
+    "routes", "route", example="%nats server report routes", records="", wire=lambda _: explain_poll("ROUTEZ")
 )
 @LIMIT
 @flag(

@@ -150,11 +150,7 @@ def _sort_key(value: Any) -> tuple[int, float, str]:
 
 
 @SERVER.verb(
-    "ping",
-    example="%nats server ping",
-    records="",
-    why=POLL_EXPLANATION,
-    wire=lambda _: explain_poll("VARZ"),
+    "ping", example="%nats server ping", records="", why=POLL_EXPLANATION, wire=lambda _: explain_poll("VARZ")
 )
 @click.argument("expect", type=NUMBER, required=False)
 @switch("--graph", help="accepted; there is no graph in a notebook")

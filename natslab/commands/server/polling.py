@@ -80,10 +80,7 @@ class ServerReply:
 
     def json(self) -> dict[str, Any]:
         """Return a dict with "server" and either "data" or, if the request failed, "error"."""
-        return {
-            "server": self.server,
-            **({"error": self.error} if self.error else {"data": self.facts}),
-        }
+        return {"server": self.server, **({"error": self.error} if self.error else {"data": self.facts})}
 
 
 async def request_all(

@@ -57,10 +57,7 @@ def select_servers(context: Context, limit: int | None, flags: dict[str, Any]) -
 
 
 @REPORT.verb(
-    "health",
-    example="%nats server report health",
-    records="",
-    wire=lambda _: explain_poll("HEALTHZ"),
+    "health", example="%nats server report health", records="", wire=lambda _: explain_poll("HEALTHZ")
 )
 @LIMIT
 @switch("--js-enabled", "-J", help="JetStream must be on")
@@ -468,12 +465,7 @@ async def _usage_report(
     return report
 
 
-@REPORT.verb(
-    "cpu",
-    example="%nats server report cpu",
-    records="",
-    wire=lambda _: explain_poll("STATSZ"),
-)
+@REPORT.verb("cpu", example="%nats server report cpu", records="", wire=lambda _: explain_poll("STATSZ"))
 @LIMIT
 @server_flags
 @JSON
@@ -483,12 +475,7 @@ async def report_cpu(context: Context, limit: int | None, reverse: bool, **flags
     return report
 
 
-@REPORT.verb(
-    "mem",
-    example="%nats server report mem",
-    records="",
-    wire=lambda _: explain_poll("STATSZ"),
-)
+@REPORT.verb("mem", example="%nats server report mem", records="", wire=lambda _: explain_poll("STATSZ"))
 @LIMIT
 @server_flags
 @JSON

@@ -11,9 +11,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from natslab._util.text import format_ns, format_size
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.jsapi import Api
 from natslab.commands.common.results import pluralize
 

@@ -11,9 +11,7 @@ from typing import Any
 import click
 
 from natslab._util.text import format_count, format_size
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.jsapi import Api
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
@@ -51,12 +49,7 @@ class StreamReport(DetailedListing):
 
     def __init__(self, streams: list[dict[str, Any]], raw: bool, leaders: bool, empty: str) -> None:
         super().__init__(
-            "Stream Report",
-            COLUMNS,
-            [_stream_row(s, raw) for s in streams],
-            streams,
-            STREAM_INFO,
-            empty,
+            "Stream Report", COLUMNS, [_stream_row(s, raw) for s in streams], streams, STREAM_INFO, empty
         )
         self.copies = [row for s in streams for row in _replication_rows(s)]
         self.leads = _leader_rows(streams) if leaders else []

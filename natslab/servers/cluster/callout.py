@@ -121,10 +121,7 @@ class Callout:
 
     def decision(self, server: str, cid: int) -> Decision | None:
         """Return the decision on connection `cid` of the server with ID `server`; None if there is none."""
-        return next(
-            (d for d in tuple(self.decisions) if (d.server, d.cid) == (server, cid)),
-            None,
-        )
+        return next((d for d in tuple(self.decisions) if (d.server, d.cid) == (server, cid)), None)
 
     def admitted(self, server: str, cid: int) -> tuple[bool, str] | None:
         """Return (whether it may request traces, its account) for a connection that was granted.

@@ -7,9 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.text import available_hint, command, join_names
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.errors import LabError, NobodyLeads, ServerError
 from natslab.servers.cluster.readiness import filter_running
 from natslab.servers.config.server import LEARNER

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.times import (
-    parse_duration,
-)
+from natslab._util.times import parse_duration
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.syntax import Settings
 

@@ -186,10 +186,7 @@ class Config:
 
     def text(self) -> str:
         """Return the configuration file's text, including passwords. Raises LabError for unquotable text."""
-        lines = [
-            f"server_name: {quote(self.name)}",
-            f'listen: "127.0.0.1:{self.port}"',
-        ]
+        lines = [f"server_name: {quote(self.name)}", f'listen: "127.0.0.1:{self.port}"']
         if self.http is not None:
             lines.append(f'http: "127.0.0.1:{self.http}"')
         lines += [

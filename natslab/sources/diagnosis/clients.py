@@ -7,9 +7,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from natslab._util.text import command, format_elapsed, format_int
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.error_counters import is_error
 from natslab.sources.diagnosis.findings import Candidate, client_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult, is_inbox

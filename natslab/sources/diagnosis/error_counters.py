@@ -7,9 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, format_int, pluralize
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis import servers
 from natslab.sources.diagnosis.findings import Candidate, account_finding, client_finding, server_finding
 from natslab.sources.diagnosis.reports import MIN_SPAN, Entry, PollResult

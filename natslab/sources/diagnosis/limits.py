@@ -10,9 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Literal, NamedTuple
 
 from natslab._util.text import format_elapsed, format_int, format_size
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.findings import (
     Candidate,
     account_finding,

@@ -6,9 +6,7 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_elapsed, format_int, pluralize
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.findings import Candidate, asset_finding, server_finding
 from natslab.sources.diagnosis.reports import BURST, MIN_SPAN, Entry, Json, Key, PollResult, origin_key
 from natslab.sources.diagnosis.servers import ELECTION_GRACE, RESTART_GRACE, find_absent_servers

@@ -8,9 +8,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 
 WINDOW = 10.0  # minimum seconds over which deltas are taken, once that much history exists
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window

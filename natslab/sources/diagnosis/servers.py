@@ -9,9 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from natslab._util.text import format_elapsed, format_int, join_names, pluralize
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.findings import Candidate
 from natslab.sources.diagnosis.reports import PollResult
 from natslab.tape.overview import Bar, Evidence, Finding

@@ -10,9 +10,7 @@ import math
 from collections.abc import Iterator
 
 from natslab._util.text import format_int
-from natslab._util.times import (
-    parse_duration,
-)
+from natslab._util.times import parse_duration
 from natslab.sources.diagnosis.findings import Candidate, asset_finding
 from natslab.sources.diagnosis.reports import Entry, PollResult
 from natslab.tape.overview import Bar, Evidence

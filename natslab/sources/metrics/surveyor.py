@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.reports import Json
 from natslab.sources.metrics.exporter import CONSUMER, SERVER, STREAM
 from natslab.sources.metrics.reports import Poll, Report, get_path

@@ -38,14 +38,7 @@ _DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _GATEWAY_PREFIX = "_GR_"  # of a reply that crossed a gateway: _GR_.<cluster>.<server>.<subject>
 
 _NORMAL, _PEER_STATE = 0, 2
-_TYPES = {
-    1: "old snapshot",
-    2: "peers",
-    3: "add peer",
-    4: "remove peer",
-    5: "leader transfer",
-    6: "snapshot",
-}
+_TYPES = {1: "old snapshot", 2: "peers", 3: "add peer", 4: "remove peer", 5: "leader transfer", 6: "snapshot"}
 _OPS = {
     0: "assign stream",
     1: "assign consumer",

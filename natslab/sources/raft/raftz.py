@@ -14,10 +14,7 @@ from typing import Any, Literal, TypeAlias
 
 import nats.errors
 
-from natslab._util.times import (
-    parse_duration,
-    unix_time,
-)
+from natslab._util.times import parse_duration, unix_time
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER, SYS

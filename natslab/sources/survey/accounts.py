@@ -10,9 +10,7 @@ import asyncio
 import time
 from collections import Counter
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.reports import Entry, Json, PollResult
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager

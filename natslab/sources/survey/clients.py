@@ -10,9 +10,7 @@ import math
 from dataclasses import dataclass, field
 from typing import Any
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.reports import Entry, PollResult, is_inbox
 from natslab.tape.event import FOUND, INBOXES, SENT, Conn, Snap, Sub
 from natslab.tape.tape import Tape

@@ -10,9 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.sources.diagnosis.replication import MAX_SILENCE
 from natslab.sources.diagnosis.reports import Entry, Json, Key, PollResult, origin_key
 from natslab.sources.diagnosis.servers import find_absent_servers

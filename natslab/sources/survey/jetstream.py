@@ -9,9 +9,7 @@ import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator
 
-from natslab._util.times import (
-    unix_time,
-)
+from natslab._util.times import unix_time
 from natslab.clients.jsapi import is_behind_leafnode, list_singly
 from natslab.sources.diagnosis.reports import Entry, Json, Key, PollResult
 from natslab.sources.survey import accounts

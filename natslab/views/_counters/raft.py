@@ -30,10 +30,7 @@ def raft_sheet(state: State) -> Sheet:
     streams = [
         stream for name, stream in state.streams.items() if not state.of[1:] and matches_name(name, state.of)
     ]
-    groups = [
-        *meta,
-        *filter(_may_be_replicated, (*streams, *state.chosen())),
-    ]
+    groups = [*meta, *filter(_may_be_replicated, (*streams, *state.chosen()))]
     if not groups:
         note = "A single replica needs none. Only the system account is told of the meta group."
         return empty_sheet("RAFT group", state.of, note)

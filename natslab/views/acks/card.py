@@ -42,10 +42,7 @@ class Card:
         self.has_timeline = has_timeline
 
     def draw(
-        self,
-        place: tuple[float, float] | None,
-        below: float = 17,
-        gap: tuple[float, float] | None = None,
+        self, place: tuple[float, float] | None, below: float = 17, gap: tuple[float, float] | None = None
     ) -> list[Mark]:
         """Return all marks of the card, with a pointer to the cell at `place` unless that is None.
 

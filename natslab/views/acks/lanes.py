@@ -624,11 +624,7 @@ class Lanes:
         return column.middle
 
     def draw_hints(
-        self,
-        consumer: Consumer,
-        seqs: list[int],
-        rows: list[float],
-        boxes: list[Box],
+        self, consumer: Consumer, seqs: list[int], rows: list[float], boxes: list[Box]
     ) -> list[Mark]:
         """Return the "blocks the floor" and "waits for a pull" hints of the expanded lane."""
         pen = Pen()

@@ -6,9 +6,7 @@ import math
 import re
 from typing import Any
 
-from natslab._util.times import (
-    parse_ttl,
-)
+from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload, sanitize_text
 from natslab.tape.event import Conn, Deliver, Drop, Event, Snap, Store, Sub
 from natslab.views._contract import fold_common

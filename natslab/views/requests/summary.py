@@ -27,10 +27,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
     start = "No client of this lab sent a request yet" if state.strangers else "No request yet"
     if state.of:
         return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
-    return (
-        f"{start}.",
-        "A request is a message with an inbox for the answer, and a time to wait for it.",
-    )
+    return (f"{start}.", "A request is a message with an inbox for the answer, and a time to wait for it.")
 
 
 def describe(state: State) -> tuple[str, str]:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab._util.times import (
-    parse_ttl,
-)
+from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
