@@ -248,3 +248,9 @@ def test_a_stopped_lab_starts_no_server():
 def test_a_shop_replaces_only_the_shop_of_its_session():
     with contextlib.closing(Shop()) as first, Session().activate(), contextlib.closing(Shop()):
         assert go(f"account info --server {first.url('app')}")
+
+
+def test_up_selects_the_running_lab_again():
+    with Lab.start() as external, Lab.up() as lab, natslab.attach(external.url) as attached:
+        assert lab.session.target() is attached
+        assert Lab.up() is lab.session.target() is lab
