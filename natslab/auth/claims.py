@@ -70,7 +70,10 @@ def sign(claims: Claims, seed: str, issued: int | None = None) -> str:
 
 
 def read(token: str) -> Claims:
-    """Verify a JWT's signature and return its claims. Raises CommandError if it is malformed or forged."""
+    """Verify a JWT's signature and return its claims. Raises CommandError if it is malformed or forged.
+
+    A version 1 JWT raises OldVersion. Expiry is not checked.
+    """
     token = token.strip()
     try:
         content, _, signature = token.rpartition(".")

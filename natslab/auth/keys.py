@@ -77,7 +77,10 @@ def sign(seed: str, data: bytes) -> bytes:
 
 
 def verify(key: str, data: bytes, signature: bytes) -> bool:
-    """Return whether `signature` is a valid signature of `data` by `key`, a public key or a seed."""
+    """Return whether `signature` is a valid signature of `data` by `key`, a public key or a seed.
+
+    Raises CommandError if `key` is not an nkey.
+    """
     raw = _decode(public_key(key) if is_seed(key) else key)[1:]
     try:
         VerifyKey(raw).verify(data, signature)

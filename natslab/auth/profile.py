@@ -19,13 +19,16 @@ T = TypeVar("T", bound=store.Entity)
 
 
 def service_urls(uri: str) -> str:
-    """Return the operator's service URLs, comma-separated. Raises ClientError."""
+    """Return the operator's service URLs, comma-separated; "" if it has none. Raises ClientError."""
     with _as_client_error(uri):
         return ",".join(_find_operator(uri).nats.get("operator_service_urls") or [])
 
 
 def credentials(uri: str) -> str:
-    """Return the text of the user's credentials file. Raises ClientError."""
+    """Return the text of the user's credentials file. Raises ClientError.
+
+    It is built from the user's JWT and seed; if that fails, nsc's own .creds file is read.
+    """
     with _as_client_error(uri):
         names, options = _parse(uri)
         if len(names) != 3 or not all(names):

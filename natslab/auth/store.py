@@ -219,7 +219,10 @@ class Entity:
         )
 
     def _sign(self, issued: int | None = None) -> str:
-        """Validate and sign the claims, and return the JWT without storing it. Raises CommandError."""
+        """Validate and sign the claims, and return the JWT without storing it. Raises CommandError.
+
+        Sets the issuer, ID and issue time (`issued`, or now) in `claims`.
+        """
         self._validate()
         token = claims.sign(self.claims, self._signing_seed(), issued)
         if len(token) > MAX_JWT_SIZE:
@@ -231,7 +234,7 @@ class Entity:
         self._store(self._sign(issued), {})
 
     def _store(self, token: str, extra_files: writing.Files) -> None:
-        """Write the JWT, the new seeds and `extra_files`, all or nothing."""
+        """Write the JWT, the new seeds and `extra_files`, all or nothing; then clear the unsaved seeds."""
 
         def is_committed() -> bool:
             return os.path.isfile(self.path) and self.token == token
@@ -241,7 +244,10 @@ class Entity:
         self._new_seeds.clear()
 
     def update_tags(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
-        """Add and remove tags in the claims, without saving. New tags are put in lower case."""
+        """Add and remove tags in the claims, without saving. New tags are put in lower case.
+
+        Duplicates are dropped, and `tags` is removed from the claims if none is left.
+        """
         if not add and not remove:
             return
         removed = {tag.strip().lower() for tag in remove}
@@ -293,7 +299,10 @@ class Operator(Entity):
         return operator
 
     def create(self, system: str = "SYSTEM") -> None:
-        """Store a draft together with a new system account, in one step. Raises CommandError."""
+        """Store a draft together with a new system account, in one step. Raises CommandError.
+
+        `system` is that account's name; its key becomes the operator's `system_account`.
+        """
         account = self.draft_account(system)
         self.nats["system_account"] = account.subject
         files = {account.path.relative_to(self.path.parent): account._sign()}
@@ -351,7 +360,8 @@ class Operator(Entity):
     def draft_account(self, name: str, key: str = "") -> Account:
         """Return a new account that `save` has yet to store, signed with `key` if that is given.
 
-        Raises CommandError for a name that is taken, or a key that servers would not trust.
+        Raises CommandError for a name that is taken, or a key that servers would not trust. It has a new key
+        pair, and under a strict operator also a signing key.
         """
         path = self.path.parent / "accounts" / check_name(name, "an account") / f"{name}.jwt"
         if os.path.exists(path):
@@ -443,7 +453,8 @@ class Account(Entity):
     def draft_user(self, name: str, role: str = "") -> User:
         """Return a new user that `save` has yet to store. `role` is a role or a public key to sign with.
 
-        Raises CommandError for a name that is taken, or a key that servers would not trust.
+        Raises CommandError for a name that is taken, or a key that servers would not trust. It has a new key
+        pair. A user of a scoped role gets no limits of its own.
         """
         path = self.path.parent / "users" / f"{check_name(name, 'a user')}.jwt"
         if os.path.exists(path):

@@ -27,7 +27,10 @@ Problems = Iterator[str]
 
 
 def find_problems(content: Claims, kind: str) -> list[str]:
-    """Return one clause for each rule that the claims of an operator, account or user break."""
+    """Return one clause for each rule that the claims of an operator, account or user break.
+
+    Claims of the wrong shape give only the one clause about that.
+    """
     if malformed := shape.find_problem(content, kind):
         return [malformed]
     if kind == "account":
@@ -140,7 +143,10 @@ def _contains(outer: str, inner: str) -> bool:
 
 
 def _overlaps(subjects: list[str]) -> Iterator[tuple[str, str]]:
-    """Yield (outer, inner) for each subject that lies within another one."""
+    """Yield (outer, inner) for each subject that lies within another one.
+
+    A duplicate subject yields (subject, subject).
+    """
     counts = Counter(subjects)
     yield from ((subject, subject) for subject, count in counts.items() if count > 1)
     for outer in filter(_has_wildcards, counts):

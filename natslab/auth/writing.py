@@ -18,7 +18,8 @@ Files = Mapping[Path, str | bytes]
 def write_files(files: Files) -> None:
     """Write files that only their owner can read. Raises CommandError.
 
-    All are written in full before the first replaces its old version; they do so in the given order.
+    All are written in full before the first replaces its old version; they do so in the given order. Missing
+    folders are created, and removed again on failure if they are empty.
     """
     folders: list[Path] = []
     path = Path()
@@ -61,7 +62,8 @@ def with_seeds(seeds: Files, committed: Callable[[], bool]) -> Iterator[None]:
 def create_folder(folder: Path, files: Files, seeds: Files) -> None:
     """Create `folder`, which may exist if it is empty, in one step; `files` are relative to it.
 
-    Raises CommandError.
+    Raises CommandError. The `seeds` (full path -> content) are stored first, and new ones are removed again
+    on failure.
     """
     staging = folder.with_name(f".{secrets.token_hex(8)}")
     try:

@@ -45,7 +45,10 @@ class AuthenticatingClient(Client):
         return command
 
     async def _process_connect_init(self) -> None:
-        """Do the connect handshake, and update `refusal` from its outcome. Errors are re-raised."""
+        """Do the connect handshake, and update `refusal` from its outcome. Errors are re-raised.
+
+        If the connection broke with a refusal still unread, that is raised as a nats-py error instead.
+        """
         self._attempt = None
         writer = getattr(self._transport, "_io_writer", None)
         # When a write fails, asyncio closes its socket without reading the error that the server sent.
@@ -85,7 +88,10 @@ class AuthenticatingClient(Client):
         await super()._process_err(err_msg)
 
     def _review_login(self, answer: str) -> None:
-        """Set `refusal` from the server's `answer` to the current login attempt ("": accepted)."""
+        """Set `refusal` from the server's `answer` to the current login attempt ("": accepted).
+
+        Does nothing if no CONNECT has been sent.
+        """
         if self._attempt is not None:
             attempt = dataclasses.replace(self._attempt, answer=answer, closed=lambda: self.is_closed)
             self.refusal = review(attempt)

@@ -11,7 +11,11 @@ from natslab.clients.client import Client as LabClient
 
 
 async def sync(client: Client) -> None:
-    """Wait until the server has processed all that `client` sent. That takes two round trips, not one."""
+    """Wait until the server has processed all that `client` sent. That takes two round trips, not one.
+
+    A client other than a lab's waits through reconnects without a timeout, and raises ConnectionClosedError
+    if it is closed.
+    """
     if isinstance(client, LabClient):
         await client.sync()
         return

@@ -121,7 +121,10 @@ class Client(LabConnection):
         self.refused.add(self._explain_violation)
 
     def _explain_violation(self, _: object, message: str) -> None:
-        """Have the registry explain a permissions violation, and remember it; at most 20 a second."""
+        """Have the registry explain a permissions violation, and remember it; at most 20 a second.
+
+        The explanation is appended to `_violations`. Exceptions are ignored.
+        """
         now, violations = time.monotonic(), self._violations
         if len(violations) < MAX_EXPLAINED or now - violations[0][0] > 1:
             with contextlib.suppress(Exception):  # an exception would end nats-py's read loop
@@ -134,7 +137,10 @@ class Client(LabConnection):
                 )
 
     async def _on_error(self, e: Exception) -> None:
-        """Add the explanation to a permissions violation as a note, then handle the error as usual."""
+        """Add the explanation to a permissions violation as a note, then handle the error as usual.
+
+        The note is added only if `e` is the last violation that was explained.
+        """
         if self._violations and self._violations[-1][1].lower() in str(e):
             e.add_note(self._violations[-1][2])
         await super()._on_error(e)
@@ -151,7 +157,10 @@ class Client(LabConnection):
                 return
 
     def _register(self) -> None:
-        """Register this client on its first connect, with any account that an auth callout granted."""
+        """Register this client on its first connect, with any account that an auth callout granted.
+
+        A grant sets `account` and `trace`.
+        """
         if granted := self.hub.find_grant(self._server_info["server_id"], self._client_id or 0):
             self.trace, self.account = granted
         self.hub.register(self)
@@ -173,7 +182,8 @@ class Client(LabConnection):
         """Turn tracing off, and republish without a trace header the recent messages from number `first` on.
 
         After a reload with new permissions the server refuses the trace, and drops the message with it
-        (ADR-41). Does nothing if tracing is already off.
+        (ADR-41). Does nothing if tracing is already off. Clears the recent messages, and removes the resent
+        ones from the registry's pending traces. They are not reported again.
         """
         if not self.trace:
             return  # one refusal follows for each message
@@ -188,7 +198,10 @@ class Client(LabConnection):
     # --- subscribing ------------------------------------------------------------------------
 
     async def _send_subscribe(self, sub: NatsSubscription) -> None:
-        """Record and report a new subscription, then send SUB."""
+        """Record and report a new subscription, then send SUB.
+
+        It is recorded in `usage`, and passed to the registry's service tracker.
+        """
         self.hub.services.track(self, sub)
         self.usage.record_subscription(sub._subject, sub._queue or "", self.inbox_prefix)
         self._report_subscription(sub, limit=sub._max_msgs)
@@ -266,7 +279,12 @@ class Client(LabConnection):
     def _deliver(
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Coroutine[Any, Any, None]:
-        """Strip a message's trace header, report or count it, and return nats-py's delivery coroutine."""
+        """Strip a message's trace header, report or count it, and return nats-py's delivery coroutine.
+
+        Muted replies and messages for unknown subscriptions are not reported. Also records a reply subject in
+        `usage`, tracks the subscription's backlog, and reports a limited subscription as closed at its last
+        message.
+        """
         message_id = status = ""
         if reply and not reply.startswith(b"$JS."):
             self.usage.record_request(reply.decode(errors="replace"))
@@ -319,7 +337,8 @@ class Client(LabConnection):
         """Publish a message as nats-py does, and report it to the lab.
 
         It gets a trace header if tracing applies. Raises TooLarge, which states both sizes, if it exceeds the
-        server's max_payload.
+        server's max_payload. Messages to `$JS.` subjects are not reported, and a fast publisher's are only
+        counted.
         """
         tally = self._fast_pub.get(subject)
         if (
@@ -361,8 +380,9 @@ class Client(LabConnection):
     ) -> None:
         """Record the subject's use, report or count the message, and send it, possibly with a trace header.
 
-        Messages to `$JS.` subjects are not reported. Raises TooLarge if payload and headers exceed
-        max_payload.
+        Messages to `$JS.` subjects are not reported; acks and API requests that change something are recorded
+        in the registry. Replies to them and to stream publishes are muted. A reply subject is stored in
+        `last_reply`. Raises TooLarge if payload and headers exceed max_payload.
         """
         header_bytes = 0
         if headers is not None:
@@ -413,7 +433,10 @@ class Client(LabConnection):
         return not any(matches(pattern, inbox) for inbox in reversed(self._pull_inboxes.values()))
 
     def _mute(self, reply: str) -> None:
-        """Exclude messages to this reply subject (JetStream API replies, PubAcks) from the reports."""
+        """Exclude messages to this reply subject (JetStream API replies, PubAcks) from the reports.
+
+        Above 8,192 muted subjects, the older half is forgotten.
+        """
         key = reply.encode()
         self._muted.pop(key, None)
         self._muted[key] = None
@@ -434,7 +457,8 @@ class Client(LabConnection):
     ) -> dict[str, Any] | None:
         """Report one publish, and return the headers to send, with a trace header if tracing applies.
 
-        `header_bytes` is the size of the header block. Stores the report in `request`, if there is one.
+        `header_bytes` is the size of the header block. Stores the report in `request`, if there is one. A
+        traced message of up to 16 KiB is kept for `_resend_untraced`.
         """
         n = next(self._message_ids)
         given = headers or {}
@@ -534,7 +558,7 @@ class Client(LabConnection):
         """Write buffered commands to the socket now. Call it only on the thread of this client's loop.
 
         nats-py writes them when the loop next runs, which is too late for a cell that continues without an
-        await.
+        await. Does nothing while the client is not connected.
         """
         if self._pending and self._status == NatsClient.CONNECTED and self._transport is not None:
             self._transport.writelines(self._pending[:])
@@ -564,7 +588,8 @@ class Client(LabConnection):
         """Send a request and return the first reply as nats-py does, and report the outcome to the lab.
 
         `timeout` is in seconds. Raises nats-py's NoRespondersError or TimeoutError; the latter has a note if
-        a permissions violation caused it.
+        a permissions violation caused it. After a request that creates, updates or restores a stream, the
+        registry gets that stream's subjects, so that they are not traced.
         """
         pending = current_request.get()
         if pending is not None and pending.stored and not pending.reported:
@@ -618,7 +643,7 @@ class Client(LabConnection):
         heard: called without arguments for each reply.
 
         On a timeout the list is shorter than `replies`, or empty. Raises NoResponders if `subject` has no
-        subscriber.
+        subscriber. Uses a temporary inbox subscription, and reports the outcome to the lab.
         """
         pending = PendingRequest(timeout)
         responses: list[Msg] = []
@@ -707,12 +732,16 @@ class Client(LabConnection):
         """Publish a message to a stream, and return its PubAck, waiting at most `timeout` seconds.
 
         Raises NoResponders if no stream captures the subject, JetStreamError if the stream refuses the
-        message, Timeout, and ClientError if something other than a stream replies.
+        message, Timeout, and ClientError if something other than a stream replies. The ack or the refusal is
+        reported to the lab.
         """
         return await js_publish.store(self, subject, payload, headers, timeout)
 
     def tell_stored(self, request: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
-        """Report or count that a stream acknowledged the publish `ask`, whose payload had `size` bytes."""
+        """Report or count that a stream acknowledged the publish `request`, whose payload had `size` bytes.
+
+        It is counted if the publish itself was only counted.
+        """
         published, stream = request.report, self.hub.stream_label(ack.domain, ack.stream)
         if published is not None:
             self.hub.add_report(
@@ -724,7 +753,10 @@ class Client(LabConnection):
             self._store_meter.add(stream, subject, ack.seq, size)
 
     def tell_refused(self, request: PendingRequest, stream: str, code: int, error: str) -> None:
-        """Report or count that a stream refused the publish `ask`, with the server's code and description."""
+        """Report or count that a stream refused the publish `request`, with the server's code and text.
+
+        It is counted if the publish itself was only counted.
+        """
         published = request.report
         if published is not None:
             self.hub.add_report(js_publish.make_stored_report(published, stream, 0, code=code, error=error))

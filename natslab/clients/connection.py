@@ -209,7 +209,8 @@ class LabConnection(BaseClient):
     async def open(self, login: dict[str, Any], options: dict[str, Any]) -> None:
         """Connect with the `nats.connect` arguments in `login` and `options`; the latter take precedence.
 
-        Raises ClientError if no server can be reached or the login is refused.
+        Raises ClientError if no server can be reached or the login is refused. The client is registered and
+        reported as "open". By default it reconnects forever, and a failed first connect closes it.
         """
         for name in ("error_cb", "disconnected_cb", "closed_cb"):
             if options.get(name) is not None:
@@ -296,10 +297,10 @@ class LabConnection(BaseClient):
         return super()._process_op_err(e)
 
     async def _on_error(self, e: Exception) -> None:
-        """Call the user's error_cb, then count, record or report the error.
+        """Call the user's error_cb, then count a dropped message, or else append the error to `mishaps`.
 
-        During the first connect, raise _AbortConnect instead, for any non-OSError or once every server has
-        failed.
+        An error that leaves the connection open also goes to `_on_server_error`. During the first connect,
+        raise _AbortConnect instead, for any non-OSError or once every server has failed.
         """
         callback = self._user_callbacks.get("error_cb")
         if callback is not None:
@@ -343,7 +344,10 @@ class LabConnection(BaseClient):
                 self._mark_closed()
 
     async def sever(self) -> None:
-        """Abort the connection permanently, as if the program had been killed. Data in flight is lost."""
+        """Abort the connection permanently, as if the program had been killed. Data in flight is lost.
+
+        The client is reported as closed, and unregistered.
+        """
         self._prepare_sever()
         if self._reading_task is not None:
             self._reading_task.cancel()  # nothing may be counted after the close is reported
@@ -356,7 +360,8 @@ class LabConnection(BaseClient):
     def sever_from_outside(self) -> None:
         """Abort the connection permanently from another thread, even if the client's loop is busy.
 
-        The server notices at once; the rest of `sever` is scheduled on the client's loop.
+        The server notices at once; the rest of `sever` is scheduled on the client's loop. The client is
+        reported as closed, and unregistered.
         """
         self._prepare_sever()
         transport = getattr(self._transport, "_io_writer", None)
@@ -367,7 +372,7 @@ class LabConnection(BaseClient):
             asyncio.run_coroutine_threadsafe(self.sever(), self.loop)
 
     def _prepare_sever(self) -> None:
-        """Disable reconnecting, report the client as closed, and discard its unsent data."""
+        """Disable reconnecting, report the client as closed, unregister it, and discard its unsent data."""
         self.options["allow_reconnect"] = False
         self._mark_closed("its connection was cut")
         self._pending.clear()

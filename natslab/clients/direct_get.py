@@ -176,7 +176,8 @@ class StreamReader:
     async def _get_batch(self, body: dict[str, Any]) -> list[StoredMessage]:
         """Return the messages of one batched direct get; the last one's `pending` counts those left out.
 
-        Raises Timeout if the server stops sending, and ClientError if it refuses.
+        Subscribes to a temporary inbox. Returns [] if nothing matches. Raises Timeout if the server stops
+        sending, and ClientError if it refuses.
         """
         replies: list[tuple[bytes, bytes]] = []
         end_status: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
@@ -218,7 +219,10 @@ class StreamReader:
 
 
 def _parse_reply(reply: Msg) -> StoredMessage | None:
-    """Return the message in a reply to a single direct get; None if the reply is a status (not found)."""
+    """Return the message in a reply to a single direct get; None if the reply is a status (not found).
+
+    The headers that the server adds are removed from the message's own.
+    """
     headers = dict(reply.headers or {})
     if "Nats-Sequence" not in headers:
         return None

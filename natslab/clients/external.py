@@ -36,7 +36,10 @@ class Credentials:
     seed: str = ""
 
     def with_userinfo(self, userinfo: tuple[str, str | None] | None) -> Credentials:
-        """Return the credentials for a URL: those in it replace all others except a JWT."""
+        """Return the credentials for a URL: those in it replace all others except a JWT.
+
+        Without `userinfo`, return these credentials unchanged.
+        """
         if userinfo is None:
             return self
         name, password = userinfo
@@ -44,7 +47,7 @@ class Credentials:
         return dataclasses.replace(from_url, jwt=self.jwt, seed=self.seed) if self.jwt else from_url
 
     def unsigned_fields(self) -> dict[str, str]:
-        """Return the fields of CONNECT that do not depend on the seed."""
+        """Return those of the CONNECT fields user, pass, auth_token and jwt that are set."""
         fields = {"user": self.user, "pass": self.password, "auth_token": self.token, "jwt": self.jwt}
         return {name: value for name, value in fields.items() if value}
 
@@ -91,7 +94,10 @@ class ExternalClient(BaseClient):
         return self._credentials.with_userinfo(userinfo).connect_fields(self._server_info.get("nonce", ""))
 
     async def _connect_to_server(self, s: Srv) -> None:
-        """Open the transport to a server, through the SOCKS proxy if one is set."""
+        """Open the transport to a server, through the SOCKS proxy if one is set.
+
+        Raises ClientError for a WebSocket with TLS through a proxy.
+        """
         if self.proxy:  # for every attempt, so that failover does not bypass the proxy
             if s.uri.scheme in ("ws", "wss") and self._tls_required:
                 raise ClientError(
@@ -120,14 +126,18 @@ async def connect(
     """Connect to the first address and return the client; the other addresses are for failover.
 
     `options` are those of `nats.connect`. Raises LoginRefused if the reason for a refusal is known, and
-    otherwise the error of the first attempt.
+    otherwise the error of the first attempt. By default it does not reconnect. `timeout` is in seconds. After
+    an interrupted TLS handshake, a second connection may be opened to read the refusal.
     """
     client = ExternalClient(addresses, credentials, proxy)
     problems: list[Exception] = []
     connecting = True
 
     async def on_error(error: Exception) -> None:
-        """Count dropped messages, abort the first connect, and limit retries after a refused login."""
+        """Count dropped messages, abort the first connect, and limit retries after a refused login.
+
+        An error of the first connect is appended to `problems`.
+        """
         if isinstance(error, nats.errors.SlowConsumerError):
             client.dropped += 1
         elif connecting:
@@ -163,7 +173,10 @@ def _is_interrupted_handshake(client: ExternalClient, error: Exception) -> bool:
 
 
 async def _probe_refusal(address: Address) -> LoginRefused | None:
-    """Connect without sending anything, and return the refusal that the server sends at once, or None."""
+    """Connect without sending anything, and return the refusal that the server sends at once, or None.
+
+    Waits at most 0.5 s. Returns None without connecting for a WebSocket address.
+    """
     if address.websocket:
         return None
     with contextlib.suppress(OSError, ValueError):

@@ -49,7 +49,10 @@ def header_size(headers: dict[str, Any]) -> int:
 
 
 def encode_headers(headers: dict[str, str]) -> bytes:
-    """Return the headers as a NATS/1.0 header block. Raises ClientError for an invalid name."""
+    """Return the headers as a NATS/1.0 header block. Raises ClientError for an invalid name.
+
+    Line breaks in values become spaces.
+    """
     lines = ["NATS/1.0"]
     for k, v in headers.items():
         if not _HEADER_NAME.fullmatch(k.strip()):
@@ -61,7 +64,10 @@ def encode_headers(headers: dict[str, str]) -> bytes:
 
 
 def parse_header_lines(raw: bytes) -> dict[str, str]:
-    """Parse the lines of a header block into a dict, as nats-py does but five times faster."""
+    """Parse the lines of a header block into a dict, as nats-py does but five times faster.
+
+    Malformed lines are skipped, and the last value of a repeated name wins.
+    """
     headers: dict[str, str] = {}
     for line in raw.split(b"\r\n"):
         name, colon, value = line.partition(b":")

@@ -91,7 +91,10 @@ class ReportingContext(nats.js.JetStreamContext):
         return future
 
     async def _handle_async_reply(self, msg: Msg) -> None:
-        """Resolve the future of an asynchronous publish with its PubAck or APIError, faster than nats-py."""
+        """Resolve the future of an asynchronous publish with its PubAck or APIError, faster than nats-py.
+
+        A reply with headers is left to nats-py, and one without a waiting future is ignored.
+        """
         if msg.headers:
             await super()._handle_async_reply(msg)
             return

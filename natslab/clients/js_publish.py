@@ -126,7 +126,7 @@ async def store_batch(
     """Publish (subject, payload, headers) messages as an atomic batch, and return the commit's PubAck.
 
     A stream stores all of them or none (ADR-50). `batch` is an ID of at most 64 characters. Raises as `store`
-    does, and then nothing is stored.
+    does, and then nothing is stored. A lab's client also reports each message as stored.
     """
     requests = [PendingRequest(stored=True) for _ in messages]
 

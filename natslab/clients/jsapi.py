@@ -103,7 +103,9 @@ class Api:
         """Send a request to `subject` (without the prefix: "STREAM.INFO.ORDERS"), and return the JSON reply.
 
         Raises JetStreamError if the server refuses, NoResponders if JetStream is not available, Timeout, and
-        ClientError if the reply would be too large for a leafnode connection that it has to cross.
+        ClientError if the reply would be too large for a leafnode connection that it has to cross. Transient
+        errors are retried. Over a leafnode connection, extra requests first estimate the reply's size, and a
+        snapshot's chunk size is capped.
         """
         if body and self._is_remote:
             if any(c in body.get("subjects_filter", "") for c in "*>"):
@@ -123,7 +125,10 @@ class Api:
         return is_behind_leafnode(self.client, self.prefix)
 
     async def _check_subjects_fit(self, subject: str, body: dict[str, Any]) -> None:
-        """Raise ClientError if a page of subjects would close the leafnode connection that it crosses."""
+        """Raise ClientError if a page of subjects would close the leafnode connection that it crosses.
+
+        Sends two requests to `subject` to estimate the page's size.
+        """
         # The page size is fixed, but an offset at the end gives the total, and one near it a sample.
         total = (await self._call(subject, body | {"offset": 1 << 40})).get("total", 0)
         tail = await self._call(subject, body | {"offset": max(0, total - 20)})
@@ -145,7 +150,11 @@ class Api:
     async def _call(
         self, subject: str, body: dict[str, Any] | None, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Send a request without size checks, retrying transient errors, and return the JSON reply."""
+        """Send a request without size checks, retrying transient errors, and return the JSON reply.
+
+        Raises JetStreamError with an enriched message, NoResponders, Timeout, or ClientError for a reply that
+        is not JSON.
+        """
         data = b"" if body is None else json.dumps(body).encode()
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
         while True:
@@ -192,7 +201,8 @@ class Api:
     ) -> Msg:
         """Send bytes to `subject` (without the prefix), and return the reply message unparsed.
 
-        A status in it (404, 408) is left to the caller. Raises NoResponders or Timeout.
+        A status in it (404, 408) is left to the caller. Raises NoResponders or Timeout. The exchange is
+        passed to `on_exchange`, if that is set.
         """
         wait = self.timeout if timeout is None else timeout
         full_subject = f"{self.prefix}.{subject}"
@@ -404,7 +414,10 @@ async def _explain_overlap(
 async def _explain_filter(
     api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
 ) -> _Explanation:
-    """Return (message, hint listing the stream's subjects) for a filter that matches none of them."""
+    """Return (message, hint listing the stream's subjects) for a filter that matches none of them.
+
+    If the stream has no subjects, the error's own hint is kept.
+    """
     stream = parse_api_subject(subject)[0]
     config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
     subjects = config.get("subjects") or []
@@ -425,7 +438,10 @@ async def _explain_work_queue(
 async def _explain_reservations(
     api: Api, error: JetStreamError, subject: str, body: dict[str, Any]
 ) -> _Explanation:
-    """Return (message, hint) naming up to three streams with the largest max_bytes; None if none has one."""
+    """Return (message, hint) naming up to three streams with the largest max_bytes; None if none has one.
+
+    Only streams of the storage type that the error is about count.
+    """
     storage = "memory" if error.code == 10028 else "file"
     sizes = {
         str(config["name"]): int(config["max_bytes"])

@@ -56,7 +56,10 @@ class Entry:
 
 
 def parse_operation(headers: dict[str, str]) -> str:
-    """Return the operation (PUT, DEL, PURGE or EXPIRED) of a bucket's message with these headers."""
+    """Return the operation (PUT, DEL, PURGE or EXPIRED) of a bucket's message with these headers.
+
+    It is the KV-Operation header if there is one, else follows from Nats-Marker-Reason; PUT without either.
+    """
     explicit = headers.get(OPERATION_HEADER, "")
     if explicit:
         return explicit.upper()
@@ -132,6 +135,7 @@ class KeyValue:
         return cls(api, name, info)
 
     def _make_entry(self, message: StoredMessage) -> Entry:
+        """Return the Entry for a stored message; its key is the subject without the bucket's prefix."""
         return Entry(self.name, message.subject.removeprefix(self.prefix), message)
 
     async def last(self, key: str) -> Entry | None:
@@ -170,7 +174,10 @@ class KeyValue:
         return entry
 
     async def _write(self, key: str, value: bytes, headers: dict[str, str] | None = None) -> int:
-        """Publish a value with these headers to a key's subject, and return the new revision."""
+        """Publish a value with these headers to a key's subject, and return the new revision.
+
+        Raises CommandError for an invalid key, and JetStreamError if the stream refuses.
+        """
         subject = self._write_prefix + check_key(key)
         try:
             ack = await store(
@@ -207,7 +214,8 @@ class KeyValue:
     async def create(self, key: str, value: bytes, ttl: float = 0.0) -> int:
         """Write a key that has no value, and return the new revision. Raises JetStreamError if it has one.
 
-        The value expires after `ttl` seconds; 0 means never.
+        The value expires after `ttl` seconds; 0 means never. A deleted, purged or expired key counts as
+        having no value.
         """
         ttl_header = {"Nats-TTL": _format_ttl(ttl)} if ttl else {}
         expected = 0
@@ -288,7 +296,7 @@ class KeyValue:
         ]
 
     async def compact(self) -> tuple[list[str], int]:
-        """Purge the history of deleted keys, and return (those keys, the number of messages removed).
+        """Purge the history of deleted, purged and expired keys; return (those keys, messages removed).
 
         As in the nats CLI, markers younger than 30 minutes are kept.
         """

@@ -96,7 +96,9 @@ class Meter:
     ) -> None:
         """Add `count` messages with `size` bytes in total to the tally `key`. For the client's thread only.
 
-        With `fast`, the tally may be put into `self.fast`, where the client updates it without a call.
+        With `fast`, the tally may be put into `self.fast`, where the client updates it without a call. A new
+        tally is named `pattern` or else `subject`, and keeps up to three sample subjects per report. Beyond
+        64 publish tallies, new keys share the tally ">".
         """
         if not self.used:
             self.used, self._collected_at = True, time.time()
@@ -117,7 +119,7 @@ class Meter:
         tally.bytes += size
 
     def reset_rate(self) -> None:
-        """Return to reporting messages individually, and restart the rate measurement."""
+        """Return to reporting messages individually, empty `fast`, and restart the rate measurement."""
         self.counting = False
         self.fast.clear()
         self._window_start, self._rate_count = 0.0, 0
@@ -125,8 +127,9 @@ class Meter:
     def collect(self, now: float, *, force: bool = False) -> list[Bulk]:
         """Return a Bulk report for each tally that has grown since the last call, and mark it as reported.
 
-        Returns [] within a window of the last call, unless `force`. Leaves `counting` mode if the rate has
-        dropped. Only one thread may call this at a time.
+        Returns [] within a window of the last call, unless `force`. Otherwise also resets the samples,
+        empties `fast`, and leaves `counting` mode if the rate has dropped. Only one thread may call this at a
+        time.
         """
         elapsed = now - self._collected_at
         if 0 <= elapsed < WINDOW and not force:
@@ -196,7 +199,11 @@ class StoreMeter:
         self._collected_at = time.time()
 
     def add(self, stream: str, subject: str, seq: int, size: int) -> None:
-        """Count a message of `size` bytes that a stream stored as `seq`. For the client's thread only."""
+        """Count a message of `size` bytes that a stream stored as `seq`. For the client's thread only.
+
+        It extends the stream's current run, or starts a new one if `seq` is not consecutive and at most 100
+        runs are queued.
+        """
         self.used = True
         run = self._current.get(stream)
         if run is None or run.last_seq or seq != run.first_seq + run.count:
@@ -222,7 +229,8 @@ class StoreMeter:
     def collect(self, now: float, *, force: bool = False) -> list[Stored]:
         """Return Stored reports for what was counted since the last call, and mark it as reported.
 
-        Returns [] within a window of the last call, unless `force`.
+        Returns [] within a window of the last call, unless `force`. There is one report per run, and one per
+        kind of refusal or duplicate. Finished runs are dropped.
         """
         if 0 <= now - self._collected_at < WINDOW and not force:
             return []

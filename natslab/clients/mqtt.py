@@ -41,7 +41,10 @@ class MqttClient:
         return f"MQTT client {self.name}"
 
     async def log_in(self, user: str, password: str, *, clean: bool) -> None:
-        """Send CONNECT, without keep-alive. Unless `clean`, the server keeps the session for this name."""
+        """Send CONNECT, without keep-alive. Unless `clean`, the server keeps the session for this name.
+
+        Waits for CONNACK, and raises ClientError if the login is refused.
+        """
         header = _encode_string("MQTT") + bytes([4, 0xC0 | clean << 1, 0, 0])
         self._write_packet(
             _CONNECT, header + _encode_string(self.name) + _encode_string(user) + _encode_string(password)
@@ -58,13 +61,20 @@ class MqttClient:
         await (self._read_until(_PUBACK) if qos else self._ping())
 
     async def subscribe(self, topic: str, *, qos: int = 0) -> None:
-        """Subscribe to a topic filter, in which + matches one level and # all remaining levels."""
+        """Subscribe to a topic filter, in which + matches one level and # all remaining levels.
+
+        Waits for SUBACK, and raises ClientError if the server refuses.
+        """
         self._write_packet(_SUBSCRIBE, _PACKET_ID + _encode_string(topic) + bytes([_check_qos(qos)]))
         if (await self._read_until(_SUBACK))[2] == 0x80:
             raise ClientError(f"The server refused the subscription to {topic!r}.", _LOG_HINT)
 
     async def received(self, at_least: int = 0) -> list[MqttMessage]:
-        """Return the messages received since the last call, after waiting for `at_least` that many."""
+        """Return the messages received since the last call, after waiting for `at_least` that many.
+
+        Pings the server first to collect what is under way, and empties the inbox. Raises Timeout if an
+        awaited message takes 15 s.
+        """
         while len(self._inbox) < at_least:
             await self._read_until(_PUBLISH)
         await self._ping()
@@ -94,9 +104,10 @@ class MqttClient:
         self._writer.write(bytes([*header, length]) + body)
 
     async def _read_until(self, kind: int) -> bytes:
-        """Read packets until one of type `kind`, and return its body. PUBLISH packets are collected.
+        """Read packets until one of type `kind`, and return its body.
 
-        Raises Timeout after 15 s, and ClientError if the server disconnects.
+        PUBLISH packets are added to the inbox and acknowledged if their QoS requires it; other packets are
+        discarded. Raises Timeout after 15 s, and ClientError if the server disconnects.
         """
         try:
             async with asyncio.timeout(_TIMEOUT):

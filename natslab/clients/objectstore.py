@@ -172,7 +172,8 @@ class ObjectStore:
     ) -> ObjectInfo:
         """Store an object, replacing any of that name, and return its metadata.
 
-        `pieces` is the content, in pieces of at most `chunk` bytes. On failure the new chunks are removed and
+        `pieces` is the content, in pieces of at most `chunk` bytes; each is stored as one chunk, without
+        being split. On success the old object's chunks are purged. On failure the new chunks are removed and
         the old object stays.
         """
         previous = await self.find(name)
@@ -228,7 +229,10 @@ class ObjectStore:
             )
 
     async def delete(self, name: str) -> ObjectInfo:
-        """Mark an object as deleted, purge its chunks, and return its former metadata."""
+        """Mark an object as deleted, purge its chunks, and return its former metadata.
+
+        Raises ClientError if it does not exist or is deleted already.
+        """
         info = await self.get(name)
         fields = {
             **info.fields,

@@ -69,7 +69,9 @@ class Backlogs:
     def read(self, *, exact: bool) -> Iterator[Reading]:
         """Yield readings of the backlogs that have changed, and stop tracking closed or idle subscriptions.
 
-        With `exact`, a change in the received count alone counts too.
+        A backlog counts once it has dropped a message or lasted 50 ms. Its readings at the start and at a
+        drop, if not yet yielded, precede the current one. With `exact`, a change in the received count alone
+        counts too.
         """
         for sub, backlog in self._tracked.copy().items():
             at_drop, backlog.at_drop = backlog.at_drop, None
@@ -130,7 +132,7 @@ class Services:
         self.has_new_endpoint = False
 
     def track(self, client: LabConnection, sub: Subscription) -> None:
-        """Start tracking a subscription if it is a service's endpoint."""
+        """If a subscription is a service's endpoint, start tracking it and set `has_new_endpoint`."""
         micro = sys.modules.get("nats.micro.service")  # already imported if any service exists
         owner: Any = getattr(sub._cb, "__self__", None)
         if micro is not None and isinstance(owner, micro.Endpoint):
@@ -140,7 +142,10 @@ class Services:
             self.has_new_endpoint = True
 
     def read(self) -> Iterator[Reading]:
-        """Yield a reading for each service instance whose counters have changed, and forget stopped ones."""
+        """Yield a reading for each service instance whose counters have changed, and forget stopped ones.
+
+        Each is remembered as reported, and `has_new_endpoint` is cleared.
+        """
         self.has_new_endpoint = False
         for service, instance in self._instances.copy().items():
             endpoints = instance.endpoints.copy()

@@ -104,7 +104,7 @@ class ClientRegistry:
 
         Credentials in `options` replace those in `login`. Its label is the name, or `name#2`, `name#3`, ...
         if that is in use. It reconnects forever. Raises ClientError if no server can be reached or the login
-        is refused.
+        is refused. The client is registered, and dials a tap instead of a server if `redirects` has its name.
         """
         if options.keys() & _CREDENTIAL_OPTIONS[2:] or options.keys() >= {"user", "password"}:
             # Given two sets of credentials nats-py picks one, so a wrong token could log in as the lab's
@@ -137,7 +137,10 @@ class ClientRegistry:
             return label
 
     def register(self, client: Client) -> None:
-        """Add a newly connected client and its meters, and give it its number and its name's shared Usage."""
+        """Add a newly connected client and its meters, and give it its number and its name's shared Usage.
+
+        Above 2,000 names, the oldest Usage is forgotten.
+        """
         with self._lock:
             client.no = next(self._numbers)
             client.usage = self.usage.setdefault(client.options["name"], client.usage)
@@ -184,7 +187,10 @@ class ClientRegistry:
                 client.push()
 
     async def wait_reconnected(self, timeout: float) -> None:
-        """Wait up to `timeout` seconds until each client of this loop is connected or closed."""
+        """Wait up to `timeout` seconds until each client of this loop is connected or closed.
+
+        Returns silently on timeout.
+        """
         deadline = time.monotonic() + timeout
         while time.monotonic() < deadline and not all(
             c.is_connected or c.is_closed for c in self.clients_on_this_loop()
@@ -203,7 +209,10 @@ class ClientRegistry:
         await asyncio.gather(*closing, return_exceptions=True)
 
     def record_ack(self, reply: str, client: str) -> None:
-        """Record in `ackers` that the client with label `client` published to the ack subject `reply`."""
+        """Record in `ackers` that the client with label `client` published to the ack subject `reply`.
+
+        Above 20,000 entries, the older half is forgotten.
+        """
         self.ackers[reply] = client
         if len(self.ackers) > MAX_ACKERS:
             for old in list(self.ackers)[: MAX_ACKERS // 2]:
@@ -216,7 +225,8 @@ class ClientRegistry:
     def pop_api_request(self, subject: str, client: str) -> bytes | None:
         """Remove and return the body of a client's oldest request to `subject` in the last 10 s, or None.
 
-        In a cluster, advisories name the requester but omit the request's body (measured).
+        Its older requests to that subject are removed too. In a cluster, advisories name the requester but
+        omit the request's body (measured).
         """
         for request in tuple(self._api_requests):
             if request[:2] == (subject, client):
@@ -251,8 +261,9 @@ class ClientRegistry:
     def drain_reports(self, *, force: bool = True) -> list[records.Report]:
         """Remove and return the queued reports in order, followed by the new counts.
 
-        With `force`, include the counts of the unfinished window. Also updates `pending_traces`, and closes
-        out clients whose loop has ended.
+        With `force`, include the counts of the unfinished window. Also adds traced publishes to
+        `pending_traces` and expires entries after 60 s, drops the meters of closed clients, and reports and
+        unregisters clients whose loop has ended.
         """
         for client in tuple(self.clients.values()):
             if client.loop.is_closed():
@@ -279,7 +290,10 @@ class ClientRegistry:
     # --- connection labels ------------------------------------------------------------------
 
     def claim(self, server: str, cid: int, client: LabConnection) -> None:
-        """Record that connection `cid` on `server` is this client's, replacing any external label for it."""
+        """Record that connection `cid` on `server` is this client's, replacing any external label for it.
+
+        Also sets `client.claimed` to (server, cid).
+        """
         with self._lock:
             self._managed[(server, cid)] = client.label
             external = self._external.pop((server, cid), None)
@@ -288,7 +302,10 @@ class ClientRegistry:
         client.claimed = (server, cid)
 
     def release(self, client: LabConnection) -> None:
-        """Mark a client's connection ID as closed. It expires after 2 s, as restarts reuse IDs."""
+        """Mark a client's connection ID as closed. It expires after 2 s, as restarts reuse IDs.
+
+        Also forgets the IDs that have expired.
+        """
         with self._lock:
             now = time.time()
             if self._managed.pop(client.claimed, None) is not None:
@@ -314,6 +331,7 @@ class ClientRegistry:
         """Return the label of connection `cid` on `server`, reserving one if it is a new external connection.
 
         An external connection is labelled with its `name` (plus `#2` etc. if that is in use), or as `cid 15`.
+        If its `name` has changed, the old label is freed and a new one reserved.
         """
         key = (server, cid)
         with self._lock:

@@ -44,7 +44,10 @@ class Usage:
         self.acks[subject.rsplit(".", 5)[0]] = subject
 
     def record_publish(self, subject: str, count: int = 1) -> None:
-        """Record `count` publishes to a subject: as an ack, as replies, or in `published`."""
+        """Record `count` publishes to a subject: as an ack, as replies, or in `published`.
+
+        Replies raise `max_responses`. If `published` is full, a new subject only sets `complete` to False.
+        """
         if subject in self.published:
             return
         if subject.startswith("$JS.ACK."):
@@ -59,7 +62,10 @@ class Usage:
             self.complete = False
 
     def record_subscription(self, subject: str, queue: str, inbox_prefix: str) -> None:
-        """Record a subscription: in `inboxes` if it is under `inbox_prefix`, else in `subscribed`."""
+        """Record a subscription: in `inboxes` if it is under `inbox_prefix`, else in `subscribed`.
+
+        If `subscribed` is full, this only sets `complete` to False.
+        """
         if subject.startswith(f"{inbox_prefix}."):
             self.inboxes[inbox_prefix] = subject
         elif len(self.subscribed) < MAX_SUBJECTS:

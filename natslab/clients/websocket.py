@@ -39,7 +39,10 @@ async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) ->
 
 
 def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
-    """Return the CONNECT line for the credentials in `nats.connect` options. A seed only signs `nonce`."""
+    """Return the CONNECT line for the credentials in `nats.connect` options. A seed only signs `nonce`.
+
+    Reads the credentials or seed file if `login` names one.
+    """
     fields = {"user": "user", "password": "pass", "token": "auth_token"}
     sent = {field: login[option] for option, field in fields.items() if login.get(option)}
     file = login.get("user_credentials") or login.get("nkeys_seed")
@@ -66,7 +69,10 @@ class WebSocketClient:
         return f"WebSocket to {self.info.get('server_name')}"
 
     async def log_in(self, name: str, login: dict[str, Any]) -> None:
-        """Read the server's INFO into `info`, and send CONNECT. Raises ClientError if it is refused."""
+        """Read the server's INFO into `info`, and send CONNECT. Raises ClientError if it is refused.
+
+        Waits for the outcome, and passes the attempt to the labs' login judges.
+        """
         self.info = json.loads((await self._read_line()).removeprefix("INFO"))
         line = connect_line(name, login, self.info.get("nonce", ""))
         attempt = Attempt(self.info, json.loads(line.removeprefix("CONNECT")), "WEBSOCKET")
@@ -98,7 +104,10 @@ class WebSocketClient:
             raise error
 
     async def received(self) -> list[str]:
-        """Return the messages received since the last call, each as its MSG line followed by its payload."""
+        """Return the messages received since the last call, as a flat list: MSG line, payload, and so on.
+
+        Does a PING round trip first to collect what is under way, and empties the inbox.
+        """
         await self.send()
         lines, self._inbox = self._inbox, []
         return lines
@@ -115,7 +124,11 @@ class WebSocketClient:
             raise _closed_error() from None
 
     async def _read_line(self, skip: int = 0) -> str:
-        """Read and return the text up to the first CRLF after `skip` bytes, as a payload may contain CRLF."""
+        """Read and return the text up to the first CRLF after `skip` bytes, as a payload may contain CRLF.
+
+        The line is removed from the buffer. Raises Timeout after 5 s without a frame, and ClientError if the
+        WebSocket is closed.
+        """
         while (end := self._buffer.find(b"\r\n", skip)) < 0:  # a frame may end anywhere
             try:
                 frame = await asyncio.wait_for(self._socket.read_message(), _TIMEOUT)

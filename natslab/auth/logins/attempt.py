@@ -65,7 +65,10 @@ class Attempt:
             return False
 
     def find_type_fault(self, allowed: list[str] | str | None) -> Reason | None:
-        """Return a Reason if the `allowed` connection types exclude this connection's type; else None."""
+        """Return a Reason if the `allowed` connection types exclude this connection's type; else None.
+
+        An empty or None `allowed` permits all types.
+        """
         types = [name.upper() for name in ([allowed] if isinstance(allowed, str) else allowed or [])]
         if not types or self.connection_type in types:
             return None

@@ -72,14 +72,20 @@ class TrustChain:
         return None
 
     def user_fault(self, user: Claims) -> Reason | None:
-        """Return the first reason why the server rejects a user's JWT (expired, revoked, ...), or None."""
+        """Return the first reason why the server rejects a user's JWT (expired, revoked, ...), or None.
+
+        If its account is unknown, only the JWT's validity period is checked.
+        """
         account = self.account(account_key(user))
         return _find_validity_fault(user) or (
             next(self._user_faults(user, account), None) if account else None
         )
 
     def _user_faults(self, user: Claims, account: Claims) -> Iterator[Reason]:
-        """Yield each reason why `account` rejects `user`: wrong issuer, revoked, out of scope, or bearer."""
+        """Yield each reason why `account` rejects `user`: wrong issuer, revoked, out of scope, or bearer.
+
+        A signing key that is signed but not yet pushed yields "key not pushed" first.
+        """
         name, newest = account.get("name", ""), self.signed.get(account["sub"])
         if user["iss"] not in _signers(account):
             if newest and user["iss"] in _signers(newest.claims):
@@ -124,7 +130,7 @@ def judge(attempt: Attempt, chain: TrustChain | None) -> Verdict:
 
 
 def read_user_claims(attempt: Attempt) -> Claims | None:
-    """Return the claims of the user JWT that was sent; None if it is missing or its signature is invalid."""
+    """Return the claims of the user JWT that was sent; None if it is missing, malformed or forged."""
     with contextlib.suppress(CommandError):
         user = claims.read(attempt.sent.get("jwt", ""))
         if "sub" in user and "nats" in user:

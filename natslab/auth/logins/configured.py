@@ -82,7 +82,7 @@ def _find_secret_fault(kind: str, sent: str, stored: str) -> Reason | None:
     """Return why the `sent` password or token does not match the `stored` one; None if it matches.
 
     A bcrypt hash is not recomputed but assumed not to match: that is slow by design, and no other check
-    remains.
+    remains. Sending the hash itself is a fault too.
     """
     label = f"wrong {kind}"
     if sent == stored and _is_bcrypt(stored):

@@ -21,7 +21,8 @@ class LoginRefused(ClientError):
 def review(attempt: Attempt) -> LoginRefused | None:
     """Pass a login attempt to the labs' judges, and return a LoginRefused error if a reason is found.
 
-    Returns None if the login was accepted or cannot be explained.
+    Returns None if the login was accepted or cannot be explained. If no lab judges it, it is judged from what
+    was sent and answered alone.
     """
     if attempt.answer == CLOSED and attempt.info.get("tls_verify"):
         return None  # that is how a client certificate is refused, before any login is read

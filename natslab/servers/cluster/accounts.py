@@ -119,7 +119,10 @@ class Accounts:
         sub_deny: Iterable[str] = (),
         allow_responses: bool = False,
     ) -> None:
-        """Add a user to `account` (default: the learner's). An existing user gets these permissions."""
+        """Add a user to `account` (default: the learner's). An existing user gets these permissions.
+
+        A new user gets random credentials. Raises LabError if the name belongs to another account's user.
+        """
         tenancy.check_name(name, "user")
         rules = (
             _validate_subjects(pub_allow),
@@ -149,7 +152,10 @@ class Accounts:
             accounts[owner.name] = replace(owner, users=tuple(u for u in owner.users if u.name != name))
 
     async def add_export(self, account: str, export: Export) -> None:
-        """Add an export to an account, replacing any earlier export of the same subject."""
+        """Add an export to an account, replacing any earlier export of the same subject.
+
+        Raises LabError if it overlaps another export of the same kind, or names an unknown account.
+        """
         check_subject(export.subject, wildcards=True)
         async with self._transaction() as accounts:
             exporter = self._get_tenant(account)
@@ -180,7 +186,8 @@ class Accounts:
     ) -> Import:
         """Import `subject` from the account `source` into `account`, and return the new Import.
 
-        The subject is imported unchanged, under `prefix`, or renamed to `local`.
+        The subject is imported unchanged, under `prefix`, or renamed to `local`. It replaces an earlier
+        import of that subject from `source`. Raises LabError if `source` does not export it to `account`.
         """
         if prefix and local:
             raise LabError("An import has a prefix or a local subject, not both.", "Leave one out.")
@@ -212,7 +219,10 @@ class Accounts:
             accounts[account] = replace(importer, imports=kept)
 
     async def set_aliases(self, roles: set[str]) -> None:
-        """Make the servers accept exactly these built-in users under their aliases as well."""
+        """Make the servers accept exactly these built-in users under their aliases as well.
+
+        Updates `aliases`, and restores it if the rollout fails.
+        """
         before, self.aliases = self.aliases, roles
         try:
             async with self._transaction():
@@ -251,7 +261,11 @@ class Accounts:
 
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[dict[str, Account]]:
-        """Yield a copy of the accounts to edit, then validate it and apply it to the servers."""
+        """Yield a copy of the accounts to edit, then validate it and apply it to the servers.
+
+        Holds the lock throughout, and notifies the listeners on success. Raises ServerError at the start if a
+        server would miss the change.
+        """
         async with self._lock:
             rollout.check_servers(self._fleet, self.operator)
             accounts = dict(self._accounts)
@@ -268,7 +282,10 @@ class Accounts:
             await rollout.push(self._fleet, self.operator, tenancy.with_tracing(before), self.effective)
 
     async def _apply(self, new: dict[str, Account]) -> None:
-        """Switch to the accounts `new`, roll them out and notify listeners. Roll back on failure."""
+        """Switch to the accounts `new`, roll them out and notify listeners. Roll back on failure.
+
+        Also deletes the logins of users that no longer exist, and on success awaits `after_change`.
+        """
         old, self._accounts = self._accounts, new
         try:
             await self._roll_out(old)
@@ -289,7 +306,8 @@ class Accounts:
 def _validate_subjects(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:
     """Validate a permission's subjects and return them as a tuple. Raises CommandError.
 
-    With `queues`, a queue group may follow each subject, as in "orders.* workers".
+    With `queues`, a queue group may follow each subject, as in "orders.* workers". A single string counts as
+    one subject.
     """
     entries = (subjects,) if isinstance(subjects, str) else tuple(subjects)
     for subject in entries:

@@ -27,7 +27,9 @@ async def switch(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> No
     """Make exactly these built-in users log in under an alias, on every server. Raises ServerError.
 
     A server permanently closes the connections of a user that it no longer has. So the new name is added
-    first, then natslab's connections and `clients` reconnect with it, and the old name is removed last.
+    first, then natslab's connections and `clients` reconnect with it, and the old name is removed last. The
+    stored logins and the clients' options are changed in place. Waits up to 5 s for the reconnects, then
+    continues. Users with nkeys or JWTs are skipped.
     """
     accounts = fleet.accounts
     roles = {role for role in roles if "user" in accounts.login(role)}  # nkeys have no names

@@ -78,7 +78,8 @@ class Callout:
     def issue(self, user: str, **extra_claims: Any) -> str:
         """Create and return an access token for `user`.
 
-        Keyword arguments become further claims of the token, such as role="cook".
+        Keyword arguments become further claims of the token, such as role="cook". The token is stored for
+        `introspect`, and registered for redaction.
         """
         token = redaction.register_secret(secrets.token_hex(16))
         self._tokens[token] = {**extra_claims, "sub": user}
@@ -150,7 +151,11 @@ class Callout:
         return replace(server.with_account(service_account), callout=keys.public_key(self._seed))
 
     async def serve(self) -> None:
-        """Subscribe to authorization requests on each running server, so that isolated ones get replies."""
+        """Subscribe to authorization requests on each running server, so that isolated ones get replies.
+
+        Opens one connection per server if needed, subscribes only once on each, and waits up to 3 s for each
+        to flush.
+        """
         for name, server in list(self._fleet.servers.items()):
             if server.state != "up":
                 continue
@@ -166,7 +171,10 @@ class Callout:
                     await connection.flush()  # the first PING can overtake a buffered SUB
 
     def _decide_by_token(self, request: AuthRequest) -> Grant:
-        """Grant the user of a valid issued token; else raise PermissionError. The default rule."""
+        """Grant the user of a valid issued token; else raise PermissionError. The default rule.
+
+        Without a token, the password is taken as one.
+        """
         token_claims = self.introspect(request.token or request.password)  # MQTT has only passwords
         if token_claims is None:
             raise PermissionError("no valid token of lab.callout.issue")
@@ -258,7 +266,10 @@ def _validate_grant(result: object, accounts: list[str]) -> Grant:
 
 
 def _make_permissions(grant: Grant) -> dict[str, Any]:
-    """Return a grant's publish, subscribe and allow_responses settings; traces are always denied."""
+    """Return a grant's publish, subscribe and allow_responses settings as a dict with those keys.
+
+    Subscribing to traces is always denied. Raises CommandError for an invalid subject.
+    """
     return {
         "publish": _make_rule(grant.pub_allow, _validate_subjects(grant.pub_deny)),
         "subscribe": _make_rule(
@@ -269,7 +280,10 @@ def _make_permissions(grant: Grant) -> dict[str, Any]:
 
 
 def _make_rule(allow: str | Sequence[str] | None, deny: list[str]) -> dict[str, list[str]]:
-    """Return an allow/deny permission rule. `allow` None allows all subjects; empty denies all."""
+    """Return a permission rule, {"allow": [...], "deny": [...]}.
+
+    If `allow` is None the rule has only `deny`; if it is empty, the rule is {"deny": [">"]}.
+    """
     if allow is None:
         return {"deny": deny}
     # The server treats an empty allow list as allowing everything.
@@ -299,7 +313,8 @@ def _make_user_claims(grant: Grant, permissions: dict[str, Any], key: str) -> cl
 def _format_reason(error: Exception, request: AuthRequest) -> str:
     """Return an error's text, at most 200 characters, with the client's token and password masked.
 
-    A KeyError may quote them, and the server logs the reason.
+    A KeyError may quote them, and the server logs the reason. The text is one line, and begins with the
+    error's type unless that is PermissionError or a natslab error.
     """
     kind = type(error).__name__
     text = str(error) if isinstance(error, PermissionError) else f"{kind}: {error}"

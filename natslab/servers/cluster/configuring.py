@@ -53,7 +53,9 @@ async def configure(
     """Apply the configuration `text` to the named servers, and return what was done.
 
     Implements `Lab.configure`. Raises LabError, after restoring every server's previous configuration.
-    `clients` returns the lab's clients on this loop, which reconnect if `text` redefines their user.
+    `clients` returns the lab's clients on this loop, which reconnect if `text` redefines their user. `text`
+    is merged into each server's overlay, or replaces it with `reset`. `force` allows a restart that loses
+    memory streams.
     """
     parsed = await asyncio.to_thread(syntax.load, text)
     result = Configured(warnings=parsed.warnings)
@@ -95,7 +97,10 @@ async def _apply(
 ) -> list[str]:
     """Give one server the overlay `new`, by reload or restart, and record which in `result`.
 
-    Returns the configuration warnings that the server logs.
+    Returns the configuration warnings that the server logs. After a restart or a change to its cluster
+    settings or tags, waits until the lab is ready, provided all servers are up. Raises ServerError if the
+    server refuses, and LabError if natslab is locked out or, unless `force`, a restart would lose a memory
+    stream.
     """
     log_size = server.log_size()
     # A reload may close the routes, and the meta leader learns of new tags only with the next statistics.
@@ -121,7 +126,11 @@ async def _apply(
 
 
 async def _try_reload(server: Server, new: Settings) -> bool:
-    """Reload the server with the overlay `new` and return True; False if it needs a restart instead."""
+    """Reload the server with the overlay `new` and return True; False if it needs a restart instead.
+
+    Raises ServerError if the server refuses it. If the reload crashes the server, starts it again before
+    raising.
+    """
     was_up = server.state == "up"
     if was_up and ("proxies" in new) != ("proxies" in server.overlay):  # that reload crashes 2.15.1
         return False
@@ -159,7 +168,10 @@ async def _check_memory_streams(fleet: Fleet, server: Server) -> None:
 
 
 async def _check_login(fleet: Fleet, server: Server) -> None:
-    """Try to connect as the system user, and raise LabError if natslab is locked out of the server."""
+    """Try to connect as the system user, and raise LabError if natslab is locked out of the server.
+
+    The connection is closed again. A refusal for "maximum connections" is not an error.
+    """
     errors: list[Exception] = []
 
     async def on_error(error: Exception) -> None:

@@ -27,7 +27,8 @@ class Credentials:
     def issue(self, user: User) -> User:
         """Return the user as a server's configuration lists it, creating its credentials if it is new.
 
-        A known user keeps its secret, and therefore its connections.
+        A known user keeps its secret, and therefore its connections. A new user's connect options are stored
+        in `logins`.
         """
         if user.name not in self.logins:
             self.logins[user.name], self._verifiers[user.name] = self._create(user.name, user.password)
@@ -36,7 +37,8 @@ class Credentials:
     def _create(self, name: str, password: str) -> tuple[dict[str, str], dict[str, str]]:
         """Create a user's credentials, and return (`nats.connect` options, User fields for the server).
 
-        In nkeys mode this also writes the seed file.
+        In nkeys mode this also writes the seed file and adds the key to `nkeys`. In users mode the server
+        gets a bcrypt hash. In jwt mode the options only name the .creds file, which the operator writes.
         """
         if self._auth == "jwt":  # the operator writes the file
             return {"user_credentials": str(self._folder / f"{name}.creds")}, {"password": ""}

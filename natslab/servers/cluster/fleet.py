@@ -67,7 +67,8 @@ class Fleet(ServerGroup):
         """Start all servers of `topology` concurrently, and return the fleet once they accept clients.
 
         `store` (default: the topology's) is a folder that outlives the lab. Raises ServerError if a server
-        does not start (then none is left running), and LabError if another lab is using the store.
+        does not start (then none is left running), and LabError if another lab is using the store. Downloads
+        the topology's nats-server version if needed, locks the store and creates the temporary folder.
         """
         program = binary.find()
         if topology.version is not None:
@@ -100,7 +101,10 @@ class Fleet(ServerGroup):
             await self.callout.serve()
 
     async def stop(self) -> None:
-        """Stop every server and remove the lab's temporary folder. A user's store folder is kept."""
+        """Stop every server and remove the lab's temporary folder. A user's store folder is kept.
+
+        Also closes natslab's connections and the links, and unlocks the store. A second call does nothing.
+        """
         if not self._stopped:
             self._stopped = True
             # An interrupt must not leave the lab half stopped.
@@ -144,12 +148,15 @@ class Fleet(ServerGroup):
         return server
 
     async def remove(self, name: str, *, force: bool = False) -> list[str]:
-        """Remove a server permanently (see `membership.remove`); return the under-replicated streams."""
+        """Remove a server permanently (see `membership.remove`); return under-replicated streams' names."""
         async with self.membership_lock:
             return await membership.remove(self, name, force=force)
 
     def configs(self) -> dict[str, Config]:
-        """Return the configuration that each server should have for the current topology, by name."""
+        """Return the configuration that each server should have for the current topology, by name.
+
+        Allocates ports and issues certificates that do not exist yet.
+        """
         trust = self.operator.trust if self.operator else None
         configs = self.topology.configs(
             self._passwords, self.folder, self.store, self._get_dial_port, trust, self.accounts.effective
@@ -187,6 +194,7 @@ class Fleet(ServerGroup):
         return self.certificates.secured(config) if self.certificates else config
 
     def _create_callout(self) -> Callout:
+        """Return a new auth callout service for this lab, not yet subscribed."""
         from natslab.servers.cluster.callout import Callout  # other labs need no cryptography
 
         return Callout(self, self.accounts)
@@ -208,6 +216,7 @@ class Fleet(ServerGroup):
         return LabOperator(home, self.folder, self.accounts.effective)
 
     def _create_certificates(self) -> Certificates:
+        """Return a new Certificates for this lab's topology, with its files in `folder`/.tls."""
         from natslab.servers.tls.certificates import Certificates  # slow to load
 
         return Certificates(self.folder / ".tls", self.topology)
@@ -275,7 +284,10 @@ def _check_store_auth(store: Path, topology: Topology) -> None:
 
 
 async def _release_folders(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:
-    """Remove the lab's temporary folder and unlock its store; either may be None."""
+    """Remove the lab's temporary folder and unlock its store; either may be None.
+
+    Never raises ServerError: if the supervisor fails, the folder is removed directly.
+    """
     if folder is not None:
         try:
             await supervisor.remove_folder(folder)

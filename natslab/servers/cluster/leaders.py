@@ -52,7 +52,8 @@ async def find_meta_group(fleet: Fleet) -> RaftGroup:
 async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> RaftGroup:
     """Return the RAFT group of a stream, or of one of its consumers.
 
-    Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains.
+    Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains. Only
+    the learner's account is searched.
     """
     label = f"{stream} > {consumer}" if consumer else stream
     claims: list[tuple[float, str, tuple[str, ...], str]] = []

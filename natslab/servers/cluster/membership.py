@@ -27,7 +27,9 @@ _REMOVAL_TIMEOUT = 10.0  # seconds for the peers to drop a server from their gro
 async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None = None) -> Server:
     """Start another server in `cluster` (default: the first) or as a leafnode, and return it.
 
-    Raises LabError if it cannot be added, and ServerError if it does not start; the lab is then unchanged.
+    Raises LabError if it cannot be added, and ServerError if it does not start; the lab is then unchanged. In
+    a lab with leafnodes, a `name` without a `cluster` makes a leafnode. Also updates the fleet's topology,
+    opens the new links and updates the other servers' routes.
     """
     old = fleet.topology
     if not old.clusters and not old.hubs:
@@ -74,7 +76,8 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     """Remove a server permanently, and return the names of the streams left with too few replicas.
 
     It is peer-removed from the meta group first, so that it does not count as a missing vote. Raises LabError
-    if the lab needs it or, unless `force`, if a stream would be lost with it.
+    if the lab needs it or, unless `force`, if a stream would be lost with it. Deletes its links and folder,
+    and waits up to 10 s for the other replicas to catch up.
     """
     server = fleet.server(name)
     old = fleet.topology
@@ -100,7 +103,11 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
 
 
 async def discard(fleet: ServerGroup, name: str) -> None:
-    """Stop a server that has left the meta group, and remove it, its links and its folder from the lab."""
+    """Stop a server that has left the meta group, and remove it, its links and its folder from the lab.
+
+    Also closes natslab's connections to it, sets its state to "removed" and updates the other servers'
+    routes.
+    """
     server = fleet.server(name)
     fleet.topology = fleet.topology.without_server(name)
     if server.state != "down":
@@ -116,7 +123,8 @@ async def discard(fleet: ServerGroup, name: str) -> None:
 async def _leave_meta_group(fleet: ServerGroup, server: Server) -> None:
     """Peer-remove a server from the meta group, stopping it first if a majority remains without it.
 
-    Raises LabError if the group has no leader.
+    Raises LabError if the group has no leader. If the removal fails, a server that was stopped here is
+    started again.
     """
     await _require_quorum(fleet, _no_leader_error(server.name))
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
@@ -162,7 +170,7 @@ async def _find_affected_streams(fleet: ServerGroup, name: str) -> tuple[list[st
 async def peer_remove(fleet: ServerGroup, name: str, remaining: list[str]) -> None:
     """Peer-remove a server from the meta group, retrying through the `remaining` servers for 10 s.
 
-    Raises LabError if no leader confirms it.
+    Raises LabError if no leader confirms it. If that server is the leader, it is first asked to step down.
     """
     deadline = time.monotonic() + _REMOVAL_TIMEOUT
     while time.monotonic() < deadline:
@@ -185,7 +193,10 @@ async def peer_remove(fleet: ServerGroup, name: str, remaining: list[str]) -> No
 
 
 async def _require_quorum(fleet: ServerGroup, error: LabError) -> None:
-    """Raise `error` unless a majority of the meta group's servers are up and can reach each other."""
+    """Raise `error` unless a majority of the meta group's servers are up and can reach each other.
+
+    Never raises with fewer than two clustered servers.
+    """
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
     reachable = reachable_from(best_connected(fleet), server_states(fleet), link_states(fleet)) & set(
         clustered
@@ -206,7 +217,10 @@ def _no_leader_error(name: str, action: str = "be removed", task: str = "do it")
 
 
 async def _wait_for_replicas(fleet: ServerGroup, degraded: set[str]) -> None:
-    """Wait up to 10 s until all streams have current replicas. Those in `degraded` may have too few."""
+    """Wait up to 10 s until all streams have current replicas. Those in `degraded` may have too few.
+
+    Returns silently on timeout.
+    """
     deadline = time.monotonic() + _REMOVAL_TIMEOUT
     while time.monotonic() < deadline:
         if not await _find_lagging_streams(fleet, degraded):

@@ -35,13 +35,19 @@ class NameTranslator:
         self._keys: dict[tuple[str, str], str] = {}
 
     def to_key(self, name: str, kind: str = "account") -> str:
-        """Return the public key of an account or user (`kind`); the name itself if it has no key."""
+        """Return the public key of an account or user (`kind`); the name itself if it has no key.
+
+        Refreshes the cached tables first, for any user and for an unknown account.
+        """
         if kind == "user" or (kind, name) not in self._keys:  # a user can be removed and recreated
             self._refresh()
         return self._keys.get((kind, name), name)
 
     def to_name(self, key: str) -> str:
-        """Return the name of the account or user with this public key; the key itself if it is unknown."""
+        """Return the name of the account or user with this public key; the key itself if it is unknown.
+
+        In operator mode an unknown key refreshes the cached tables once; the result is then cached.
+        """
         if self._operator is None or not _KEY.fullmatch(key):
             return self._nkeys.get(key, key)
         if key not in self._names:
@@ -58,7 +64,11 @@ class NameTranslator:
         }
 
     def translate_reply(self, reply: Any, field: str = "") -> Any:
-        """Return a server's decoded JSON reply with account and user keys replaced by names."""
+        """Return a server's decoded JSON reply with account and user keys replaced by names.
+
+        `field` is the key under which `reply` stands. Dict keys are translated, and strings in the fields
+        that hold accounts or users; "decoded_jwt" is left as it is.
+        """
         if not (self._operator or self._nkeys) or field == "decoded_jwt":
             return reply
         if isinstance(reply, dict):

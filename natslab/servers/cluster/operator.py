@@ -75,7 +75,8 @@ class LabOperator:
         """Sign and store the accounts that differ between `before` and `now`, and delete removed ones.
 
         Returns the (subject, JWT) requests that update a server. Changes made in other ways, as with `nats
-        auth`, are kept. Raises CommandError.
+        auth`, are kept. Raises CommandError. Also writes the .creds files of new and changed users, and
+        revokes removed users.
         """
         signed = {stored.name: stored for stored in self._operator.accounts()}
         signed |= {spec.name: self._operator.add(spec.name) for spec in now if spec.name not in signed}
@@ -129,7 +130,7 @@ class LabOperator:
 def _update_claims(signed: dict[str, Account], old: config.Account | None, new: config.Account) -> None:
     """Put the limits, exports and imports of `new` into its account in `signed`, replacing those of `old`.
 
-    Does not save the account.
+    Other exports and imports are kept. Does not save the account.
     """
     account = signed[new.name]
     if old is None or (old.limits, old.jetstream) != (new.limits, new.jetstream):

@@ -32,7 +32,8 @@ async def wait_for_servers(
     """Wait until all cluster members are in JetStream's meta group and all leafnodes are connected.
 
     Ignores servers that are down or cut off from the majority. Calls `on_wait` with a description of what is
-    missing whenever that changes. Raises ServerError after `timeout` seconds.
+    missing whenever that changes. Raises ServerError after `timeout` seconds. Once they have joined, it also
+    waits briefly for all routes and makes the servers broadcast their statistics.
     """
     deadline = time.monotonic() + timeout
     reported = ""
@@ -105,7 +106,8 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
     """Wait a few seconds at most for the routes between cluster members, which a configuration may prevent.
 
     The meta group needs only the routes of its leader. Two servers that dial each other at once can close
-    both connections as duplicates, and exchange no messages until they have dialled again.
+    both connections as duplicates, and exchange no messages until they have dialled again. Polls routez, and
+    returns silently after 3 s.
     """
     up = [name for name in _reachable_members(fleet) if fleet.servers[name].state == "up"]
     deadline = time.monotonic() + _ROUTE_TIMEOUT
@@ -116,7 +118,10 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
 
 
 async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
-    """Return whether either server reports no route to the other, although their link has no fault."""
+    """Return whether either server reports no route to the other, although their link has no fault.
+
+    False if one of them does not reply.
+    """
     link = fleet.wiring.find(a, b)
     if link is not None and link.state != "open":
         return False
@@ -132,7 +137,8 @@ async def _exchange_stats(fleet: ServerGroup) -> None:
     """Make all servers broadcast their statistics, and wait up to 5 s until the meta leader has them.
 
     Servers do this periodically anyway, but until then the leader places nothing on a server that has just
-    joined ("peer offline", measured).
+    joined ("peer offline", measured). Timeouts and connection errors are ignored. Does nothing with fewer
+    than two reachable members.
     """
     names = _reachable_members(fleet)
     if len(names) < 2:
@@ -174,7 +180,10 @@ async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
 
 
 async def _describe_leaf_problem(fleet: ServerGroup) -> str:
-    """Return a phrase naming the running leafnodes that are not connected to their hub; "" if none."""
+    """Return a phrase naming the running leafnodes that are not connected to their hub; "" if none.
+
+    A leafnode without a running hub is ignored.
+    """
     leafs = filter_running(fleet, list(fleet.topology.hubs))
     late = []
     for name in leafs:

@@ -59,7 +59,10 @@ async def rescue(fleet: Fleet) -> None:
 
 
 async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
-    """Lower the meta quorum to the survivors, and wait until one of them leads. Raises LabError."""
+    """Lower the meta quorum to the survivors, and wait until one of them leads. Raises LabError.
+
+    Polls jsz for up to 60 s, and sends the rescue request while no survivor knows a leader.
+    """
     body = json.dumps({"quorum_needed": len(survivors)}).encode()
     deadline = time.monotonic() + _ELECTION_TIMEOUT
     while time.monotonic() < deadline:

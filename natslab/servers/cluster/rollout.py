@@ -29,7 +29,8 @@ def running_servers(fleet: ServerGroup) -> list[Server]:
 def check_servers(fleet: ServerGroup, operator: LabOperator | None) -> None:
     """Raise ServerError if a server would miss an account change, or lose a user-written configuration.
 
-    A server that is down is acceptable: it gets the change when it starts.
+    A server that is down is acceptable: it gets the change when it starts. In operator mode at least one must
+    be up, and user-written configurations do not matter.
     """
     for server in fleet.servers.values():
         if server.state not in ("up", "down") or (operator and not running_servers(fleet)):
@@ -84,7 +85,11 @@ async def push(
 
 
 async def reload(fleet: ServerGroup, account_count: int) -> None:
-    """Reload each server whose accounts differ, and wait until leafnodes have a connection per account."""
+    """Reload each server whose accounts differ, and wait until leafnodes have a connection per account.
+
+    A server that is not up only gets the new `config`, for its next start. The wait for `account_count`
+    connections ends silently after 3 s per server.
+    """
     for name, target in fleet.configs().items():
         server = fleet.servers[name]
         config = dataclasses.replace(server.config, accounts=target.accounts, remote=target.remote)

@@ -81,7 +81,8 @@ class ServerGroup(abc.ABC):
         subscriptions=True, limit=; booleans must not be given as numbers), and it ignores unknown ones.
         Accounts and users are identified by name, in operator mode too.
 
-        Raises ServerError if the server is down or frozen, does not reply, or refuses.
+        Raises ServerError if the server is down or frozen, does not reply, or refuses. The reply's "data" (or
+        "statsz") is returned, without the envelope.
         """
         target = self.server(server)
         if target.state in ("down", "starting"):
@@ -126,7 +127,8 @@ class ServerGroup(abc.ABC):
     def create_server(self, name: str) -> Server:
         """Create the topology's server `name`, add it to `servers` and return it, not yet started.
 
-        It uses the oldest nats-server version among the other servers.
+        It uses the oldest nats-server version among the other servers. Its name is marked as used for
+        `next_name`.
         """
         self._used_names.add(name)
         request = functools.partial(self._request, name)
@@ -185,13 +187,20 @@ class ServerGroup(abc.ABC):
         return server.inner.get(type) if server.pid else None
 
     async def _get_connection(self, role: str, name: str | None) -> Client:
-        """Return the cached connection of user `role` to the server `name`, or to any server if None."""
+        """Return the cached connection of user `role` to the server `name`, or to any server if None.
+
+        Connects on first use. Raises LabError for an unknown `name`, and ServerError if no server responds.
+        """
         if name is not None:
             self.server(name)
         return await self.connections.get(role, self.servers, name)
 
     async def _request(self, server: str, subject: str, body: bytes) -> dict[str, Any]:
-        """Send a system-account request through a server, and return the decoded JSON reply."""
+        """Send a system-account request through a server, and return the decoded JSON reply.
+
+        Connects on first use. During a RELOAD request the watcher cannot subscribe. Raises ServerError if
+        there is no reply.
+        """
         connection = await self._get_connection("sys", server)
         async with (
             self.connections.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext()

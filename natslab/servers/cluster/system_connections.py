@@ -88,7 +88,8 @@ class SystemConnections:
     async def get(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
         """Return the connection of user `role` to server `name` (None: any), opening it if necessary.
 
-        Raises ServerError if the servers are down or do not respond.
+        Raises ServerError if the servers are down or do not respond. It is cached, and replaced once it is
+        closed. With only one server, `name` is ignored.
         """
         if len(servers) == 1:
             name = None  # unpinned, so that it can fail over to servers that join later
@@ -165,7 +166,10 @@ class SystemConnections:
         return decoded
 
     def close(self, name: str | None = None) -> list[asyncio.Task[None]]:
-        """Start closing the connections to server `name`, or all permanently; return the closing tasks."""
+        """Start closing the connections to server `name`, or all permanently; return the closing tasks.
+
+        They are removed from the cache.
+        """
         if name is None:
             self._closed = True
         keys = [key for key in self._clients if name is None or key[1] == name]

@@ -45,7 +45,8 @@ async def upgrade(
     """Restart a server on nats-server `version` (None: the installed one), and return the result.
 
     Implements `LabServer.upgrade`. Unless `force`, raises LabError if data or availability would be lost.
-    `on_wait` receives progress messages.
+    `on_wait` receives progress messages. Downloads that version if needed, and afterwards waits until the lab
+    is ready, unless a peer is unavailable. A server that is up on that version already is not restarted.
     """
     server = fleet.server(name)
     resolved = await asyncio.to_thread(releases.resolve, version)
@@ -85,7 +86,10 @@ def required_level(asset: dict[str, Any]) -> int:
 
 
 async def _assess_impact(fleet: Fleet, result: Upgraded) -> None:
-    """Add to `result` the streams and consumers that would be lost, interrupted or unsupported."""
+    """Add to `result` the names of the streams and consumers that would be lost, interrupted or unsupported.
+
+    Queries the jsz of `result.server`.
+    """
     level = API_LEVELS.get(major_minor(result.version))
     streams = await fleet.streams(result.server, config=True, consumer=True)
     for stream in sorted(streams, key=lambda info: str(info["name"])):

@@ -74,7 +74,10 @@ class ConfinedSettings:
                 self.kept.append(f"{block}.{name}".lstrip("."))
 
     def _fit_operator(self) -> None:
-        """Drop the user's operator settings. Raises LabError for settings of the other auth mode."""
+        """In operator mode, drop the user's operator settings, and add those that differ to `kept`.
+
+        Raises LabError for settings of the other auth mode.
+        """
         trust_keys = [name for name in ("operator", "trusted_keys") if name in self.settings]
         if "operator" not in self._base:
             if trust_keys:
@@ -95,7 +98,11 @@ class ConfinedSettings:
                 )
 
     def _fit_accounts(self) -> None:
-        """Normalize `accounts`, rename the system account to SYS, and copy top-level mappings to A."""
+        """Normalize `accounts`, rename the system account to SYS, and copy top-level mappings to A.
+
+        Changes `settings` in place and adds to `notes`. Raises LabError if `accounts` is neither a map of
+        maps nor a list of names.
+        """
         settings = self.settings
         accounts = settings.get("accounts", {})
         if isinstance(accounts, list) and all(isinstance(name, str) for name in accounts):
@@ -156,7 +163,10 @@ class ConfinedSettings:
                     )
 
     def _fit_jetstream(self) -> None:
-        """Drop the settings that enable, disable or relocate JetStream, and note a changed domain."""
+        """Drop the settings that enable, disable or relocate JetStream, and note a changed domain.
+
+        Changes `settings` in place, and adds to `kept` and `notes`.
+        """
         block = self.settings.get("jetstream")
         if isinstance(block, dict):
             if block.get("enabled") is True:
@@ -173,7 +183,8 @@ class ConfinedSettings:
     def _fit_listener(self, name: str) -> None:
         """Fit a listener block: keep the lab's address and links, or move a new listener to loopback.
 
-        Drops a cluster or gateway block if the server has none.
+        Drops a cluster or gateway block if the server has none. Changes `settings` in place, and adds to
+        `kept` and `notes`.
         """
         block = self.settings[name]
         if "listen" in self._base.get(name, {}):
@@ -197,7 +208,10 @@ class ConfinedSettings:
                 self.kept.append(f"{name}.host")
 
     def _to_loopback(self, name: str, address: object) -> str:
-        """Return `address` as 127.0.0.1:PORT, with port -1 unless this is the first server; note changes."""
+        """Return `address` as 127.0.0.1:PORT, and append a sentence to `notes` for each change.
+
+        On all but the first server, a port other than 0 becomes -1 (any).
+        """
         host, _, port = str(address).rpartition(":")
         if host and host not in _LOOPBACK:
             self.notes.append(f"{name} listens on 127.0.0.1, not on {host}: a lab stays on this machine.")

@@ -23,7 +23,10 @@ class Block:
         return self.spellings.get(key.lower(), key)
 
     def child(self, key: str) -> Block:
-        """Return the schema of the map, or of the maps in the list, under `key`."""
+        """Return the schema of the map, or of the maps in the list, under `key`.
+
+        For an unknown key it is an empty Block.
+        """
         return self.entries or self.children.get(self.spelling(key), _NAMES)
 
     def ignores_variable(self, key: str) -> bool:

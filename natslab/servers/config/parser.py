@@ -91,7 +91,7 @@ class Reader:
         return self.parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).parse_document()
 
     def read_file(self, path: Path) -> Map:
-        """Parse the file at `path`. Raises LabError."""
+        """Parse the file at `path` and return its Map; add the path to `open_sources`. Raises LabError."""
         text = self.load(path)
         if text is None:
             raise LabError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
@@ -99,7 +99,10 @@ class Reader:
         return self.parser(self, text, path.parent, "the configuration", 0).parse_document()
 
     def load(self, path: Path) -> str | None:
-        """Return the text of a regular file, or None if it cannot be read. Stops just past the size limit."""
+        """Return the text of a regular file, or None if it cannot be read. Raises LimitError above 4 MiB.
+
+        A file with a byte order mark is decoded accordingly, and adds to `warnings`.
+        """
         try:
             if not path.is_file():
                 return None
@@ -164,7 +167,8 @@ class Parser:
     def _parse_entry(self, *, top: bool) -> bool:
         """Parse a key and its value, or an include, into the current map, and return True.
 
-        Returns False for a stray `}` that ends the text.
+        Returns False for a stray `}` that ends the text. An unquoted key that touches a bracket or quote is
+        noted as the reader's `typo`.
         """
         quoted = self._text[self._pos] in "\"'"
         start = self._pos
@@ -284,7 +288,11 @@ class Parser:
         return self._skip(bracket)
 
     def _parse_number(self) -> Any:
-        """Consume and return a value that begins like a number: integer, float, date, address or word."""
+        """Consume and return a value that begins like a number: integer, float, date, address or word.
+
+        A unit such as KB is multiplied out. A date is returned as a datetime, and noted as the reader's
+        `typo`. Raises LabError for a malformed number.
+        """
         if date := self._consume(_DATE):
             self._note_typo("has a date, which no setting takes", _QUOTE_HINT)
             try:
@@ -317,7 +325,11 @@ class Parser:
         return (number * UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
 
     def _parse_word(self, prefix: str = "") -> Any:
-        """Consume an unquoted word and return its value. `prefix` is the part already consumed."""
+        """Consume an unquoted word and return its value. `prefix` is the part already consumed.
+
+        A word such as `$name` or `true` is resolved to the variable's value or a boolean. An unusual space in
+        it is noted as the reader's `typo`.
+        """
         match = self._consume(_WORD)
         assert match is not None  # the pattern matches the empty string too
         word, apostrophe = match.groups()
@@ -328,7 +340,10 @@ class Parser:
         return self._resolve_word(word)
 
     def _resolve_word(self, word: str) -> Any:
-        """Return the value of an unquoted, non-numeric word: a variable's value, a boolean or the text."""
+        """Return the value of an unquoted, non-numeric word: a variable's value, a boolean or the text.
+
+        A leading curly quotation mark adds to the reader's `warnings`.
+        """
         if word.startswith("$") and not word.startswith("$2a$"):  # that is a bcrypt hash
             return self._resolve_variable(word[1:])
         if word.startswith(tuple(_CURLY_QUOTES)):
@@ -350,7 +365,11 @@ class Parser:
         return content.decode(errors="surrogateescape")
 
     def _resolve_variable(self, name: str) -> Any:
-        """Return the value of `$name` from the enclosing maps (marking it as used) or the environment."""
+        """Return the value of `$name` from the enclosing maps (marking it as used) or the environment.
+
+        An environment variable is parsed as a value and cached in the reader. Each use counts against the
+        expansion limits. Raises LabError if it is undefined.
+        """
         for scope in reversed(self._scopes):
             if name in scope:
                 scope.variables.add(name)
@@ -401,7 +420,8 @@ class Parser:
     def _parse_nested(self, text: str, folder: Path, source: str, identity: str) -> Map:
         """Parse an included file or environment variable and return its map; it sees no outer variables.
 
-        `identity` is used to detect cycles, and `source` names it in errors.
+        `identity` is used to detect cycles, and `source` names it in errors. Counts against the limits on
+        sources and depth. Raises LabError for a cycle.
         """
         reader = self._reader
         if identity in reader.open_sources:

@@ -45,7 +45,10 @@ def load(source: str | Path) -> Configuration:
 
 
 def _read(source: str | Path) -> tuple[Map, list[str]]:
-    """Parse as the server does, and tolerantly if that fails or finds a typo; return (map, warnings)."""
+    """Parse as the server does, and tolerantly if that fails or finds a typo; return (map, warnings).
+
+    The tolerant result adds a warning. Raises LabError if both parsers fail.
+    """
     exact = Reader()
     parsed = _try_read(exact, source)
     objection = exact.typo or parsed

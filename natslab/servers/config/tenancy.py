@@ -46,7 +46,10 @@ def check_name(name: str, kind: str) -> None:
 
 
 def find_export(exporter: Account, subject: str, importer: str, kind: str = "") -> Export:
-    """Return the export that lets `importer` import `subject`. Raises LabError if there is none."""
+    """Return the export that lets `importer` import `subject`. Raises LabError if there is none.
+
+    A non-empty `kind` ("stream" or "service") limits the search. Exports to LAB are ignored.
+    """
     offered = [export for export in exporter.exports if export.to != (LAB,) and kind in ("", export.kind)]
     matching = [export for export in offered if covers(export.subject, subject)]
     for export in matching:

@@ -149,7 +149,10 @@ class Topology:
         return tuple(types)
 
     def with_server(self, name: str, cluster: str = "") -> Topology:
-        """Return a copy with another server: in `cluster`, or if that is "" as a leafnode of the hub."""
+        """Return a copy with another server: in `cluster`, or if that is "" as a leafnode of the hub.
+
+        A server that joins the hub's cluster also becomes a hub of its leafnodes.
+        """
         names = (*self.names, name)
         if not cluster:
             return dataclasses.replace(self, names=names, hubs={**self.hubs, name: self.default_servers})
@@ -189,6 +192,7 @@ class Topology:
         """Return each server's Config by name, with its files in `folder`/NAME and store in `store`/NAME.
 
         `dial(type, a, b)` returns the port at which `a` reaches `b`; without `wires`, `b`'s own listener.
+        Without `store`, the store is `folder`/NAME/store. `accounts` defaults to the three built-in ones.
         """
         dial = dial or _no_dial_port
         accounts = accounts or server_config.lab_accounts(passwords, self.mappings)

@@ -35,7 +35,10 @@ class CheckResult:
 
 
 def check_file(program: Path, path: Path) -> CheckResult:
-    """Run `nats-server -t` on a file and return its errors and warnings. Blocks for about 10 ms."""
+    """Run `nats-server -t` on a file and return its errors and warnings. Blocks for about 10 ms.
+
+    Secrets in them are redacted, and the file's path becomes "line N".
+    """
     process = subprocess.run([program, "-t", "-c", path], capture_output=True, text=True, errors="replace")
     result = CheckResult()
     if process.returncode:
@@ -48,7 +51,8 @@ def check_file(program: Path, path: Path) -> CheckResult:
 def check_settings(program: Path, settings: Settings) -> CheckResult:
     """Return the `nats-server -t` result for canonical settings, without touching the files they name.
 
-    The settings may be meant for another machine.
+    The settings may be meant for another machine. They are written to a temporary file, so errors name the
+    key instead of a line.
     """
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "nats-server.conf")
@@ -78,7 +82,7 @@ def without_line(message: str) -> str:
 
 
 def as_notes(warnings: Iterable[str]) -> list[str]:
-    """Turn the server's warnings into sentences, sorted because it prints them in random order."""
+    """Return the server's distinct warnings as sentences, sorted because it prints them in random order."""
     hint = ' A bare number counts seconds, and 2m is two million: write "2m" in quotation marks.'
     return [
         f"nats-server warns: {warning}.{hint if 'converted to a duration' in warning else ''}"
@@ -87,7 +91,10 @@ def as_notes(warnings: Iterable[str]) -> list[str]:
 
 
 def _with_key(error: str, lines: list[str]) -> str:
-    """Return an error with its line number replaced by that line's key; the value may be a password."""
+    """Return an error without its line number, and with " (at KEY)" for that one of `lines` appended.
+
+    The key is left out if the error names it already. The value is never quoted: it may be a password.
+    """
     number = re.match(r"line (\d+): ", error)
     key = number and re.match(r"\s*(\w+):", lines[int(number[1]) - 1])
     return without_line(error) + (f" (at {key[1]})" if key and key[1] not in error else "")

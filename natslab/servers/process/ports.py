@@ -15,7 +15,7 @@ def free_port() -> int:
     """Return a random free port on 127.0.0.1 below the ephemeral range, not one returned recently.
 
     An ephemeral port may soon be taken: a starting Jupyter kernel picks its ports there, and binds them only
-    a second later.
+    a second later. The port is remembered, but not reserved.
     """
     for port in iter(lambda: random.randrange(20_000, 32_768), 0):
         if port in _recent:

@@ -27,7 +27,10 @@ _INSTALL_TIMEOUT = 300  # seconds
 
 
 def resolve(requested: str | None) -> str:
-    """Return the full release for "2.14" or "2.14.6", or the installed one for None. Raises LabError."""
+    """Return the full release for "2.14" or "2.14.6", or the installed one for None. Raises LabError.
+
+    Runs the installed binary to read its version.
+    """
     installed = binary.version()
     if requested is None or requested == installed:
         return installed
@@ -108,7 +111,10 @@ def _install(release: str, cached: Path) -> None:
 
 
 def _installers() -> dict[str, list[str]]:
-    """Return the install commands to try in turn, by name. An environment made by uv has no pip."""
+    """Return the install commands to try in turn, by name. An environment made by uv has no pip.
+
+    With pip installed, that is the only one; otherwise uv and ensurepip's wheel, or {} without either.
+    """
     # -P: ignore a pip.py next to the notebook. --no-user: overrides a setting that --target refuses.
     pip = ["install", "--no-input", "--disable-pip-version-check", "--no-user"]
     if importlib.util.find_spec("pip"):
@@ -128,7 +134,7 @@ def _installers() -> dict[str, list[str]]:
 async def _run_installer(command: list[str], wheel: str, folder: Path) -> bool:
     """Run an install command for `wheel` into `folder`, and return whether it succeeded in time.
 
-    It runs under the supervisor, so a dying kernel leaves nothing behind.
+    It runs under the supervisor, so a dying kernel leaves nothing behind. It is killed after 300 s.
     """
     argv = [*command, "--no-deps", "--only-binary", ":all:", "--target", str(folder), wheel]
     exit_code: asyncio.Future[int] = asyncio.get_running_loop().create_future()

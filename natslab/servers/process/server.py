@@ -188,7 +188,7 @@ class Server:
         """Enter lame duck mode (SIGUSR2): the server notifies its clients, closes them gradually and exits.
 
         Returns at once. The server starts closing clients after 1 s and exits some seconds later (measured: 4
-        to 11 with 6 clients). Raises ServerError if it is not up.
+        to 11 with 6 clients). Raises ServerError if it is not up. The state becomes "lame duck".
         """
         async with self._lock:
             self._reject_states("down", hint=self._start_hint)
@@ -203,7 +203,7 @@ class Server:
         """Stop through lame duck mode, and start the binary `program` with the same port and store.
 
         Raises ServerError if that does not start; the old binary then runs. After an interrupt, one of the
-        two runs.
+        two runs. Raises Refused before stopping if `program` rejects the configuration.
         """
         await self._validate(program)
         try:
@@ -248,7 +248,7 @@ class Server:
         return self._text is not None
 
     def mark_removed(self) -> None:
-        """Set the state to "removed", because the server has left its lab permanently."""
+        """Set the state to "removed" and call `on_change`, because the server has left its lab for good."""
         self._set_state("removed", "taken out of the lab")
 
     async def wait_started(self) -> None:
@@ -295,11 +295,11 @@ class Server:
         ]
 
     def log_size(self) -> int:
-        """Return the size of its log in bytes, for `logged_problems`."""
+        """Return the size of its log in bytes, for `logged_problems`; 0 if there is no log yet."""
         return self.config.log.stat().st_size if self.config.log.exists() else 0
 
     def logged_problems(self, offset: int) -> list[str]:
-        """Return the warnings and errors in its log after `offset` bytes."""
+        """Return the redacted texts of the warnings and errors in its log after `offset` bytes."""
         lines = parse_log(redaction.redact(self._read_log(offset)))
         return [self._strip_paths(line.text) for line in lines if line.level in ("warn", "error")]
 
@@ -352,7 +352,10 @@ class Server:
         await self._start()
 
     async def _start(self) -> None:
-        """Pick free ports where needed and launch the server; if one is taken, let the system pick."""
+        """Pick free ports where needed and launch the server; if one is taken, let the system pick.
+
+        The chosen ports are stored in `config`, so restarts keep them. Raises ServerError.
+        """
         if self.config.http == RANDOM_PORT and self.http is not None:
             # Kept over restarts.
             self.config = dataclasses.replace(self.config, http=self.http)
@@ -372,7 +375,8 @@ class Server:
     async def _launch(self) -> None:
         """Write the configuration, start the process, and once it listens record its ports and set "up".
 
-        On failure or cancellation the process is killed.
+        Also creates its folders and sets `pid`, `id` and `version`; the state is "starting" in between. On
+        failure or cancellation the process is killed, the state becomes "down", and the error is raised.
         """
         disk.make_folder(self.folder)
         disk.make_folder(self.config.store)
@@ -484,7 +488,10 @@ class Server:
             return ""
 
     async def _stop(self, reason: str) -> None:
-        """Send SIGTERM and wait for the exit, or kill after 2 s. `reason` goes into the StateChange."""
+        """Send SIGTERM and wait for the exit, or kill after 2 s. `reason` goes into the StateChange.
+
+        A frozen server is resumed, so that it can exit.
+        """
         self._stop_reason = reason
         with contextlib.suppress(ServerError):
             await self._signal(signal.SIGTERM)
@@ -519,7 +526,11 @@ class Server:
             ) from None
 
     def _on_process_event(self, event: str, code: int) -> None:
-        """Update the state for a supervisor event: "stopped", "continued", "exited" or "lost"."""
+        """Update the state for a supervisor event: "stopped", "continued", "exited" or "lost".
+
+        "stopped" sets "frozen", and "continued" restores the state before that. The others set "down" and
+        `pid` 0. Outside Linux, a lost process is also killed.
+        """
         if event == "stopped":
             if self.state != "frozen":
                 self._thawed_state = self.state
@@ -544,7 +555,8 @@ class Server:
     async def _reload(self, new: Config | str | None, overlay: Settings | None) -> None:
         """Write the new configuration file, have the server reload it, and store the new settings.
 
-        On failure, restore the old file and raise.
+        On failure, restore the old file and raise. If the server did not reply, it also gets SIGHUP to reread
+        the old file. The arguments are those of `reload`.
         """
         old = self._effective_text()
         config, custom, new_overlay = self.config, self._text, self.overlay if overlay is None else overlay
@@ -632,7 +644,10 @@ def _level_index(level: str) -> int:
 
 
 def parse_log(text: str) -> list[LogLine]:
-    """Parse a nats-server log (UTC, microseconds) into entries, joining continuation lines."""
+    """Parse a nats-server log (UTC, microseconds) into entries, joining continuation lines.
+
+    Text before the first entry is dropped.
+    """
     lines: list[LogLine] = []
     for raw in text.splitlines():
         match = _LOG_LINE.match(raw)

@@ -30,7 +30,8 @@ class StandaloneServer:
         """Start or restart the server, and return whether it became ready (not if its port is taken).
 
         `configuration` is the text of its configuration file, or a function that returns it given the
-        server's temporary folder. Raises ServerError if the binary or the folder is not available.
+        server's temporary folder. Raises ServerError if the binary or the folder is not available. Sets
+        `address` on success. Gives up after 20 s, leaving the process until `stop`.
         """
         await self.stop()
         folder = self._folder = await supervisor().make_folder()
@@ -56,14 +57,14 @@ class StandaloneServer:
         return False
 
     def read_log(self) -> str:
-        """Return what the server has logged; "" if it is not running."""
+        """Return what the server has logged; "" before `start`, after `stop`, or if the log is unreadable."""
         try:
             return "" if self._folder is None else (self._folder / "log").read_text("utf-8", "replace")
         except OSError:
             return ""
 
     async def stop(self) -> None:
-        """Kill the server and remove its folder."""
+        """Kill the server if it is running, wait for its exit, and remove its folder if it has one."""
         pid, folder, self._pid, self._folder = self._pid, self._folder, 0, None
         with contextlib.suppress(ServerError):  # without a supervisor it is already dead
             if pid and not self._exited.is_set() and await supervisor().signal(pid, signal.SIGKILL):

@@ -39,6 +39,7 @@ class Supervisor:
     """A handle on one supervisor process. Except for the constructor and `close`, use natslab's loop."""
 
     def __init__(self) -> None:
+        """Start the supervisor process without waiting for it, and register `close` to run at exit."""
         self._owner_pid = os.getpid()
         self._process = subprocess.Popen(
             # -I -S: ignore the user's environment, and halve the startup time
@@ -165,7 +166,8 @@ class Supervisor:
     ) -> dict[str, Any]:
         """Send the request `op` to the supervisor and return its reply. Raises ServerError.
 
-        `on_event` is registered for the events of the process that the request starts.
+        `on_event` is registered for the events of the process that the request starts. The first request
+        attaches the pipe's reader to the running loop. Waits at most 5 s.
         """
         loop = asyncio.get_running_loop()
         if self._loop is None:
@@ -196,7 +198,11 @@ class Supervisor:
         return reply
 
     def _on_readable(self) -> None:
-        """Read the supervisor's output: pass process events to listeners, and replies to their requests."""
+        """Read the supervisor's output: pass process events to listeners, and replies to their requests.
+
+        A start reply registers its listener, and an "exited" event removes it. At EOF the supervisor is
+        marked as dead.
+        """
         try:
             data = os.read(self._stdout.fileno(), 65536)
         except BlockingIOError:
@@ -221,7 +227,10 @@ class Supervisor:
                 future.set_result(message)
 
     def _on_eof(self) -> None:
-        """Mark the supervisor as dead, fail pending requests, and unless closed send listeners "lost"."""
+        """Mark the supervisor as dead, fail pending requests, and unless closed send listeners "lost".
+
+        Also closes both pipes and removes all listeners.
+        """
         self.alive = False
         assert self._loop is not None
         self._loop.remove_reader(self._stdout.fileno())

@@ -86,7 +86,7 @@ class Supervisor:
                 continue
 
     def remove(self, path: str) -> "dict[str, object]":
-        """Remove a folder that `folder` created, and its registered files; return {}."""
+        """Remove a folder that `folder` created, and its registered files; ignore other paths. Return {}."""
         if path in self.folders:
             self._remove_files(path)
             remove_tree(path)
@@ -129,7 +129,7 @@ class Supervisor:
     ) -> "dict[str, object]":
         """Fork and exec `argv` with its stdout and stderr in the file `output`; return {"pid": ...}.
 
-        It inherits the lock on `store`. Raises OSError if the exec fails.
+        It inherits the lock on `store`. Raises OSError if the exec fails. The pid is added to `pids`.
         """
         own_pid = os.getpid()
         out = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -170,7 +170,11 @@ class Supervisor:
     # events and shutdown
 
     def poll_events(self) -> "list[dict[str, object]]":
-        """Reap and return an event for each server that exited, stopped or continued since the last call."""
+        """Reap and return an event for each server that exited, stopped or continued since the last call.
+
+        An event is {"event": "exited", "stopped" or "continued", "pid": ...}. An exit also has "code", and
+        removes the pid from `pids`.
+        """
         events: list[dict[str, object]] = []
         for pid in sorted(self.pids):
             changed, status = os.waitpid(pid, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)

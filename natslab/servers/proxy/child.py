@@ -100,7 +100,10 @@ class ControlProtocol(asyncio.BufferedProtocol):
             self._outbox.clear()
 
     def _on_message(self, relay: Relay, src: str, line: bytes, body: bytes) -> None:
-        """Queue a copy of a message from server `src` for natslab, through the sampler if that is enabled."""
+        """Queue a copy of a message from server `src` for natslab, through the sampler if that is enabled.
+
+        If the sampler holds it back, a timer is started to flush the samples.
+        """
         kind = AB if src == relay.a else BA
         if relay not in self._sampled:
             self._queue_message(kind, self._link_ids[relay], time.time(), line, body, 1)
@@ -148,7 +151,11 @@ class ControlProtocol(asyncio.BufferedProtocol):
     # from natslab
 
     def _handle_request(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
-        """Handle the JSON request in `line`: lay, dialled, want, turn, sync or counts."""
+        """Handle the JSON request in `line`; the other arguments are unused.
+
+        "lay" creates a relay, "dialled" resolves a port request, and "want" sets a relay's prefixes and
+        sampling. "turn" (set the state, in a background task), "sync" and "counts" send a reply.
+        """
         request = json.loads(line)
         request_id, op, link_id = request.pop("id"), request.pop("op"), request.pop("link")
         if op == "lay":

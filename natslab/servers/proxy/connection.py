@@ -57,7 +57,10 @@ class ProxiedConnection:
             end.pump()
 
     def reset(self) -> None:
-        """Abort both ends with a TCP reset, drop queued data, and remove the connection from its relay."""
+        """Abort both ends with a TCP reset, drop queued data, and remove the connection from its relay.
+
+        Also sets `settled`, and cancels a connect to the target that is under way.
+        """
         self.settled.set()
         if self.connect_task is not None and self.connect_task is not asyncio.current_task():
             self.connect_task.cancel()
@@ -102,7 +105,7 @@ class ConnectionEnd(asyncio.BufferedProtocol):
         self.other.pump()
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        """Briefly yield the CPU, then return the relay's shared read buffer."""
+        """Yield the CPU, or sleep 0.5 ms if the server is busy; return the relay's shared read buffer."""
         # Let other processes run first, so that a burst is forwarded in larger pieces. With idle cores,
         # sched_yield returns at once.
         if self._busy:
@@ -112,7 +115,11 @@ class ConnectionEnd(asyncio.BufferedProtocol):
         return self.relay.buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Forward or queue the bytes read from the server, then parse them to count and report messages."""
+        """Forward or queue the bytes read from the server, then parse them to count and report messages.
+
+        Pauses reading above 8 MiB of queued data. The first data updates the relay's `connected`, and the
+        connection is `settled` once both servers have sent their interest.
+        """
         data = bytes(self.relay.buffer[:nbytes])
         first = not self.bytes
         self.bytes += len(data)
@@ -151,7 +158,11 @@ class ConnectionEnd(asyncio.BufferedProtocol):
         self.other.resume("full")
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Mark this end as lost, and close the other end after the queued data has been forwarded."""
+        """Mark this end as lost, and close the other end after the queued data has been forwarded.
+
+        Sets `settled` and updates the relay's `connected`. If the other end has not connected yet, the
+        connection is reset at once.
+        """
         self.lost = True
         self.passthrough = False
         self.connection.settled.set()
@@ -167,7 +178,9 @@ class ConnectionEnd(asyncio.BufferedProtocol):
     def pump(self) -> None:
         """Forward the queued data that is due, and schedule the rest. A close is forwarded last.
 
-        Forwards nothing while the link is held or cut.
+        Forwards nothing while the link is held or cut. Once the queue is empty, resumes reading that a full
+        queue paused, and turns `passthrough` on if the link is open. When both ends are lost, removes the
+        connection from the relay.
         """
         relay, out = self.relay, self.other.transport
         if self._timer is not None:
@@ -197,7 +210,7 @@ class ConnectionEnd(asyncio.BufferedProtocol):
             self.passthrough = relay.state == "open"
 
     def abort(self) -> None:
-        """Close this end with a TCP reset, and drop its queued data."""
+        """Mark this end as lost, close it with a TCP reset, and drop its queued data and timer."""
         self.lost = True
         self.passthrough = False
         self._queue.clear()

@@ -80,7 +80,8 @@ class Link:
 
         This includes messages that are not forwarded. `prefix` selects messages (`framing.account_prefix`),
         which is cheaper than receiving all; unselected ones are only counted. With `sampled`, one frame may
-        represent a run of similar ones (sampling.py).
+        represent a run of similar ones (sampling.py). The proxy's filter is updated when it is added and
+        removed.
         """
         entry = (listener, prefix, sampled)
         self._listeners.append(entry)
@@ -101,7 +102,7 @@ class Link:
     # control
 
     async def open(self) -> None:
-        """Start accepting connections."""
+        """Set the state to "open", so that the link accepts connections; starts the proxy if necessary."""
         await self._proxy.set_state(self, "open")
 
     async def cut(self) -> None:
@@ -117,7 +118,10 @@ class Link:
             await self._proxy.set_state(self, "held")
 
     async def delay_by(self, seconds: float) -> None:
-        """Delay all data by `seconds` in each direction. Raises LabError if the link is cut."""
+        """Delay all data by `seconds` in each direction. Raises LabError if the link is cut.
+
+        The state becomes "delayed", which also ends a hold.
+        """
         async with self._lock:
             self._reject_states("cut", hint=self._heal_hint)
             await self._proxy.set_state(self, "delayed", seconds)
@@ -137,7 +141,10 @@ class Link:
                     port.release()
 
     async def restore(self) -> None:
-        """Reapply this link's state and delay after the proxy restarts."""
+        """Reapply this link's state and delay after the proxy restarts.
+
+        Does nothing for a cut or removed link.
+        """
         async with self._lock:
             if self.state not in ("cut", "removed"):
                 await self._proxy.set_state(self, self.state, self.delay)
@@ -162,7 +169,10 @@ class Link:
         self._on_change(self)
 
     def dispatch(self, src: str, dst: str, line: bytes, body: bytes, at: float, count: int) -> None:
-        """Parse a message from the proxy into a Frame, and pass it to the listeners whose prefix matches."""
+        """Parse a message from the proxy into a Frame, and pass it to the listeners whose prefix matches.
+
+        A malformed message is ignored, and a listener's exception goes to the loop's exception handler.
+        """
         try:
             frame = Frame(self, src, dst, line, body, at, count)
         except ValueError:  # a malformed message is only counted

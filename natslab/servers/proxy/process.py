@@ -72,14 +72,20 @@ class ProxyProcess(asyncio.BufferedProtocol):
     # links
 
     def add(self, link: Link) -> None:
-        """Register a new link. It refuses connections until `set_state` opens it."""
+        """Register a new link. It refuses connections until `set_state` opens it.
+
+        If the proxy is running, it is told to create the relay.
+        """
         self._last_link_id += 1
         self._links[self._last_link_id] = link
         self._link_ids[link] = self._last_link_id
         self._send_link(link)
 
     async def set_state(self, link: Link, state: State, delay: float = 0.0) -> None:
-        """Set a link's state and delay in the proxy; `link` is updated on return. Raises ServerError."""
+        """Set a link's state and delay in the proxy; `link` is updated on return. Raises ServerError.
+
+        Starts the proxy process if necessary.
+        """
         await self._request("turn", link, state=state, delay=delay)
 
     async def remove(self, link: Link) -> None:
@@ -92,23 +98,32 @@ class ProxyProcess(asyncio.BufferedProtocol):
         self._links.pop(self._link_ids.pop(link, 0), None)
 
     async def counts(self, link: Link) -> Counts:
-        """Return a link's message and byte counts since this proxy process started. Raises ServerError."""
+        """Return a link's message and byte counts since this proxy process started. Raises ServerError.
+
+        Starts the proxy process if necessary.
+        """
         return Counts(*(await self._request("counts", link))["counts"])
 
     async def sync(self) -> None:
-        """Wait until listeners have received every message that has crossed a link so far."""
+        """Wait until listeners have received every message that has crossed a link so far.
+
+        Returns at once if the proxy is not running, and silently if it does not reply.
+        """
         if self._transport is not None:
             with contextlib.suppress(LabError):
                 await self._request("sync")
 
     def update_filter(self, link: Link) -> None:
-        """Send the proxy the message prefixes and sampling mode that a link's listeners now want."""
+        """Send the proxy the message prefixes and sampling mode that a link's listeners now want.
+
+        Does nothing if the proxy is not running or the link is not registered.
+        """
         if self._transport is not None and link in self._link_ids:
             prefixes = [prefix.decode() for prefix in link.prefixes]
             self._send(0, "want", self._link_ids[link], want=prefixes, sampled=link.sampled)
 
     async def close(self) -> None:
-        """Kill the proxy process permanently, which closes all its connections."""
+        """Kill the proxy process permanently, which closes all its connections; cancel background tasks."""
         self._closed = True
         for task in tuple(self._tasks):
             task.cancel()
@@ -149,7 +164,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
             self._pending.pop(request_id, None)
 
     def _send(self, request_id: int, op: str, link: int, **body: object) -> None:
-        """Send a control frame with request ID `no` (0: no reply) to the proxy, if it is connected."""
+        """Send a control frame with `request_id` (0: no reply) to the proxy, if it is connected."""
         if self._transport is not None:
             self._transport.write(encode_control(id=request_id, op=op, link=link, **body))
 
@@ -197,7 +212,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
             self.update_filter(link)
 
     def _send_link(self, link: Link) -> None:
-        """Tell the proxy to create the relay for a link."""
+        """Tell the proxy, if it is connected, to create the relay for a link."""
         serialize = link.type == "route"
         self._send(0, "lay", self._link_ids[link], names=link.names, ports=link.ports, once=serialize)
 
@@ -265,7 +280,11 @@ class ProxyProcess(asyncio.BufferedProtocol):
     # frames from the proxy
 
     def _handle_frame(self, kind: int, link_id: int, at: float, line: bytes, body: bytes, count: int) -> None:
-        """Dispatch a frame from the proxy: a server message, a reply, a port request or a link state."""
+        """Dispatch a frame from the proxy: a server message, a reply, a port request or a link state.
+
+        These go to the link's listeners, the waiting request, a background task that sends the port, and
+        `Link.update_state`. Frames of unknown links are ignored.
+        """
         if kind != CONTROL:
             link = self._links.get(link_id)
             if link is not None:

@@ -106,7 +106,10 @@ class Relay:
         return connection.near
 
     async def connect_target(self, connection: ProxiedConnection) -> None:
-        """Connect an accepted connection on to its target server, or reset it if that fails."""
+        """Connect an accepted connection on to its target server, or reset it if that fails.
+
+        With `serialize`, other dials wait until this one has settled, for at most 0.25 s.
+        """
         try:
             if self._dial_lock is None:
                 await self._try_connect(connection)
@@ -122,7 +125,8 @@ class Relay:
     async def _try_connect(self, connection: ProxiedConnection) -> bool:
         """Connect to the target server and return True; reset and return False if it has no port.
 
-        Also returns False if the connection has ended in the meantime. Raises OSError if connecting fails.
+        Also resets and returns False if the connection has ended in the meantime. Raises OSError if
+        connecting fails.
         """
         port = await self._find_port(connection.far.name)
         if port and connection in self.connections:

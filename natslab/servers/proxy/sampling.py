@@ -31,7 +31,11 @@ class Sampler:
         self.runs: dict[tuple[_Flow, bytes], tuple[float, bytes, bytes, int]] = {}
 
     def add(self, direction: int, link: int, at: float, line: bytes, body: bytes) -> None:
-        """Add a message to a run if its flow is busy; otherwise flush all runs and emit it at once."""
+        """Add a message to a run if its flow is busy; otherwise flush all runs and emit it at once.
+
+        A flow is busy above 20 messages in this or the previous 0.1 s window. Only ordinary RAFT appends and
+        their success responses are counted and form runs.
+        """
         if not 0 <= at - self._window_start < WINDOW:
             recent = at - self._window_start < 2 * WINDOW
             self._busy = {flow for flow, seen in self._seen.items() if recent and seen > MAX_PER_WINDOW}

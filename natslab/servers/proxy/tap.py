@@ -34,7 +34,11 @@ class Tap:
             writer.transport.abort()
 
     async def _relay(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
-        """Connect an accepted client to the server, and copy data both ways until they disconnect."""
+        """Connect an accepted client to the server, and copy data both ways until they disconnect.
+
+        Calls `on_connect` for the observers of the data. If the server cannot be reached, the client is
+        silently closed.
+        """
         with contextlib.closing(to_client), contextlib.suppress(OSError):
             from_server, to_server = await asyncio.open_connection(LOCALHOST, self._port)
             up, down = self._on_connect()

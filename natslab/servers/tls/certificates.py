@@ -69,6 +69,7 @@ class Certificates:
     """
 
     def __init__(self, folder: Path, topology: Topology) -> None:
+        """Create the lab's CA and the certificate that servers show each other, with files in `folder`."""
         self._folder = folder
         self._topology = topology
         self._lock = threading.RLock()
@@ -127,7 +128,8 @@ class Certificates:
     def login(self, user: str) -> dict[str, Any]:
         """Return the TLS options of `nats.connect` for a user, issuing its certificate on first use.
 
-        The certificate has the user's name as its SAN, as `verify_and_map` requires.
+        The certificate has the user's name as its SAN, as `verify_and_map` requires. Its SSL context is
+        cached; those of the sys and watcher users do not verify the server.
         """
         with self._lock:
             if user not in self._contexts:
@@ -143,7 +145,8 @@ class Certificates:
     def secured(self, config: Config) -> Config:
         """Return a copy of a server's Config with TLS, issuing the server's certificate on first use.
 
-        Links between servers get TLS only without the proxy, which has to read them.
+        That certificate is written to the server's TLS files and recorded in `served`. Links between servers
+        get TLS only without the proxy, which has to read them.
         """
         name, topology = config.name, self._topology
         if name not in self.served:
@@ -159,7 +162,8 @@ class Certificates:
     async def rotate(self, server: Server, name: str, key: str | None = None) -> None:
         """Install the certificate `name` on a server and reload it. `key` names another one whose key to use.
 
-        Raises ServerError if the server refuses; its old files are then restored.
+        Raises ServerError if the server refuses; its old files are then restored. On success, `served`
+        records the new certificate.
         """
         old = {path: disk.read(path) for path in self._paths("servers", server.name)}
         self._install(server.name, self[name], self[key or name])
