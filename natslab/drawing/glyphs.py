@@ -13,7 +13,10 @@ ON = "edge ground round none"  # classes for strokes drawn on top of a filled gl
 
 
 def legend_glyph(glyph: str, key: str, x: float, y: float, classes: str) -> list[Mark]:
-    """Return the marks of a glyph named in `scene.Legend`, 14 px wide and centred on (x, y)."""
+    """Return the marks of a glyph named in `scene.Legend`, 14 px wide and centred on (x, y).
+
+    "line" and any unknown name give a horizontal line.
+    """
 
     def shape(d: str, classes: str = classes, width: float = 1, part: str = "g", **extra: Any) -> Mark:
         """Return a path mark for `d`, moved from the origin to the glyph's centre."""
@@ -89,10 +92,10 @@ def pips(key: str, x: float, y: float, count: int, total: int, height: float = 9
 def message(
     key: str, state: str, x: float, y: float, r: float, *, level: float | None = None, small: bool = False
 ) -> list[Mark]:
-    """Return the glyph for a message's delivery `state` (e.g. "acked", "flight"), centred on (x, y).
+    """Return the marks for a message's delivery `state` (e.g. "acked", "flight"), centred on (x, y).
 
     `level` is the fraction (0 to 1) of the ack wait or nak delay that is left; None if unknown. `small`
-    shrinks a finished message, so that it recedes.
+    shrinks a finished message, so that it recedes. An unknown state gives a stored message's hollow circle.
     """
     if state in ("acked", "settled"):
         return _acked_glyph(key, x, y, r * 0.72 if small else r * 1.05, tick=not small and r >= 6)
@@ -149,7 +152,10 @@ def _triangle(x: float, y: float, r: float) -> str:
 
 
 def _retry_glyph(key: str, state: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
-    """Return the triangle of an expired or nak'd message; its top `level` (remaining delay) is hollow."""
+    """Return the triangle of an expired or nak'd message; its top `level` (remaining delay) is hollow.
+
+    An expired one ignores `level`, is styled as inferred, and gets a "≈" label if `r` is at least 6.
+    """
     width = 1.75 if r >= 6 else 1.25
     if state == "expired":
         pen = Pen(key)

@@ -14,7 +14,11 @@ BADGE_WIDTH = 86  # of the badge for an external system
 
 
 def header(scene: Scene) -> list[Mark]:
-    """Return the marks for a scene's title, servers and data sources; the renderer adds its buttons."""
+    """Return the marks for a scene's title, servers and data sources; the renderer adds its buttons.
+
+    At most nine servers get an icon. An external system gets a badge, and text that does not fit is shortened
+    or becomes a tooltip.
+    """
     marks: list[Mark] = [label("head/name", 24, 28, scene.title, "t14 w6")]
     x = 24 + text_width(scene.title, "t14 w6") + 14
     dots = scene.servers[:9]
@@ -50,7 +54,10 @@ def header(scene: Scene) -> list[Mark]:
 
 
 def _external_badge(x: float) -> Mark:
-    """Return the "not ours" badge with a padlock, whose left edge is at `x`."""
+    """Return the "not ours" badge with a padlock, whose left edge is at `x`.
+
+    It is one Group with a tooltip.
+    """
     pen = Pen("head/not ours")
     pen.rect("pill", x, 13, BADGE_WIDTH, 21, "edge ink none", 10.5, width=1.25)
     pen.path(
@@ -95,7 +102,10 @@ def headline(scene: Scene) -> list[Mark]:
 
 
 def _wrapped_headline(scene: Scene) -> list[Mark]:
-    """Return a narrow scene's headline and note as one group each, wrapped to at most two lines."""
+    """Return a narrow scene's headline and note as one group each, wrapped to at most two lines.
+
+    An empty one gets no group.
+    """
     max_width = scene.width - 48
     sentence = wrap_runs(
         [(t, f"{'t14 w6' if 'mono' in c else 't15 w5'} {c}".strip()) for t, c in scene.sentence], max_width, 2

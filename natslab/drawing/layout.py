@@ -34,7 +34,10 @@ def columns(
 
 
 def stack_around(count: int, centre: float, pitch: float, top: float, bottom: float) -> list[float]:
-    """Return the y of `count` items `pitch` apart, centred on `centre` but shifted into top..bottom."""
+    """Return the y of `count` items `pitch` apart, centred on `centre` but shifted into top..bottom.
+
+    With an even count the upper middle item is on `centre`. If they do not fit, they overflow `bottom`.
+    """
     first = centre - pitch * ((count - 1) // 2)
     first = min(first, bottom - pitch * (count - 1))
     return [max(first, top) + pitch * i for i in range(count)]

@@ -36,5 +36,8 @@ def legend_marks(scene: Scene) -> list[Mark]:
 
 
 def legend_height(legend: Sequence[Mark]) -> float:
-    """Return the height in pixels of the marks from `legend_marks`."""
+    """Return the height in pixels of the marks from `legend_marks`.
+
+    An empty legend still gives LEGEND_HEIGHT.
+    """
     return LEGEND_HEIGHT + max((m.y for m in legend if isinstance(m, Group)), default=0)

@@ -207,7 +207,10 @@ def walk(marks: Iterable[Mark]) -> Iterator[Mark]:
 
 
 def read_only(marks: Iterable[Mark]) -> list[Mark]:
-    """Return copies of the marks with only read-only actions; buttons left without any are dropped."""
+    """Return copies of the marks with only read-only actions; buttons left without any are dropped.
+
+    Groups are filtered recursively, and a mark left without actions loses its "menu" class.
+    """
     kept: list[Mark] = []
     for mark in marks:
         actions, classes = [action for action in mark.actions if action.reads], mark.classes.split()

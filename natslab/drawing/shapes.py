@@ -83,7 +83,10 @@ def path_points(d: str) -> list[Point]:
 
 @lru_cache(maxsize=512)
 def _parse_path(d: str) -> list[tuple[str, list[float]]]:
-    """Return an SVG path as a list of (command letter, numbers)."""
+    """Return an SVG path as a list of (command letter, numbers).
+
+    The result is cached, so it must not be modified.
+    """
     parts = re.findall(r"([MLHVCAZ])([^MLHVCAZ]*)", d)
     return [(command, [float(n) for n in re.findall(r"-?\d+\.?\d*", rest)]) for command, rest in parts]
 

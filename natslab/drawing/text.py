@@ -47,7 +47,10 @@ def _is_double_width(c: str) -> bool:
 
 
 def shorten(text: str, width: float, classes: str) -> str:
-    """Return `text` cut with an ellipsis to fit `width` pixels; unchanged if it already fits."""
+    """Return `text` cut with an ellipsis to fit `width` pixels; unchanged if it already fits.
+
+    At least one character is kept, even if the result is then too wide.
+    """
     if text_width(text, classes) <= width:
         return text
     kept = text[: max(1, int(width / text_width("i", classes)))]
@@ -93,7 +96,10 @@ def isolate(text: str) -> str:
 
 
 def short_name(text: str, max_chars: int = 18) -> str:
-    """Return untrusted text sanitised, and cut with an ellipsis to at most `max_chars` characters."""
+    """Return untrusted text sanitised, and cut with an ellipsis to at most `max_chars` characters.
+
+    Right-to-left text is then wrapped in bidi isolates.
+    """
     clean = sanitize_text(text)
     return isolate(clean if len(clean) <= max_chars else clean[: max_chars - 1] + "…")
 
@@ -101,7 +107,8 @@ def short_name(text: str, max_chars: int = 18) -> str:
 def fit(text: str, max_width: float, classes: str, tail: int = 0) -> str:
     """Return untrusted text sanitised, and cut with an ellipsis to `max_width` pixels.
 
-    The last `tail` characters are kept after the ellipsis, if both ends fit.
+    The last `tail` characters are kept after the ellipsis, if both ends fit. Right-to-left text is wrapped in
+    bidi isolates.
     """
     text = sanitize_text(text)
     if text_width(text, classes) > max_width:
@@ -144,7 +151,10 @@ def ago(seconds: float) -> str:
 
 
 def wrap_runs(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]]:
-    """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis."""
+    """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis.
+
+    Each line is a list of (text, classes) runs; no text gives one empty line.
+    """
     words = [(word, c) for text, c in runs for word in re.findall(r"\s*\S+|\s+$", text)]
     lines: list[list[Run]] = [[]]
     remaining = width

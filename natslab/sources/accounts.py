@@ -17,7 +17,8 @@ async def fetch_sharing(
     """Request ACCOUNTZ for each account and return {account: {"exports": [...], "imports": [...]}}.
 
     This is the data of the Snap "accounts". SYS, LAB, expired accounts and those without a reply are left
-    out. Returns {} without any request if the learner's account is the only one.
+    out. Returns {} without any request if the learner's account is the only one. Only the first MAX_ACCOUNTS
+    names in sorted order are queried.
     """
     tenants = sorted(set(names) - {SYS, LAB})[:MAX_ACCOUNTS]
     if tenants == [LEARNER]:
@@ -31,7 +32,11 @@ async def fetch_sharing(
 
 
 def _extract_sharing(name: str, detail: dict[str, Any]) -> dict[str, Any]:
-    """Return the sorted "exports" and "imports" in an account's ACCOUNTZ detail, without natslab's own."""
+    """Return the sorted "exports" and "imports" in an account's ACCOUNTZ detail, without natslab's own.
+
+    An export is [type, subject], an import [type, account, subject, local subject]. Invalid imports and those
+    from SYS are left out.
+    """
     internal = WATCHED if name == LEARNER else (TRACES,)
     # The server's order varies; sort so that a Snap differs only after a real change.
     return {

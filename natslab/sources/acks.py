@@ -87,7 +87,8 @@ class _TrackedConsumer:
         """Move the ack floor as the server does for this ack; return False if the server discards it.
 
         With ack policy "all", acking a redelivery raises the floor's consumer sequence past the first
-        deliveries of later messages. Those stay pending, and only their next delivery can be acked.
+        deliveries of later messages. Those stay pending, and only their next delivery can be acked. With any
+        other policy, nothing changes and the result is True.
         """
         if not self.ack_all or verb == "wpi" or seq <= self.floor[1]:
             return True
@@ -141,7 +142,10 @@ class AckSource:
         self._stopped = False
 
     async def start(self) -> None:
-        """Subscribe to all acks and start polling state files. Raises ServerError if no server responds."""
+        """Subscribe to all acks and start polling state files. Raises ServerError if no server responds.
+
+        Also registers listeners for monitor reports and server state changes.
+        """
         self._stopped = False
         self._tape_position = self._tape.head
         self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack)
@@ -155,7 +159,7 @@ class AckSource:
         self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
-        """Unsubscribe, stop polling, and append the buffered acks to the tape."""
+        """Unsubscribe, remove the listeners, stop polling, and append the buffered acks to the tape."""
         self._stopped = True
         for cleanup in self._cleanups:
             cleanup()
@@ -175,7 +179,8 @@ class AckSource:
     async def _on_ack(self, msg: Msg) -> None:
         """Buffer an ack message for the tape, or throttle its consumer if that exceeds the rate limit.
 
-        Malformed subjects, duplicates and acks of throttled consumers are ignored.
+        Malformed subjects, duplicates and acks of throttled consumers are ignored. Throttling flushes the
+        buffer, reads the consumer's state file and updates the subscriptions.
         """
         now = time.time()
         reply = msg.subject[len(LEARNER) + 1 :]
@@ -201,7 +206,11 @@ class AckSource:
         self._schedule_flush()
 
     async def _update_subscriptions(self) -> None:
-        """Subscribe to the acks of all consumers or, while any is throttled, of each unthrottled one."""
+        """Subscribe to the acks of all consumers or, while any is throttled, of each unthrottled one.
+
+        Other subscriptions are dropped, and acks are deduplicated for OVERLAP seconds. Does nothing if they
+        are already right or being updated. Connection errors are ignored; the next poll retries.
+        """
         throttled = any(tracked.throttled for tracked in self._consumers.values())
         wanted = (
             {key for key, tracked in self._consumers.items() if not tracked.throttled} if throttled else set()
@@ -237,7 +246,10 @@ class AckSource:
             self._timer = asyncio.get_running_loop().call_later(BATCH_DELAY, self._on_timer)
 
     def _on_timer(self) -> None:
-        """Append the buffered acks older than SAMPLE_WAIT to the tape, and reschedule if any remain."""
+        """Append the buffered acks older than SAMPLE_WAIT to the tape, and reschedule if any remain.
+
+        The clients' pending reports are appended first.
+        """
         self._timer = None
         self._registry.flush()  # the delivery comes before its ack
         self._emit_until(time.time() - SAMPLE_WAIT)
@@ -245,13 +257,19 @@ class AckSource:
             self._schedule_flush()
 
     def flush(self) -> None:
-        """Append all buffered acks to the tape, after the clients' pending reports."""
+        """Append all buffered acks to the tape, after the clients' pending reports.
+
+        If no ack is buffered, the reports are not flushed either.
+        """
         if self._buffer:
             self._registry.flush()
             self._emit_until(time.time())
 
     def record_latency(self, stream: str, consumer: str, cseq: int, seconds: float) -> None:
-        """Store the ack latency that the server sampled for a delivery; it becomes that Ack's `took`."""
+        """Store the ack latency that the server sampled for a delivery; it becomes that Ack's `took`.
+
+        Only the newest MAX_ENTRIES samples are kept.
+        """
         self._latencies[stream, consumer, cseq] = seconds
         while len(self._latencies) > MAX_ENTRIES:
             del self._latencies[next(iter(self._latencies))]
@@ -290,7 +308,8 @@ class AckSource:
     ) -> None:
         """Append an Ack for a nak or term advisory, unless it was already emitted or is over the rate limit.
 
-        An inferred Deliver is appended first if the delivery is unknown. `t` is in tape seconds.
+        An inferred Deliver is appended first if the delivery is unknown. `t` is in tape seconds. Counts
+        towards the consumer's ack rate and may move its ack floor; a throttled consumer is ignored.
         """
         tracked = self._track(stream, consumer)
         if cseq in tracked.emitted_cseqs or tracked.throttled or not tracked.count_ack(time.time()):
@@ -328,7 +347,8 @@ class AckSource:
     def _emit_ack(self, at: float, reply: str, attempt: Attempt, body: bytes) -> None:
         """Append an Ack for an ack message received at unix time `at`; ignore an unrecognised body.
 
-        An inferred Deliver is appended first if the delivery is unknown.
+        An inferred Deliver is appended first if the delivery is unknown. Also consumes the delivery's latency
+        sample, may move the ack floor, and records a nak or term so that its advisory is not emitted too.
         """
         fields = parse_ack_body(body)
         if fields is None:
@@ -408,7 +428,11 @@ class AckSource:
         return tracked
 
     def _read_tape(self) -> None:
-        """Apply the tape's new Deliver and Ack events to the consumers' pending attempts."""
+        """Apply the tape's new Deliver and Ack events to the consumers' pending attempts.
+
+        Advances the read position and starts tracking new consumers. Ignored acks and deliveries of throttled
+        consumers are skipped. An observed delivery with cseq 1 resets the ack floor.
+        """
         head = self._tape.head
         if head == self._tape_position:
             return
@@ -428,7 +452,10 @@ class AckSource:
                 tracked.last_ack_at = max(tracked.last_ack_at, event.t)
 
     def _on_report(self, report: MergedReport) -> None:
-        """Update the tracked consumers from a monitor report; drop those deleted or never reported."""
+        """Update the tracked consumers from a monitor report; drop those deleted or never reported.
+
+        May append a Snap "pending" for lost acks. An unreported consumer is dropped after FORGET_AFTER.
+        """
         for asset in report.present:
             if len(asset.key) > 1:
                 self._update_consumer(asset)
@@ -443,7 +470,8 @@ class AckSource:
     def _update_consumer(self, asset: AssetReport) -> None:
         """Update a tracked consumer's config, ack floor, leader and throttling from its leader's report.
 
-        Appends a Snap "pending" if acks turn out to be lost.
+        Appends a Snap "pending" if acks turn out to be lost. A new or recreated consumer gets fresh tracking
+        state. Without a state file, old open attempts are dropped once the report has no pending acks.
         """
         key, info = (asset.key[0], asset.key[1]), asset.info
         tracked = self._consumers.get(key)
@@ -479,7 +507,10 @@ class AckSource:
             tracked.throttled = False
 
     def _change_leader(self, tracked: _TrackedConsumer, asset: AssetReport) -> None:
-        """Switch a consumer to its newly elected leader's state file, and reset it as after a restart."""
+        """Switch a consumer to its newly elected leader's state file, and reset it as after a restart.
+
+        The new leader is recorded; the reset is skipped if the time of its election is unknown.
+        """
         tracked.leader, tracked.leader_since, tracked.moved_at = (
             asset.leader,
             asset.leader_since,
@@ -537,7 +568,9 @@ class AckSource:
     def _read_state_file(self, key: _Key) -> None:
         """Read one consumer's state file; append a Snap "pending" if its state or throttling changed.
 
-        Also appends inferred Deliver events for deliveries that only the file shows.
+        Also appends inferred Deliver events for deliveries that only the file shows. Stores the state and
+        reconciles the open attempts with it; a throttled consumer's attempts are dropped. A file in an
+        unknown format is not read again, and an untracked `key` is ignored.
         """
         tracked = self._consumers.get(key)
         if tracked is None:
@@ -573,7 +606,10 @@ class AckSource:
             self._infer_external_deliveries(key, tracked)
 
     def _is_lagging(self, tracked: _TrackedConsumer, state: ConsumerState) -> bool:
-        """Return whether `state`, from a new leader's file, is still behind the old leader's last state."""
+        """Return whether `state`, from a new leader's file, is still behind the old leader's last state.
+
+        False if it matches the leader's report, or if the leader changed more than LEADER_GRACE ago.
+        """
         previous = tracked.state
         if (
             previous is None
@@ -584,7 +620,10 @@ class AckSource:
         return state.delivered[0] < previous.delivered[0] or state.floor[0] < previous.floor[0]
 
     def _emit_pending(self, key: _Key, tracked: _TrackedConsumer, state: ConsumerState | None) -> None:
-        """Append a Snap "pending" with `state`, or with the consumer's last state if that is None."""
+        """Append a Snap "pending" with `state`, or with the consumer's last state if that is None.
+
+        Its lists are cut to MAX_ENTRIES. With no state at all, it only names the consumer and its throttling.
+        """
         data: dict[str, Any] = {"stream": key[0], "consumer": key[1]}
         state = state or tracked.state
         if state is not None:
@@ -607,7 +646,11 @@ class AckSource:
         )
 
     def _check_lost_acks(self, key: _Key, tracked: _TrackedConsumer) -> None:
-        """Reopen acked attempts that the leader still lists as pending; if any, append a Snap "pending"."""
+        """Reopen acked attempts that the leader still lists as pending; if any, append a Snap "pending".
+
+        Checks each ack once, ACK_TRANSIT after the latest one, and only if the consumer is not throttled and
+        its state file matches the report.
+        """
         state = tracked.state
         if (
             tracked.checked_until >= tracked.last_ack_at
@@ -621,7 +664,11 @@ class AckSource:
             self._emit_pending(key, tracked, state)
 
     def _reconcile(self, tracked: _TrackedConsumer, state: ConsumerState) -> None:
-        """Note pending messages that no client reported, and drop open attempts the state file lacks."""
+        """Note pending messages that no client reported, and drop open attempts the state file lacks.
+
+        The former replace `tracked.unreported` (at most MAX_INFERRED). The clients' pending reports are
+        appended to the tape first.
+        """
         self._registry.flush()
         self._read_tape()
         now = self._tape.now()
@@ -648,7 +695,11 @@ class AckSource:
                 del attempts.open[seq]
 
     def _infer_external_deliveries(self, key: _Key, tracked: _TrackedConsumer) -> None:
-        """Append an inferred Deliver for each pending message that no lab client reported in INFER_AFTER."""
+        """Append an inferred Deliver for each pending message that no lab client reported in INFER_AFTER.
+
+        An overdue previous attempt gets an Ack "expired" first. Messages leave `tracked.unreported` once they
+        are inferred, reported or no longer pending.
+        """
         now = self._tape.now()
         self._read_tape()
         for seq, since in tuple(tracked.unreported.items()):
@@ -674,7 +725,8 @@ class AckSource:
     def expire(self) -> None:
         """Append an Ack "expired" for each attempt whose ack wait has passed.
 
-        Consumers whose leader is down or frozen are skipped, because its timers do not run.
+        Consumers whose leader is down or frozen are skipped, because its timers do not run. If any attempt is
+        due, buffered acks and client reports are appended first.
         """
         now = self._tape.now()
         due = []
@@ -727,7 +779,11 @@ class AckSource:
 
 
 def _matches_report(tracked: _TrackedConsumer, state: ConsumerState | None) -> bool:
-    """Return whether a state file's contents match the leader's latest report; True if there is no file."""
+    """Return whether a state file's contents match the leader's latest report; True if there is no file.
+
+    Compares the delivered sequences, ack floor and pending count. If `state` is None, returns whether the
+    report shows no deliveries.
+    """
     report = tracked.report
     if tracked.file is None or state is None:
         return tracked.file is None or not (report.get("delivered") or {}).get("consumer_seq")
@@ -737,7 +793,10 @@ def _matches_report(tracked: _TrackedConsumer, state: ConsumerState | None) -> b
 
 
 def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
-    """Return the consumer and stream sequence of "delivered" or "ack_floor" in a consumer's report."""
+    """Return the consumer and stream sequence of "delivered" or "ack_floor" in a consumer's report.
+
+    Missing values are 0.
+    """
     pair = report.get(field) or {}
     return int(pair.get("consumer_seq", 0)), int(pair.get("stream_seq", 0))
 

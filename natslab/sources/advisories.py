@@ -87,7 +87,10 @@ class AdvisorySource:
             self._timer = asyncio.get_running_loop().call_later(BATCH_DELAY, self.flush)
 
     def flush(self) -> None:
-        """Append the buffered advisories to the tape, after pending acks and client reports."""
+        """Append the buffered advisories to the tape, after pending acks and client reports.
+
+        Cancels the flush timer and drops malformed advisories. With none buffered, nothing else is flushed.
+        """
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -107,6 +110,7 @@ class AdvisorySource:
         """Append one advisory to the tape as a Snap, within the rate limit.
 
         Naks and terms go to the AckSource instead, and audits of read-only or failed requests are dropped.
+        Other audits wake the monitor. A max_deliver advisory also appends an Ack "exhausted".
         """
         kind = str(advisory["type"]).removeprefix(_TYPE_PREFIX)
         t = datetime.fromisoformat(advisory["timestamp"]).timestamp() - self._tape.started
@@ -173,7 +177,8 @@ class AdvisorySource:
     def _summarize_audit(self, data: dict[str, Any]) -> dict[str, Any] | None:
         """Return {subject, request, client, and purged if any} for an API audit advisory.
 
-        Returns None if the request was read-only or failed.
+        Returns None if the request was read-only or failed. In a cluster, a missing request body is popped
+        from the registry's recorded API requests. `request` is a dict, truncated text, or None if unknown.
         """
         subject = str(data["subject"])
         if any(f".{verb}." in f"{subject}." for verb in _READ_ONLY):

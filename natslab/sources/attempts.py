@@ -43,7 +43,10 @@ class AttemptTracker:
         self._early_ack = 0  # the highest sequence that was acked before the ack policy was known
 
     def configure(self, config: dict[str, Any]) -> None:
-        """Apply the consumer's config (the server's JSON); recompute ack deadlines if the waits changed."""
+        """Apply the consumer's config (the server's JSON); recompute ack deadlines if the waits changed.
+
+        With ack policy "all", also closes the attempts covered by acks that came before the policy was known.
+        """
         early, self._early_ack = self._early_ack, 0
         if config.get("ack_policy") == "all":
             self._close_through(early)
@@ -62,7 +65,10 @@ class AttemptTracker:
         return cseq in self._seen
 
     def add_delivery(self, seq: int, cseq: int, attempt: int, at: float, client: str) -> None:
-        """Record a delivery at tape time `at` with its deadline, unless it or a later one is open."""
+        """Record a delivery at tape time `at` with its deadline, unless it or a later one is open.
+
+        A nonzero `cseq` is remembered for `has_seen` in either case.
+        """
         previous = self.open.get(seq)
         if cseq:
             self._seen[cseq] = None
@@ -78,7 +84,8 @@ class AttemptTracker:
         """Apply an Ack verb to the open attempt for `seq`, if there is one.
 
         wpi restarts its wait, nak and expired clear its deadline, and any other verb closes it. With `below`,
-        an ack or term also closes all earlier sequences.
+        an ack or term also closes all earlier sequences. "expired" also marks it as expired. An ack or term
+        before `configure` is remembered for that call.
         """
         if verb in ("ack", "term"):
             if below:
@@ -115,14 +122,17 @@ class AttemptTracker:
     def reschedule_after_restart(self, now: float, stored: dict[int, float]) -> None:
         """Recompute deadlines from the `stored` times (by sequence), as a restarted server does.
 
-        No deadline is set earlier than `now`.
+        No deadline is set earlier than `now`. Attempts without a deadline or a stored time are unchanged.
         """
         for seq, attempt in self.open.items():
             if attempt.due < math.inf and seq in stored:
                 self._set_deadline(attempt, stored[seq], now)
 
     def pop_due(self, now: float) -> list[PendingAttempt]:
-        """Return the open attempts whose deadline has passed at `now`; each is returned only once."""
+        """Return the open attempts whose deadline has passed at `now`; each is returned only once.
+
+        They leave the deadline heap, but stay in `open` and are not marked as expired.
+        """
         overdue: list[PendingAttempt] = []
         while self._heap and self._heap[0][0] <= now:
             at, seq = heapq.heappop(self._heap)
@@ -150,7 +160,7 @@ class AttemptTracker:
     def _set_deadline(self, attempt: PendingAttempt, since: float, earliest: float = 0.0) -> None:
         """Set an attempt's deadline to `since` plus its ack wait, but not before `earliest`.
 
-        Does nothing until the consumer's config is known.
+        A finite deadline is queued for `pop_due`. Does nothing until the consumer's config is known.
         """
         waits = self._waits
         if waits is None:

@@ -51,14 +51,20 @@ class ClientSource:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Start polling the client registry, and let clients with lab credentials request traces."""
+        """Start polling the client registry, and let clients with lab credentials request traces.
+
+        Sets `registry.flush` to this source's `flush`, and registers the users again when accounts change.
+        """
         self._register_users()
         self._fleet.accounts.listeners.add(self._register_users)
         self._registry.flush = self.flush
         self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
-        """Stop polling, and append everything reported so far to the tape."""
+        """Stop polling, and append everything reported so far to the tape.
+
+        Resets `registry.flush` to a no-op.
+        """
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -77,8 +83,9 @@ class ClientSource:
         self._emit_readings(counters=True)
 
     def _register_users(self) -> None:
-        """Register each lab user's credentials, account, trace permission and payload limit with the
-        registry.
+        """Register each lab user's credentials, account, trace permission and payload limit.
+
+        If the lab has an auth callout, also sets the registry's `find_grant` to look up its grants.
         """
         if self._fleet.callout:
             self._registry.find_grant = self._fleet.callout.admitted
@@ -93,7 +100,10 @@ class ClientSource:
                 )
 
     async def _run(self) -> None:
-        """Append client reports and backlog readings to the tape every POLL_INTERVAL, until cancelled."""
+        """Append client reports and backlog readings to the tape every POLL_INTERVAL, until cancelled.
+
+        Every COUNTERS_EVERY-th poll also appends the service counters.
+        """
         for i in itertools.count():
             await asyncio.sleep(POLL_INTERVAL)
             self._drain_reports(force=False)
@@ -115,7 +125,9 @@ class ClientSource:
         """Append the registry's pending reports to the tape as events.
 
         Unless `force`, stop at a redelivery younger than NAK_WAIT, and defer it and the rest to the next
-        call.
+        call. A JetStream delivery also runs the `delivery_hooks` and appends a Deliver; a new service
+        endpoint appends "services" Snaps. Records each client's server and account, and omits Store and
+        Deliver events outside the learner's account.
         """
         deferred, self._deferred = self._deferred, []
         for report in (drained := iter([*deferred, *self._registry.drain_reports(force=force)])):

@@ -51,6 +51,7 @@ class SubjectListener:
         index = self._indexes.setdefault(server, len(self._indexes))
 
         async def on_message(msg: Msg) -> None:
+            """Count `msg` for this server, and pass it to the callback unless another server did already."""
             if self._count_is_first(index, msg):
                 await self._callback(msg)
 
@@ -70,7 +71,8 @@ class SubjectListener:
     def _count_is_first(self, index: int, msg: Msg) -> bool:
         """Count `msg` for the server at `index`; return whether no other server has delivered it yet.
 
-        Identical messages can repeat (e.g. +WPI), so the n-th copy from one server is the n-th overall.
+        Identical messages can repeat (e.g. +WPI), so the n-th copy from one server is the n-th overall. With
+        only one server, returns True without counting.
         """
         if len(self._indexes) == 1:
             return True
@@ -108,6 +110,7 @@ class ClusterSubscription:
         """Call `callback` once for each message on `subject`, and return a handle for `unsubscribe`.
 
         With `wait`, return only after the servers have confirmed. Raises ServerError if no server responds.
+        Connects to each running server; those that fail or start later are subscribed to in the background.
         """
         if self._unregister is None:
             self._unregister = self._fleet.listen(self._on_server_change)
@@ -132,7 +135,7 @@ class ClusterSubscription:
         listener.subs.clear()
 
     async def stop(self) -> None:
-        """Cancel background tasks and close all subscriptions."""
+        """Stop listening for server changes, cancel background tasks and close all subscriptions."""
         if self._unregister is not None:
             self._unregister()
             self._unregister = None
@@ -152,7 +155,10 @@ class ClusterSubscription:
         await self._run_on_servers(self._flush_server)
 
     async def _run_on_servers(self, action: Callable[[str], Awaitable[None]]) -> None:
-        """Await `action(server)` for all running servers; raise if all fail, or on an unexpected error."""
+        """Await `action(server)` for all running servers; raise if all fail, or on an unexpected error.
+
+        The actions run concurrently. If no server is running, the first one is tried.
+        """
         # if none runs, the first one supplies the error
         names = self._running_servers() or list(self._fleet.servers)[:1]
         results = await asyncio.gather(*(action(name) for name in names), return_exceptions=True)
@@ -162,7 +168,10 @@ class ClusterSubscription:
                 raise error
 
     async def _flush_server(self, server: str) -> None:
-        """Make FLUSH_COUNT round trips to one server. Raises TimeoutError if it does not respond."""
+        """Make FLUSH_COUNT round trips to one server. Raises TimeoutError if it does not respond.
+
+        Connects first if necessary. In a single-server lab, retries for up to SINGLE_SERVER_TIMEOUT.
+        """
         client = await self._connect(server)
         if len(self._fleet.servers) > 1:
             async with asyncio.timeout(TIMEOUT):

@@ -114,7 +114,9 @@ class ReportMerger:
     def merge(self, replies: Mapping[str, JszReply], now: float | None = None) -> MergedReport:
         """Update the tracked assets from {server: reply}, and return the leaders' reports and the deletions.
 
-        Nothing is concluded from a server that is missing from `replies`.
+        Nothing is concluded from a server that is missing from `replies`. Deleted assets are no longer
+        tracked, and a deleted stream takes its consumers with it. `now` is unix time, by default the current
+        one.
         """
         now = time.time() if now is None else now
         rows: _Rows = {}
@@ -154,7 +156,8 @@ class ReportMerger:
     ) -> AssetReport | None:
         """Return the current leader's report of an asset, and record that leader.
 
-        Returns None if no server claims to lead, or the claim is outdated.
+        Returns None if no server claims to lead, or the claim is outdated. Otherwise the asset counts as
+        reported, and a new or recreated one starts being tracked.
         """
         claims = {
             server: since
@@ -193,7 +196,10 @@ class ReportMerger:
         )
 
     def _forget(self, key: Key, now: float) -> None:
-        """Stop tracking an asset, and remember that it was deleted at unix time `now`."""
+        """Stop tracking an asset, and remember that it was deleted at unix time `now`.
+
+        Only the latest MAX_DELETED deletions are remembered.
+        """
         asset = self._assets.pop(key)
         self._deleted[key] = asset.created, now
         self._reported.discard(key)
@@ -231,7 +237,10 @@ class DomainMerger:
         ]
 
     def reported_name(self, domain: str, stream: str) -> str:
-        """Return the name on the tape of a stream in `domain`: its own, or NAME@DOMAIN after a clash."""
+        """Return the name on the tape of a stream in `domain`: its own, or NAME@DOMAIN after a clash.
+
+        An unknown stream's name is returned unchanged, and not registered.
+        """
         if self._names.get(stream) == (domain, stream):
             return stream
         names = (name for name, origin in tuple(self._names.items()) if origin == (domain, stream))
@@ -240,7 +249,8 @@ class DomainMerger:
     def merge(self, replies: Mapping[str, JszReply]) -> MergedReport:
         """Merge {server: reply} domain by domain, and return one report with unique stream names.
 
-        Nothing is concluded from a server that is missing from `replies`.
+        Nothing is concluded from a server that is missing from `replies`. Updates each domain's merger,
+        registers the names of new streams and frees those of deleted ones.
         """
         present: list[AssetReport] = []
         gone: list[Key] = []

@@ -32,7 +32,10 @@ class LinkSource:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Append the current state of every link, then watch for changes and poll the traffic counts."""
+        """Append the current state of every link, then watch for changes and poll the traffic counts.
+
+        Polling starts only if the lab has proxied links.
+        """
         for link in self._fleet.links.values():
             self._emit_link(link)
         self._cleanups = [
@@ -106,7 +109,10 @@ class LinkSource:
         )
 
     def _disconnect_reason(self, link: Wire) -> str:
-        """Return e.g. "n2 is down" if a server's state explains why the link is not connected, else ""."""
+        """Return e.g. "n2 is down" if a server's state explains why the link is not connected, else "".
+
+        Only "down" and "starting" count, and a cut or removed link always gives "".
+        """
         if link.connected or link.state in ("cut", "removed"):
             return ""
         for name in link.names:

@@ -25,7 +25,10 @@ class LoadSource:
         self._enabled = False
 
     def add_reports(self, reports: dict[str, dict[str, Any]]) -> None:
-        """Take a reading from each {server: VARZ}; append it to the tape if enabled, else buffer it."""
+        """Take a reading from each {server: VARZ}; append it to the tape if enabled, else buffer it.
+
+        Error replies are skipped, and at most _MAX_SERVERS servers are buffered.
+        """
         for server, varz in reports.items():
             if "mem" not in varz:
                 continue  # an error reply
@@ -36,7 +39,7 @@ class LoadSource:
                 append_reading(self._history.setdefault(server, []), reading)
 
     def enable(self) -> None:
-        """Append the buffered readings to the tape, and from now on every new reading."""
+        """Move the buffered readings to the tape, and from now on append every new reading."""
         self._enabled = True
         while self._history:
             self._emit(*self._history.popitem())

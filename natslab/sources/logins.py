@@ -43,7 +43,7 @@ class LoginSource:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Register this source to diagnose the kernel's login attempts."""
+        """Register this source to diagnose the kernel's login attempts, and remember the running loop."""
         self._loop = asyncio.get_running_loop()
         refusal.judges.append(self._on_attempt)
 
@@ -59,7 +59,7 @@ class LoginSource:
         """Return the verdict on a login attempt, and schedule its Snap "login"; None if not a lab server.
 
         Repeated and internal successful logins get an empty verdict. Those, certificate logins and
-        unexplained timeouts or closes get no Snap.
+        unexplained timeouts or closes get no Snap. Every attempt at a lab server is added to `_recent`.
         """
         servers = self._fleet.processes
         server = next((process for process in servers if process.id == attempt.info.get("server_id")), None)
@@ -88,7 +88,10 @@ class LoginSource:
         return dataclasses.replace(verdict, reason=reason)
 
     def _diagnose(self, attempt: Attempt, server: Server) -> Verdict:
-        """Return an attempt's user, account and refusal reason, from JWTs, configuration or auth callout."""
+        """Return a Verdict with an attempt's user, account and refusal reason.
+
+        They come from the JWTs in operator mode, otherwise from the configuration or the auth callout.
+        """
         if server.config.trust:
             from natslab.auth.logins import chain  # slow to import
 
@@ -144,7 +147,10 @@ class LoginSource:
         return bool(self._emitted.get(("login", user), {}).get("answer"))
 
     def _emit(self, place: str, kind: str, data: Data) -> None:
-        """Append a Snap unless it equals the last one of this kind and id; refused clients keep retrying."""
+        """Append a Snap unless it equals the last one of this kind and id; refused clients keep retrying.
+
+        Remembers `data` for that comparison. Does nothing once the tape is closed.
+        """
         key = (kind, data.get("id", ""))
         if self._emitted.get(key) != data and not self._tape.over:
             self._emitted[key] = data
@@ -164,7 +170,8 @@ class LoginSource:
     async def poll(self) -> None:
         """Append a Snap "trust" with the users that the first running server accepts, if they changed.
 
-        Does nothing before `watch_trust`, or if no server is up.
+        Does nothing before `watch_trust`, or if no server is up. Requests CONNZ from every server to count
+        each user's connections, and gives up silently on an error.
         """
         servers = [server for server in self._fleet.servers.values() if server.state == "up"]
         if self._task is None or not servers:
@@ -193,7 +200,10 @@ class LoginSource:
             self._emit(first.name, "trust", data | {"server": first.name})
 
     def _trust_from_config(self, server: Server) -> Data:
-        """Return {"users": [...]} for the users in a server's configuration or known to the auth callout."""
+        """Return {"users": [...]} for the users in a server's configuration or known to the auth callout.
+
+        Each is a dict with "id", "user", "account" and "method".
+        """
         users, maps = [], _maps_certificates(server)
         for account, entry in configured.iter_users(server.settings):
             name = self._name(configured.identity(entry))
@@ -209,7 +219,10 @@ class LoginSource:
         return {"users": users}
 
     def _trust_from_jwts(self, server: Server) -> Data:
-        """Return the "operator", "accounts" and "users" of a server in operator mode, each with any fault."""
+        """Return the "operator", "accounts" and "users" of a server in operator mode, each with any fault.
+
+        The result is a dict with those keys. The users include those whose JWT a client only presented.
+        """
         from natslab.auth.logins.chain import account_key, find_role
 
         chain = self._load_chain(server)
@@ -240,7 +253,10 @@ def _maps_certificates(server: Server, connection_type: str = "STANDARD") -> boo
 
 
 def _diagnose_certificate(attempt: Attempt, server: Server) -> Verdict:
-    """Return the verdict on a login attempt at a listener that maps certificates to users."""
+    """Return the verdict on a login attempt at a listener that maps certificates to users.
+
+    Unless the server reported an authorization violation, it holds only an exceeded limit, if any.
+    """
     if attempt.answer.lower() != "authorization violation":
         return Verdict(reason=refusal.find_limit_fault(attempt))
     from natslab.auth.logins import mapped  # slow to import
@@ -251,7 +267,8 @@ def _diagnose_certificate(attempt: Attempt, server: Server) -> Verdict:
 def _plausible_reason(attempt: Attempt, reason: Reason | None) -> Reason | None:
     """Return the exceeded limit or `reason` if it explains the server's response; else None.
 
-    A successful login always gives None.
+    A successful login always gives None. After a timeout only reasons that can cause one count; a missing
+    account's gets a remark on the delay.
     """
     if attempt.answer != TIMEOUT:
         return (refusal.find_limit_fault(attempt) or reason) if attempt.answer else None

@@ -169,7 +169,8 @@ class Monitor:
         """Install hooks in the client registry and start polling.
 
         If the lab may already have streams, poll once first, so that their subjects are not traced; that
-        raises ServerError if no server responds. A new lab does not wait.
+        raises ServerError if no server responds. A new lab does not wait. The monitor also polls after each
+        change of the lab's accounts.
         """
         self._stopped = False
         self._registry.is_traceable = self._is_traceable
@@ -184,7 +185,10 @@ class Monitor:
         self._task = asyncio.create_task(self._run())
 
     async def _subscribe_to_changes(self) -> None:
-        """Subscribe to connection, stream and consumer advisories, so that changes trigger a poll at once."""
+        """Subscribe to connection, stream and consumer advisories, so that changes trigger a poll at once.
+
+        Subjects that are already subscribed to are skipped.
+        """
         while self._subscribed_count < len(_WAKE_SUBJECTS):
             account, subject = _WAKE_SUBJECTS[self._subscribed_count]
             subject = subject.format(learner=self._fleet.names.to_key(LEARNER))
@@ -212,7 +216,10 @@ class Monitor:
         return self._wake.is_set() or self._polling or any(self._stream_counts.values())
 
     def watch(self, by: int) -> None:
-        """Change the count of live views by `by`, and poll soon; any view quadruples the poll rate."""
+        """Change the count of live views by `by`, and poll soon; any view quadruples the poll rate.
+
+        The count never falls below 0.
+        """
         self.watching = max(0, self.watching + by)
         self._wake.set()
 
@@ -229,7 +236,10 @@ class Monitor:
         return self._merger.unreported()
 
     def lacks_quorum(self, key: Key) -> bool:
-        """Return whether at least half of an asset's servers are down or frozen, so it can have no leader."""
+        """Return whether at least half of an asset's servers are down or frozen, so it can have no leader.
+
+        Also True for an unknown asset.
+        """
         peers = self._merger.peers(key)
         up = sum(self._is_running(name) for name in peers)
         return 2 * up <= len(peers)
@@ -247,7 +257,8 @@ class Monitor:
         """Poll every server now, append what changed, notify listeners, and return whether any replied.
 
         Servers that are down or silent are skipped. With several servers, a slow one is not waited for; its
-        reply is processed when it arrives.
+        reply is processed when it arrives. The clients' pending reports are appended first, and `listed` is
+        updated if every server replied.
         """
         async with self._lock:
             self._registry.flush()
@@ -290,7 +301,10 @@ class Monitor:
         return task
 
     def _on_late_reply(self, name: str, task: asyncio.Task[JszReply | None]) -> None:
-        """Merge the reply of a server that responded after `poll` had stopped waiting."""
+        """Merge the reply of a server that responded after `poll` had stopped waiting.
+
+        This notifies the report listeners. Does nothing if the task was cancelled or the monitor has stopped.
+        """
         if not task.cancelled() and not self._stopped:
             self._merge({name: task.result()})
 
@@ -303,7 +317,10 @@ class Monitor:
                 listener(report)
 
     async def _run(self) -> None:
-        """Poll at the current interval, or sooner when woken, until stopped."""
+        """Poll at the current interval, or sooner when woken, until stopped.
+
+        Each round first makes any missing advisory subscriptions. Slow polls lengthen the interval.
+        """
         # In Python 3.11, wait_for (used by nats-py's requests) swallows a cancellation that coincides with
         # the reply, so also check the flag.
         cost = 0.0
@@ -329,7 +346,8 @@ class Monitor:
     async def _poll_server(self, server: str) -> JszReply | None:
         """Request one server's reports, append what changed, and return its JSZ reply; None without one.
 
-        If the server is down, its external clients are reported as closed.
+        Updates `reports`, the load readings and the untraceable subjects. A frozen server is not asked. One
+        that is down or starting is removed from `reports`, and its external clients are reported as closed.
         """
         state = self._fleet.servers[server].state
         if state in ("down", "starting"):
@@ -390,7 +408,10 @@ class Monitor:
             return None  # going down, frozen, or without JetStream
 
     def _emit_if_changed(self, server: str, kind: str, data: dict[str, Any]) -> None:
-        """Append a Snap, unless `data` equals the last one of this kind for this server."""
+        """Append a Snap, unless `data` equals the last one of this kind for this server.
+
+        Remembers `data` for the next comparison.
+        """
         if self._emitted.get((server, kind)) != data:
             self._emitted[(server, kind)] = data
             self._tape.append(Snap(t=self._tape.now(), source="monitor", place=server, what=kind, data=data))
@@ -398,7 +419,10 @@ class Monitor:
     # --- streams and mappings ---------------------------------------------------------------
 
     def _update_mappings(self, server: str, detail: dict[str, Any]) -> None:
-        """Record the learner's subject mappings; on a change, notify `rerouting` and append a Snap."""
+        """Record the learner's subject mappings; on a change, notify `rerouting` and append a Snap.
+
+        The Snap is "accountz". Also recomputes the subjects that must not be traced.
+        """
         mappings: dict[str, Any] = detail.get("mappings") or {}
         data = {"account_name": LEARNER, "mappings": mappings}
         if self._emitted.get((server, "accountz")) != data:
@@ -418,6 +442,8 @@ class Monitor:
         """Request exports and imports; on a change, notify `rerouting` and append a Snap "accounts".
 
         `seen` lists accounts that have clients, which reveals those from a user's own configuration or JWTs.
+        A change also recomputes the subjects that must not be traced. It is ignored if a lab account's reply
+        is missing.
         """
         names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen]
         shared = await fetch_sharing(names, lambda name: self._request(server, "accountz", account=name))
@@ -439,8 +465,9 @@ class Monitor:
             self._update_stored_patterns()
 
     def _update_streams(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
-        """Record a server's streams from JSZ, append a Snap "jsz" if changed, and return the learner's,
-        sorted.
+        """Record a server's streams from JSZ, and return a sorted list of the learner's stream reports.
+
+        Appends a Snap "jsz" if they changed, and recomputes the subjects that must not be traced.
         """
         all_streams = [
             (account.get("name"), stream)
@@ -472,7 +499,8 @@ class Monitor:
     def _update_stored_patterns(self) -> None:
         """Recompute the subjects that streams store, directly or through a mapping or import.
 
-        Messages on those must not carry a trace header.
+        Messages on those must not carry a trace header. If they changed, the cache of `_is_traceable` is
+        cleared.
         """
         stored = set(self._new_subjects).union(*self._stream_subjects.values())
         for account in self._sharing_data.values():
@@ -510,7 +538,11 @@ class Monitor:
     # --- connections ------------------------------------------------------------------------
 
     async def _update_connections(self, server: str, connections: list[dict[str, Any]]) -> None:
-        """Append a server's Snap "connz" if it changed, and Conn and Sub events for its external clients."""
+        """Append a server's Snap "connz" if it changed, and Conn and Sub events for its external clients.
+
+        The clients' pending reports are appended first. External clients that are gone are forgotten, here
+        and in the registry, after a request for their close reasons.
+        """
         # The lab's own clients may have come or gone since; put their reports on the tape first.
         self._registry.flush()
         present: set[_Cid] = set()
@@ -548,7 +580,10 @@ class Monitor:
     def _update_external(
         self, server: str, cid: int, name: str, conn: dict[str, Any], subs: list[dict[str, Any]]
     ) -> None:
-        """Track an external client: append a Conn if it is new, and a Sub for each subscription change."""
+        """Track an external client: append a Conn if it is new, and a Sub for each subscription change.
+
+        If the server has reused the cid, the previous client is closed first.
+        """
         key = (server, cid)
         label = self._registry.get_label(server, cid, name)
         client = self._externals.get(key)
@@ -611,7 +646,7 @@ class Monitor:
             self._close_external(key, why, "inferred")
 
     def _close_external(self, key: _Cid, why: str, how: How) -> None:
-        """Forget an external client, and append its closed Conn event."""
+        """Forget an external client, here and in the registry, and append its closed Conn event."""
         client = self._externals.pop(key)
         self._registry.forget_external(*key)
         self._tape.append(
@@ -641,7 +676,8 @@ class Monitor:
     async def _emit_slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:
         """Append a Snap "slow" for each new slow consumer, if the server's `count` changed recently.
 
-        `before` holds the connections of the previous poll, for their labels.
+        `before` holds the connections of the previous poll, for their labels. Records `count`, and requests
+        the closed connections to find the new ones.
         """
         # The counter is only a trigger: it may rise twice for one client, and before the list includes it.
         last = self._slow_counts.get(server, (0, 0))

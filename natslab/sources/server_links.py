@@ -34,7 +34,10 @@ class ServerLinkReports:
         self._emitted: dict[tuple[str, ReportKind], tuple[float, list[dict[str, Any]]]] = {}
 
     def take_due(self, server: str) -> list[ReportKind]:
-        """Return the link reports to request from a server now, and note the time; [] if it is too soon."""
+        """Return the link reports to request from a server now, and note the time; [] if it is too soon.
+
+        They are the endpoint names for the link types that the server has; always [] in a single-server lab.
+        """
         now = time.monotonic()
         if len(self._fleet.servers) < 2 or now - self._requested_at.get(server, 0.0) < LIVE_INTERVAL - 0.05:
             return []
@@ -89,7 +92,10 @@ class ServerLinkReports:
                 yield link | {"account": str(leaf.get("account", "")), "subjects": subjects[:MAX_SUBJECTS]}
 
     def _summarize_link(self, type: str, to: str, connections: list[dict[str, Any]]) -> dict[str, Any]:
-        """Return {to, type, summed counts, lowest rtt in seconds} for the connections to one server."""
+        """Return {to, type, summed counts, lowest rtt in seconds} for the connections to one server.
+
+        `to` becomes "" if it is not a lab server.
+        """
         counts = {key: sum(int(conn.get(key, 0)) for conn in connections) for key in _COUNTS}
         rtt = min((parse_duration(str(conn.get("rtt"))) or 0.0 for conn in connections), default=0.0)
         name = to if to in self._fleet.servers else ""
@@ -101,5 +107,5 @@ class ServerLinkReports:
 
 
 def _select_keys(links: list[dict[str, Any]], *keys: str) -> list[dict[str, Any]]:
-    """Return copies of the link dicts with only the given keys."""
+    """Return copies of the link dicts with only the given keys. A missing key gets None."""
     return [{key: link.get(key) for key in keys} for link in links]

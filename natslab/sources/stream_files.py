@@ -128,7 +128,10 @@ class BlockReader:
         return (self.folder / "meta.key").exists()
 
     def created(self) -> str:
-        """Return the stream's creation timestamp from meta.inf; "" if that cannot be read."""
+        """Return the stream's creation timestamp from meta.inf; "" if that cannot be read.
+
+        The value is cached until the file changes.
+        """
         path = self.folder / "meta.inf"
         try:
             stat = path.stat()
@@ -141,7 +144,10 @@ class BlockReader:
         return self._created
 
     def seek(self, seq: int) -> None:
-        """Move to the start of the block that contains `seq`; earlier blocks were read elsewhere."""
+        """Move to the start of the block that contains `seq`; earlier blocks were read elsewhere.
+
+        Reads then set `repeated` until they catch up. The position is unchanged if no block qualifies.
+        """
         self._rereading = True
         for number in sorted(self._numbers(), reverse=True):
             with contextlib.suppress(OSError, struct.error), open(self._path(number), "rb") as file:
@@ -181,12 +187,18 @@ class BlockReader:
         return records
 
     def removed(self) -> list[range]:
-        """Return the sequence ranges of blocks that were read and have since been deleted."""
+        """Return the sequence ranges of blocks that were read and have since been deleted.
+
+        Returns [] if no block file exists at all.
+        """
         existing = set(self._numbers())
         return [span for number, span in self._spans.items() if existing and number not in existing]
 
     def _record_span(self, seqs: list[int]) -> None:
-        """Extend the current block's remembered sequence range to the last of `seqs`."""
+        """Extend the current block's remembered sequence range to the last of `seqs`.
+
+        An empty `seqs` adds nothing. Only the ranges of the latest MAX_SPANS blocks are kept.
+        """
         if seqs:
             span = self._spans.get(self._number)
             self._spans[self._number] = range(span.start if span else seqs[0], seqs[-1] + 1)
@@ -208,7 +220,10 @@ class BlockReader:
         return min((n for n in self._numbers() if n > self._number), default=0)
 
     def _read_block(self, max_bytes: int, records: list[RawRecord]) -> int:
-        """Append the current block's new records to `records`; return the bytes consumed, 0 if it is gone."""
+        """Append the current block's new records to `records`; return the bytes consumed, 0 if it is gone.
+
+        Advances the read offset, by about `max_bytes` at most.
+        """
         try:
             fd = os.open(self._path(self._number), os.O_RDONLY | os.O_CLOEXEC)
         except OSError:
@@ -221,7 +236,8 @@ class BlockReader:
     def _read_from(self, fd: int, max_bytes: int, records: list[RawRecord]) -> int:
         """Append the new records of an open block to `records`, and return the bytes consumed.
 
-        A rewritten block is read from its start again, and a compressed one is skipped.
+        Advances the read offset, by about `max_bytes` at most. A rewritten block is read from its start
+        again, which sets `repeated`, and a compressed one is skipped.
         """
         stat = os.fstat(fd)
         if self._inode and (stat.st_ino != self._inode or stat.st_size < self._offset):

@@ -118,7 +118,10 @@ class StreamLedger:
         self.config = config
 
     def note_consumer_deleted(self, consumer: str, at: float) -> None:
-        """Record that a consumer was deleted at unix time `at`, as evidence for later removals."""
+        """Record that a consumer was deleted at unix time `at`, as evidence for later removals.
+
+        A repeated notice within RECENT seconds is ignored.
+        """
         if at - self._deleted_consumers.get(consumer, 0.0) > RECENT:  # otherwise it is a duplicate notice
             self._deleted_consumers[consumer] = at
         while len(self._deleted_consumers) > 100:
@@ -143,7 +146,8 @@ class StreamLedger:
     def add_message(self, seq: int, info: MessageInfo) -> list[Removal]:
         """Track a newly stored message, and return the removals that it causes through the stream's limits.
 
-        Returns [] if `seq` is already tracked.
+        Returns [] if `seq` is already tracked. The removals are already applied to the ledger. Above
+        MAX_TRACKED, the oldest message is only counted.
         """
         if seq in self.tracked:
             return []
@@ -159,13 +163,19 @@ class StreamLedger:
         return removals
 
     def add_count(self, last: int, count: int) -> None:
-        """Count `count` new messages ending at sequence `last`, without tracking them individually."""
+        """Count `count` new messages ending at sequence `last`, without tracking them individually.
+
+        Updates `messages`, `last` and, if unset, `first`. No limits are enforced.
+        """
         self.first = self.first or last - count + 1
         self.last = max(self.last, last)
         self.messages += count
 
     def note_missed(self, last: int) -> None:
-        """Record that new sequences up to `last` were gone before they were read; `settle` reports them."""
+        """Record that new sequences up to `last` were gone before they were read; `settle` reports them.
+
+        Advances `self.last`, and sets `first` if unset. Does nothing unless `last` is beyond `self.last`.
+        """
         first = max(self.last + 1, last - MAX_TRACKED)
         if last >= first:
             now = time.time()
@@ -293,7 +303,10 @@ class StreamLedger:
         self.messages -= 1
 
     def _untrack(self, seq: int) -> None:
-        """Stop tracking a message individually, without changing the message count."""
+        """Stop tracking a message individually, without changing the message count.
+
+        Also subtracts its length from `bytes`. Does nothing if it is not tracked.
+        """
         info = self.tracked.pop(seq, None)
         if info is not None:
             self.bytes -= info.length
@@ -307,7 +320,11 @@ class StreamLedger:
                     del self._subjects[info.subject]
 
     def _enforce_limits(self, new: MessageInfo) -> list[Removal]:
-        """Remove the oldest messages that exceed a limit after `new`, and return those removals."""
+        """Remove the oldest messages that exceed a limit after `new`, and return those removals.
+
+        Under discard "new" only the per-subject limit applies, and none with discard_new_per_subject.
+        max_msgs and max_bytes apply only while every message is tracked.
+        """
         if self.config.get("discard") != "old" and self.config.get("discard_new_per_subject"):
             return []
         removals = []
@@ -448,5 +465,5 @@ def merge_removals(removals: Iterable[Removal]) -> list[Removal]:
 
 
 def _seconds(ns: object) -> float:
-    """Convert nanoseconds to seconds; None counts as 0."""
+    """Convert nanoseconds to seconds; None or any other falsy value counts as 0."""
     return int(str(ns or 0)) / 1e9

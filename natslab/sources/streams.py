@@ -137,7 +137,11 @@ class StreamSource:
             self._task = None
 
     def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
-        """Before a delivery goes on the tape, append the message's Store event if that is still missing."""
+        """Before a delivery goes on the tape, append the message's Store event if that is still missing.
+
+        For a file stream this reads the new records. Otherwise the message is added to the ledger, which may
+        append Drops. Does nothing for an untracked stream.
+        """
         tracked = self._streams.get(attempt.stream)
         if tracked is None:
             return
@@ -165,7 +169,8 @@ class StreamSource:
     def catch_up(self, grace: float = REMOVAL_GRACE) -> None:
         """Read new tape events and block file records, and append the resulting Store and Drop events.
 
-        A removal waits up to `grace` seconds for the request that explains it.
+        A removal waits up to `grace` seconds for the request that explains it. If any file has unread data,
+        the clients' pending reports are appended first.
         """
         if any(
             tracked.blocks is not None and tracked.blocks.has_unread() for tracked in self._streams.values()
@@ -212,7 +217,11 @@ class StreamSource:
     # --- reports -----------------------------------------------------------------------------
 
     def _on_report(self, report: MergedReport) -> None:
-        """Append a Snap for each stream and consumer in a monitor report that changed or is gone."""
+        """Append a Snap for each stream and consumer in a monitor report that changed or is gone.
+
+        First flushes the clients' reports and reads the tape, and reconciles each stream, which may append
+        Store and Drop events. A Snap is also repeated after a leader change or newer consumer activity.
+        """
         if report.present:
             self._registry.flush()  # so that messages known to clients are not emitted as unknown
         self._read_tape()
@@ -234,7 +243,7 @@ class StreamSource:
     def _emit_unlisted(self) -> None:
         """Append a "gone" Snap for streams that stored messages but vanished before any report listed them.
 
-        That happens to memory streams when their server restarts.
+        That happens to memory streams when their server restarts. Their buffered early events are dropped.
         """
         polled_at, listed = self._monitor.listed
         stored = {event.stream for event in self._early if isinstance(event, Store) and event.t < polled_at}
@@ -248,14 +257,14 @@ class StreamSource:
         return len(asset.key) == 1 and self._deleted.get(asset.key[0]) == asset.created
 
     def _was_recreated(self, asset: AssetReport | None) -> bool:
-        """Return whether the asset has a different creation time than the known one of its name; False if
-        None.
-        """
+        """Return whether the asset's creation time differs from the recorded one; False for None."""
         return asset is not None and self._created[asset.key] != asset.created
 
     def _update_stream(self, asset: AssetReport, present: dict[Key, AssetReport]) -> dict[str, Any]:
-        """Start or update tracking a stream from its report, emit what that implies, and return its Snap
-        data.
+        """Start or update tracking a stream from its report, and return the data for its Snap "stream".
+
+        Follows a leader change, reconfigures the ledger, and appends the Store and Drop events that the
+        report implies. The Snap itself is not appended.
         """
         name, data = asset.key[0], _stream_data(asset.key[0], asset.info)
         tracked = self._streams.get(name) or self._track_stream(asset.leader, name, asset.created, data)
@@ -274,7 +283,10 @@ class StreamSource:
         return data
 
     def _emit_gone(self, key: Key, by: float = math.inf) -> None:
-        """Forget a stream or consumer, and append its "gone" Snap, dated no later than tape time `by`."""
+        """Forget a stream or consumer, and append its "gone" Snap, dated no later than tape time `by`.
+
+        A consumer's deletion is also noted in its stream's ledger.
+        """
         at = min(by, self._tape.now(), self._deleted_at.pop(key, math.inf))
         del self._emitted[key]
         del self._created[key]
@@ -295,7 +307,10 @@ class StreamSource:
         self._tape.append(Snap(t=t, source="streams", place=server, what=kind, data=data))
 
     def _track_stream(self, server: str, name: str, created: str, data: dict[str, Any]) -> _TrackedStream:
-        """Start tracking a stream, apply the events that arrived before its first report, and return it."""
+        """Start tracking a stream, apply the events from before its first report, and return its state.
+
+        Opens its block files if they are readable. The early events may append Drops.
+        """
         config, state = data["config"], data["state"]
         tracked = self._streams[name] = _TrackedStream(
             server, created, config, self._open_blocks(server, config)
@@ -325,7 +340,10 @@ class StreamSource:
         return blocks if blocks.readable else None
 
     def _change_leader(self, name: str, tracked: _TrackedStream, server: str, data: dict[str, Any]) -> None:
-        """Switch a stream to its new leader, and continue reading in that server's files."""
+        """Switch a stream to its new leader, and continue reading in that server's files.
+
+        If those cannot be read, the stream is tracked from events and counters only.
+        """
         tracked.leader, tracked.moved_at = server, time.monotonic()
         if tracked.blocks is not None:
             tracked.blocks = self._open_blocks(server, data["config"])
@@ -341,7 +359,9 @@ class StreamSource:
     def _reconcile(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
         """Append the Store and Drop events needed for the tape to match a stream's reported `state`.
 
-        Does nothing while reading its files is paused or behind.
+        Does nothing while reading its files is paused or behind. Otherwise it reads new records, updates the
+        ledger and stores the reported counters. If reports keep ending before what was read, that tail is
+        dropped and the ledger is replaced.
         """
         ledger, last = tracked.ledger, int(state["last_seq"])
         if tracked.blocks is not None:
@@ -373,7 +393,10 @@ class StreamSource:
             )
 
     def _emit_unreported(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
-        """Append bulk Stores for sequences that no client reported, up to the previous server report."""
+        """Append bulk Stores for sequences that no client reported, up to the previous server report.
+
+        Counts them in the ledger, and advances `tracked.base` past them. `state` is not used.
+        """
         if tracked.base < 0:
             tracked.base = 0
         start, emitted = (
@@ -403,7 +426,11 @@ class StreamSource:
     # --- client events and advisories ----------------------------------------------------------
 
     def _read_tape(self) -> None:
-        """Apply the tape events since the last call: PubAcks, acks, removal requests and stream deletions."""
+        """Apply the tape events since the last call: PubAcks, acks, removal requests and stream deletions.
+
+        A stream deletion appends "gone" Snaps for it and its consumers, and a PubAck may append Drops. Also
+        records each consumer's latest activity.
+        """
         head = self._tape.head
         if head == self._tape_position:
             return
@@ -427,7 +454,10 @@ class StreamSource:
         self._apply_events(events)
 
     def _apply_events(self, events: list[Event]) -> None:
-        """Apply clients' Stores in sequence order, then acks and removal advisories, to the ledgers."""
+        """Apply clients' Stores in sequence order, then acks and removal advisories, to the ledgers.
+
+        This may append Drops. Events of streams that are not tracked yet are kept for later.
+        """
         # PubAcks to different clients may arrive out of order.
         stores = [e for e in events if isinstance(e, Store) and e.client and e.seq and not e.duplicate]
         for store in sorted(stores, key=lambda e: e.seq):
@@ -445,7 +475,9 @@ class StreamSource:
     def _apply_event(self, event: Event, since: float = -math.inf) -> None:
         """Apply an event to its stream's ledger, or keep it for later if that stream is not tracked yet.
 
-        Events before `since`, the stream's creation in tape seconds, are ignored.
+        Events before `since`, the stream's creation in tape seconds, are ignored. A Store is applied only if
+        the stream's files are not read, and may append Drops. A consumer deletion also records its time for
+        the "gone" Snap.
         """
         name = _removal_stream(event) or _deleted_consumer_stream(event) or getattr(event, "stream", "")
         tracked = self._streams.get(name)
@@ -472,7 +504,10 @@ class StreamSource:
             self._apply_removal_audit(tracked, event)
 
     def _apply_pub_ack(self, tracked: _TrackedStream, store: Store) -> None:
-        """Add a client's Store to the ledger unless it is known, and append any resulting Drops."""
+        """Add a client's Store to the ledger unless it is known, and append any resulting Drops.
+
+        Adds its sequences to `tracked.ahead` and notes a rollup. A bulk Store is only counted.
+        """
         first = store.seq - store.count + 1
         if store.seq <= tracked.base or store.seq in tracked.ahead:
             return
@@ -486,7 +521,10 @@ class StreamSource:
         self._emit_drops(store.stream, tracked, tracked.ledger.add_message(store.seq, info))
 
     def _apply_removal_audit(self, tracked: _TrackedStream, event: Snap) -> None:
-        """Record an audited purge or message delete request in the stream's ledger."""
+        """Record an audited purge or message delete request in the stream's ledger.
+
+        If the stream's files are not read, a deleted message is also noted as erased.
+        """
         body = event.data["request"]
         request = body if isinstance(body, dict) else {}
         seq = int(request.get("seq") or 0)
@@ -507,7 +545,9 @@ class StreamSource:
     def _read_files(self, name: str, tracked: _TrackedStream) -> None:
         """Read a stream's new block records, update its ledger, and append Store and Drop events.
 
-        A file in an unexpected format switches the stream to events and counters only.
+        A file in an unexpected format switches the stream to events and counters only. Reads about READ_SIZE
+        bytes; messages above the rate allowance become one bulk Store. Does nothing without a block reader,
+        or if the stream was recreated.
         """
         blocks = tracked.blocks
         if blocks is None or blocks.created() != tracked.created:
@@ -541,7 +581,10 @@ class StreamSource:
         self._emit_drops(name, tracked, removals)
 
     def _emit_message(self, name: str, tracked: _TrackedStream, raw: RawRecord) -> list[Removal]:
-        """Append a Store for one record, add it to the ledger, and return the removals that it causes."""
+        """Append a Store for one record, add it to the ledger, and return the removals that it causes.
+
+        Also notes a rollup header. The caller appends the Drops.
+        """
         message = decode_message(raw)
         headers = dict(message.headers)
         at = raw.at / 1e9
@@ -565,7 +608,10 @@ class StreamSource:
         return removals
 
     def _emit_bulk(self, name: str, tracked: _TrackedStream, new: list[RawRecord]) -> None:
-        """Add records to the ledger, and append one Store for all of them and any Drops that they cause."""
+        """Add records to the ledger, and append one Store for all of them and any Drops that they cause.
+
+        They are only counted, unless the stream has a per-subject limit.
+        """
         removals: list[Removal] = []
         if int(tracked.ledger.config.get("max_msgs_per_subject") or 0) > 0:
             # Track each message, to know which one it replaces.

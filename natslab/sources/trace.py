@@ -54,7 +54,8 @@ class TraceSource:
     async def wait_until_settled(self, timeout: float = 1.0) -> bool:
         """Wait up to `timeout` seconds for the traced publishes of the last second to end.
 
-        Returns whether no traced publish is still awaited.
+        Returns whether no traced publish is still awaited. Flushes the clients' pending reports to the tape
+        while it waits.
         """
         end = time.monotonic() + timeout
         while True:
@@ -78,7 +79,11 @@ class TraceSource:
         self._buffer.append(msg)
 
     def flush(self) -> None:
-        """Decode the buffered trace reports, and append their Hop and End events to the tape."""
+        """Decode the buffered trace reports, and append their Hop and End events to the tape.
+
+        The clients' pending reports are appended first, malformed reports are dropped, and overdue traces are
+        timed out.
+        """
         messages, self._buffer = self._buffer, []
         self._registry.flush()  # the publish comes before its steps
         for msg in messages:
@@ -93,8 +98,9 @@ class TraceSource:
         self._flush_overdue()
 
     def _advance(self, message: str, trace: MessageTrace) -> None:
-        """Append the Hops of each waiting report whose cause is known, and finish the trace if it is
-        complete.
+        """Move each waiting report whose cause is known to the tape as Hops; after a timeout, all of them.
+
+        A complete trace is then forgotten and finished, which appends its End.
         """
         names = NameResolvers(self._registry.get_label, self._fleet.names.to_name)
         progress = True
@@ -122,7 +128,10 @@ class TraceSource:
         return TIMEOUT + 2 * max((link.delay for link in self._fleet.links.values()), default=0.0)
 
     def _flush_overdue(self) -> None:
-        """Append the known steps of traces that have timed out, and forget those older than LATE_TIMEOUT."""
+        """Append the known steps of traces that have timed out, and forget those older than LATE_TIMEOUT.
+
+        They are marked as timed out, so their later reports are appended on arrival.
+        """
         now = time.monotonic()
         cutoff = now - self._timeout
         for message, trace in tuple(self._traces.items()):

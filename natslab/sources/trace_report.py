@@ -104,6 +104,7 @@ class MessageTrace:
         """Apply a report to the trace, and yield a Hop for each of its steps.
 
         `message` is the message's id, and `zero` the tape's start in unix seconds on the server's clock.
+        Steps of an unknown type are skipped. The trace changes only as the generator is consumed.
         """
         self.seen_reports += 1
         self.expected.discard(report.hop)

@@ -20,7 +20,11 @@ _BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")
 
 
 def check_consumers(poll: PollResult) -> Iterator[Candidate]:
-    """Yield, for each consumer, the reasons why it does not get its messages in time, most urgent first."""
+    """Yield, for each consumer, the reasons why it does not get its messages in time, most urgent first.
+
+    Stops at a consumer's first certain problem. Skips consumers that are abandoned, have a stale report, or
+    whose own or stream's config is unknown.
+    """
     for key, entry in poll.consumers.items():
         stream = poll.streams.get(key._replace(consumer=""))
         if stream is None or not entry.config or not stream.config or _is_abandoned(entry):
@@ -61,7 +65,8 @@ def _has_reader(entry: Entry) -> bool:
 def _check_filter(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer's filter matches no subject or message, else None.
 
-    Such a consumer has no backlog, so it looks up to date.
+    Such a consumer has no backlog, so it looks up to date. It is a problem only if no filter can match and
+    nothing is pending, otherwise a note. MQTT streams are skipped.
     """
     if not entry.filters or key.stream.startswith("$MQTT"):  # the server creates these itself
         return None
@@ -100,7 +105,10 @@ def _has_had_messages(entry: Entry) -> bool:
 
 
 def _nearly_matches(pattern: str, subject: str) -> bool:
-    """Return whether pattern and subject differ only by case, one letter, or `*` where `>` was meant."""
+    """Return whether pattern and subject differ only by case, one letter, or `*` where `>` was meant.
+
+    Also True if the subject matches the pattern outright.
+    """
     if matches(pattern.lower(), subject.lower()) or matches(pattern.removesuffix(".*") + ".>", subject):
         return True
     wanted, actual = pattern.split("."), subject.split(".")
@@ -109,7 +117,10 @@ def _nearly_matches(pattern: str, subject: str) -> bool:
 
 
 def _check_past_end(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
-    """Return a candidate finding if the consumer is positioned beyond its stream's end, else None."""
+    """Return a candidate finding if the consumer is positioned beyond its stream's end, else None.
+
+    It is only a note if its start sequence was configured there and the stream is idle.
+    """
     # The two are not read at the same instant: use the consumer's earlier report, or a stream at rest.
     position, end = (entry.before or entry).get("delivered.stream_seq"), stream.get("state.last_seq")
     if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < MAX_SKEW):
@@ -127,7 +138,12 @@ def _check_past_end(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> 
 
 
 def _evicting_limit(stream: Entry) -> str:
-    """Return the name of the limit that is removing the stream's messages (e.g. "max_age"), or ""."""
+    """Return the name of the limit that is removing the stream's messages (e.g. "max_age"), or "".
+
+    This is inferred: a count or size limit must be nearly reached, while max_age only has to be set. Streams
+    that replace values on purpose (per-subject limit, rollup) give "", except queues that keep several
+    messages per subject.
+    """
     config, count = stream.config, stream.get("state.messages")
     queue = config.get("retention") != "limits"
     if queue and config.get("max_msgs_per_subject", 0) > 1 and not config.get("discard_new_per_subject"):
@@ -211,7 +227,11 @@ def _describe_group(name: str) -> str:
 
 
 def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
-    """Return a candidate finding if messages and a reader wait but nothing is delivered, else None."""
+    """Return a candidate finding if messages and a reader wait but nothing is delivered, else None.
+
+    Also None if the consumer is paused, paced or at max_ack_pending, or has priority groups or a user-defined
+    backlog threshold.
+    """
     if not (entry.before and entry.span >= MIN_SPAN) or entry.delta("delivered.consumer_seq"):
         return None
     if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
@@ -237,7 +257,8 @@ def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> C
 def _check_blocked(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer is stuck at max_ack_pending as its backlog grows.
 
-    Returns None otherwise. Long jobs look the same.
+    Returns None otherwise. Long jobs look the same, so it is a note unless at least half of the unacked
+    messages are redeliveries.
     """
     unacked, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - count_exhausted(entry)
     if not 0 < entry.get("config.max_ack_pending") <= unacked or entry.span < MIN_SPAN or entry.get("paused"):
@@ -286,7 +307,8 @@ def _check_falling_behind(poll: PollResult, key: Key, entry: Entry, stream: Entr
 def check_unread(poll: PollResult) -> Iterator[Candidate]:
     """Yield summary notes for consumers that are unread, paused, or have a large backlog.
 
-    These are only notes, because a nightly job looks the same.
+    These are only notes, because a nightly job looks the same. Each kind gets one note, but an unread
+    consumer whose pull limits may refuse requests gets its own.
     """
     idle, large, paused = [], [], []
     for key, entry in poll.consumers.items():
@@ -343,7 +365,10 @@ def _is_unread(entry: Entry) -> bool:
 def _summarize_backlogs(
     poll: PollResult, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
 ) -> Candidate:
-    """Return one note for all (pending count, consumer) pairs, about the largest. Sorts `backlogs`."""
+    """Return one note for all (pending count, consumer key) pairs, about the largest.
+
+    Sorts `backlogs` in place, largest first.
+    """
     backlogs.sort(reverse=True)
     bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
     others = join_names(key.consumer for _, key in backlogs[1:6])
@@ -356,7 +381,11 @@ def _summarize_backlogs(
 
 
 def check_uncovered_subjects(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each work queue or interest stream with subjects that no consumer covers."""
+    """Yield a finding for each work queue or interest stream with subjects that no consumer covers.
+
+    Only if messages are actually stranded or dropped. Sealed, mirrored or sourced streams, and those whose
+    consumers are not all known, are skipped.
+    """
     for key, entry in poll.streams.items():
         retention = entry.config.get("retention")
         readers = [reader for _, reader in poll.consumers_of(key)]
@@ -411,7 +440,10 @@ def _count_unclaimed(stream: Entry, readers: list[Entry]) -> int:
 
 
 def _check_stranded(poll: PollResult, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
-    """Return a finding if a work queue holds messages that no consumer will get, else None."""
+    """Return a finding if a work queue holds messages that no consumer will get, else None.
+
+    It is a note unless they are being evicted, or increase while something reads or tries to pull.
+    """
     count = _count_unclaimed(entry, readers)
     # Stream and consumers are not read at the same instant, so an old message has to be among them.
     if count <= 0 or (
@@ -435,7 +467,10 @@ def _check_stranded(poll: PollResult, key: Key, entry: Entry, readers: list[Entr
 
 
 def _check_dropped(poll: PollResult, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
-    """Return a finding if an interest stream drops many new messages for lack of a consumer, else None."""
+    """Return a finding if an interest stream drops many new messages for lack of a consumer, else None.
+
+    It is a note unless the stream has no consumers and a client seems to pull from a deleted one.
+    """
     arrived = entry.delta("state.last_seq") if entry.span >= MIN_SPAN else 0
     wanted = sum(reader.delta("delivered.consumer_seq") + reader.delta("num_pending") for reader in readers)
     if arrived - wanted < max(3, 0.2 * arrived) or not all(reader.before for reader in readers):

@@ -19,7 +19,7 @@ MIN_READINGS = 6  # of a queue group member before it is judged
 
 
 def _group_by_program(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
-    """Return the connections grouped by account, client name and IP address."""
+    """Return one list of connections for each combination of account, client name and IP address."""
     groups = defaultdict(list)
     for entry in entries:
         groups[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
@@ -29,7 +29,8 @@ def _group_by_program(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
 def check_flapping(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client with five or more consecutive short connections in the last minute.
 
-    Overlapping connections count once, so a redeploy does not trigger it.
+    Overlapping connections count once, so a redeploy does not trigger it. CLI connections, probes and closes
+    with an error are ignored. A script that connects only every few seconds, to publish, gets a note.
     """
     recent = (
         entry
@@ -71,7 +72,8 @@ def check_unanswered(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each client that keeps sending but has never received a reply on any inbox.
 
     *No responders* does not count as a reply. A client that reconnected and now only publishes looks the
-    same, so this is a note until a traffic sample shows it sending requests.
+    same, so this is a note until a traffic sample shows it sending requests. Accounts with a missing or
+    `no_ack` stream that explains it are skipped.
     """
 
     def is_waiting(entry: Entry) -> bool:
@@ -152,7 +154,8 @@ def _estimate_backlog(readings: Sequence[tuple[float, int, int]]) -> tuple[float
 def check_service_errors(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each service that fails more than one request in twenty.
 
-    A count of zero proves nothing, because nats-py counts only exceptions.
+    A count of zero proves nothing, because nats-py counts only exceptions. It takes at least 20 requests, and
+    is a note if none failed lately.
     """
     services = defaultdict(list)
     for entry in poll.services.values():

@@ -25,7 +25,8 @@ _ACK_THRESHOLDS = ("outstanding-ack-critical", "unprocessed-critical", "last-ack
 def check_acks(poll: PollResult) -> Iterator[Candidate]:
     """Yield the ack problems of each consumer, most urgent first, unless user thresholds override them.
 
-    A nak loop is checked first, because it also stalls the consumer.
+    A nak loop is checked first, because it also stalls the consumer. Stops at a consumer's first certain
+    problem. Skips consumers that are paused, need no acks or have never delivered.
     """
     for key, entry in poll.consumers.items():
         if entry.config.get("ack_policy") not in ("explicit", "all") or entry.get("paused"):
@@ -52,7 +53,10 @@ def check_acks(poll: PollResult) -> Iterator[Candidate]:
 
 
 def ack_wait(entry: Entry, *, with_backoff: bool = False) -> float:
-    """Return a consumer's ack_wait in seconds; with `with_backoff`, the longest of it and its backoffs."""
+    """Return a consumer's ack_wait in seconds; with `with_backoff`, the longest of it and its backoffs.
+
+    The result is at least 0.001.
+    """
     waits = [entry.get("config.ack_wait"), *((with_backoff and entry.get("config.backoff")) or [])]
     return float(max(max(waits) / 1e9, 0.001))
 
@@ -221,7 +225,8 @@ def _check_max_deliver(poll: PollResult, key: Key, entry: Entry) -> Candidate | 
 def _check_redeliveries(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
     """Return a candidate finding if the consumer progresses but redelivers many messages, else None.
 
-    Without a long enough history, it is judged by its lifetime counters.
+    Without a long enough history, it is judged by its lifetime counters. What looks like a delayed nak is
+    only a note.
     """
     wait, recent = ack_wait(entry), False
     if entry.span >= min(2 * wait, MIN_SPAN):
@@ -295,7 +300,10 @@ def _count_matching(counts: Entry, consumer: Entry) -> int:
 
 
 def _check_stuck_floor(poll: PollResult, key: Key, entry: Entry) -> Candidate | None:
-    """Return a candidate finding if acks are pending and the ack floor has not moved, else None."""
+    """Return a candidate finding if acks are pending and the ack floor has not moved, else None.
+
+    It is a note, held for STUCK_AFTER, unless the same messages keep being redelivered.
+    """
     unacked, repeated = entry.get("num_ack_pending"), entry.get("num_redelivered") - count_exhausted(entry)
     if not unacked or not entry.before or entry.delta("ack_floor.stream_seq"):
         return None

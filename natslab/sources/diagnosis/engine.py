@@ -75,7 +75,8 @@ class RuleEngine:
     def evaluate(self, poll: PollResult) -> list[Finding]:
         """Run all rules on a poll, and return the findings whose hold time has passed, most urgent first.
 
-        Updates the hold timers and `pending`. Each stream or consumer gets at most one finding.
+        Updates the hold timers and `pending`. Each stream or consumer gets at most one finding. A problem
+        younger than its `note_for` is downgraded to a note, and notes come last.
         """
         before, self._since, self.pending = self._since, {}, 0.0
         at, confirmed = time.monotonic(), []

@@ -55,7 +55,7 @@ _DEFAULT_REASON = CloseReason("The server's log has the details of each.")
 
 
 def is_error(connection: Entry) -> bool:
-    """Return whether the server closed that connection because of an error."""
+    """Return whether a closed connection's reason is an error, as any unknown or missing reason is."""
     return connection.get("reason") not in _ORDINARY
 
 
@@ -113,6 +113,7 @@ def check_api_errors(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each account in which many JetStream API requests fail.
 
     It is a note unless most fail, because looking up an asset before creating it also counts as an error.
+    Yields nothing while there is no meta leader, which explains the failures.
     """
     if any(servers.check_meta_leader(poll)):
         return  # that explains them
@@ -194,7 +195,8 @@ def check_server_counters(poll: PollResult) -> Iterator[Candidate]:
 def check_slow_consumer_counts(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each server whose account statistics count slow consumers.
 
-    This covers accounts whose closed connections cannot be listed.
+    This covers accounts whose closed connections cannot be listed. It is a note unless the count has just
+    grown.
     """
     for entry in poll.account_stats.values():
         if total := entry.get("slow_consumers"):

@@ -31,7 +31,10 @@ def most_urgent(candidates: Iterable[Candidate | None]) -> Iterator[Candidate]:
 
 
 def as_summary(finding: Finding, count: int) -> Candidate:
-    """Change `finding` into a note that represents `count` similar ones, and return it as a candidate."""
+    """Change `finding` into a note that represents `count` similar ones, and return it as a candidate.
+
+    If `count` is above 1, ", and N more" is appended to `finding.kind`.
+    """
     finding.level = "note"
     finding.kind += f", and {format_int(count - 1)} more" if count > 1 else ""
     return Candidate(finding)

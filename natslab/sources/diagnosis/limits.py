@@ -61,7 +61,10 @@ def _discards_old_or_sealed(poll: PollResult, resource: Resource, limit: Limit) 
 
 
 def _is_fully_reserved(poll: PollResult, resource: Resource, limit: Limit) -> bool:
-    """Return whether every stream has a max_bytes, and together they cannot outgrow the limit."""
+    """Return whether every stream has a max_bytes, and together they cannot outgrow the limit.
+
+    Only streams that count towards the limit are considered; False if there are none.
+    """
     entry = resource.entry
     # An account checks its quota before a stream discards old messages, and a server afterwards.
     headroom = _unit_cost(poll, resource, limit) if resource.scope == "account" else 0
@@ -164,7 +167,10 @@ def _limit_value(poll: PollResult, resource: Resource, limit: Limit) -> int:
 
 
 def _check_limit(poll: PollResult, resource: Resource, limit: Limit) -> Candidate | None:
-    """Return a candidate finding if the resource is at, near or heading for the limit, else None."""
+    """Return a candidate finding if the resource is at, near or heading for the limit, else None.
+
+    Also None if reaching it is by design. A `creation` limit is reported only once it is reached.
+    """
     entry, allowed = resource.entry, _limit_value(poll, resource, limit)
     used = entry.get(limit.used)
     if not allowed or not used or (resource.scope != "stream" and used < allowed / 2):
@@ -277,7 +283,10 @@ def _unit_cost(poll: PollResult, resource: Resource, limit: Limit) -> float:
 
 
 def _is_drained(poll: PollResult, resource: Resource) -> bool:
-    """Return whether acks keep freeing space in a work queue or interest stream (normal backpressure)."""
+    """Return whether acks keep freeing space in a work queue or interest stream (normal backpressure).
+
+    Every consumer with a backlog must have acked within MIN_SPAN; False if none has a backlog.
+    """
     if resource.entry.get("config.retention") not in ("workqueue", "interest"):
         return False
     consumers = [entry for _, entry in poll.consumers_of(resource.key) if entry.get("num_pending")]
@@ -288,7 +297,10 @@ def _is_drained(poll: PollResult, resource: Resource) -> bool:
 
 
 def _requests_fail(poll: PollResult, resource: Resource) -> bool:
-    """Return whether JetStream API requests of the resource's account, or to its server, just failed."""
+    """Return whether JetStream API requests of the resource's account, or to its server, just failed.
+
+    It takes at least two new errors since the earlier report.
+    """
     if resource.scope == "server":
         return resource.entry.delta(f"{_STATS}.api.errors") > 1
     account = poll.accounts.get((resource.key.account, resource.key.domain, ""))
@@ -306,7 +318,10 @@ _LISTENERS = {
 
 
 def check_expiry(poll: PollResult) -> Iterator[Candidate]:
-    """Yield findings for TLS certificates and account JWTs that have expired, or will within a week."""
+    """Yield findings for TLS certificates and account JWTs that have expired, or will within a week.
+
+    Only each server's earliest certificate is reported, and it is a note until it has expired.
+    """
     for entry in poll.server_stats.values():
         ends = [
             (unix_time(entry.get(f"{path}tls_cert_not_after")), peers) for path, peers in _LISTENERS.items()
@@ -324,7 +339,10 @@ def check_expiry(poll: PollResult) -> Iterator[Candidate]:
 
 
 def _check_expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[Candidate]:
-    """Fill in `finding` and yield it if `subject` has expired or does within a week; else yield nothing."""
+    """Yield `finding` as a Candidate if `subject` has expired or does within a week; else yield nothing.
+
+    Sets its evidence and sentence first, and makes it a note if `seconds_left` is positive.
+    """
     if seconds_left >= EXPIRY_NOTICE:
         return
     finding.evidence = Evidence(

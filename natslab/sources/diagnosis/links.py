@@ -18,7 +18,10 @@ _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 
 
 def check_routes(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each cluster in which a server has fewer route peers than it should."""
+    """Yield a finding for each cluster in which a server has fewer route peers than it should.
+
+    It is about the server with the fewest peers. Routes to servers known to be down are not expected.
+    """
     away = servers.find_absent_servers(poll)
     clusters: dict[str, list[str]] = {}
     for name in sorted(poll.varz, key=natural_key):
@@ -111,7 +114,11 @@ def check_gateway_members(poll: PollResult) -> Iterator[Candidate]:
 
 
 def check_duplicate_leafnodes(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each leafnode with several links for one account, which may duplicate messages."""
+    """Yield a finding for each leafnode with several links for one account, which may duplicate messages.
+
+    It is a problem if the hub servers share a cluster, and a note if their clusters are unknown. Links to
+    separate clusters are ignored.
+    """
     hubs: dict[tuple[str, str, bool], list[str]] = {}
     for link in poll.links:
         if link.kind == "leafnode":
@@ -176,7 +183,10 @@ def check_imports(poll: PollResult) -> Iterator[Candidate]:
 
 
 def check_stalled_connections(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each client or leafnode whose pending data waited for a whole interval."""
+    """Yield a finding for each client or leafnode whose pending data waited for a whole interval.
+
+    Less than 64 KiB of pending data is ignored.
+    """
     for entry in (*poll.leafnodes.values(), *poll.connections.values()):
         pending = entry.get("pending_bytes")
         if not (pending and entry.before and entry.span >= MIN_SPAN and entry.before.get("pending_bytes")):

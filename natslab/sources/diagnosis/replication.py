@@ -20,7 +20,10 @@ MAX_SILENCE = 30.0  # seconds after which an origin counts as silent: it sends a
 
 
 def check_origins(poll: PollResult) -> Iterator[Candidate]:
-    """Yield the first problem of each stream that mirrors or sources another."""
+    """Yield the first problem of each stream that mirrors or sources another.
+
+    Sealed streams, and those with a user-defined lag or seen threshold, are skipped.
+    """
     for key, entry in poll.streams.items():
         origins = entry.origins
         if not origins or has_threshold(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
@@ -253,7 +256,10 @@ def _find_diverged_follower(poll: PollResult, key: Key, leader: Entry) -> Entry 
 
 
 def check_elections(poll: PollResult) -> Iterator[Candidate]:
-    """Yield one finding for all streams that have had an election although every server kept running."""
+    """Yield one finding for all streams that have had an election although every server kept running.
+
+    Yields nothing if a server is absent or has no earlier report.
+    """
     if find_absent_servers(poll) or not all(entry.before for entry in poll.server_stats.values()):
         return
     elected = [
@@ -294,7 +300,10 @@ def check_unresponsive_peers(poll: PollResult) -> Iterator[Candidate]:
 
 
 def check_leaderless_consumers(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each consumer that only followers report, although its stream has a leader."""
+    """Yield a finding for each consumer that only followers report, although its stream has a leader.
+
+    Yields nothing if the poll is incomplete.
+    """
     for key, entry in poll.leaderless.items():
         if key not in poll.consumers and key._replace(consumer="") in poll.streams and poll.complete:
             evidence = Evidence(pluralize(len(entry.members), "replica"), "without a leader")

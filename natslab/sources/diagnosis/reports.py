@@ -46,7 +46,8 @@ class Entry:
         """Set `before` from `last`, the previous poll's entry, and inherit its config if this has none.
 
         Does nothing if `last` is None or the resource was recreated. While `last` is less than WINDOW seconds
-        old, an older baseline is kept.
+        old, an older baseline is kept. The baseline's own `before` is cleared, so that history does not pile
+        up.
         """
         if (
             last is None
@@ -127,7 +128,7 @@ class Entry:
 
     @property
     def origins(self) -> list[Json]:
-        """The state of a stream's mirror, or of each of its sources."""
+        """The state dicts of a stream's mirror or sources, as a list; empty if it has neither."""
         return [*filter(None, [self.info.get("mirror")]), *(self.info.get("sources") or [])]
 
     @property
@@ -227,7 +228,10 @@ class PollResult:
         return key in self.streams or key in self.missing or key[:2] in self.partial or bool(self.silent)
 
     def is_copied(self, key: Key) -> bool:
-        """Return whether a known stream mirrors or sources this one, by a consumer that is not listed."""
+        """Return whether a known stream mirrors or sources this one, by a consumer that is not listed.
+
+        Only the stream's name is compared, not its account or domain.
+        """
         return key.stream in self._origins
 
     @cached_property
@@ -252,7 +256,7 @@ def origin_key(copy: Key, origin: Json) -> Key | None:
 
 
 def is_inbox(subject: str) -> bool:
-    """Return whether a subject looks like a reply inbox: it starts with "_" or has a NUID token."""
+    """Return whether a subject looks like a reply inbox: it starts with "_" or a later token is a NUID."""
     return subject.startswith("_") or any(map(_is_nuid, subject.split(".")[1:]))
 
 

@@ -50,7 +50,10 @@ def find_absent_servers(poll: PollResult) -> dict[str, Absence]:
 
 
 def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each absent server, and one for missing streams that no such server explains."""
+    """Yield a finding for each absent server, and one for missing streams that no such server explains.
+
+    A server in lame duck mode that takes no stream with it is only a note.
+    """
     away = find_absent_servers(poll)
     unexplained = dict(poll.missing)
     for name, absence in away.items():

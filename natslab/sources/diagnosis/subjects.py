@@ -21,7 +21,8 @@ def check_unsubscribed_subjects(poll: PollResult) -> Iterator[Candidate]:
     """Yield a finding for each family of sampled subjects without a subscriber; none without a sample.
 
     An idle subscription with a similar subject is named as a near miss. An idle subscription alone is not
-    reported, because it may be waiting for a rare event.
+    reported, because it may be waiting for a rare event. A family is the subjects that differ only in tokens
+    with digits; at most MAX_FAMILIES are checked.
     """
     if poll.sample is None:
         return

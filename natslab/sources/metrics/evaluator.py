@@ -23,7 +23,10 @@ class Evaluator:
         self._since: dict[str, Vector] = {}  # rule -> since when each series is above its threshold
 
     def evaluate(self, now: float, scrape: Scrape) -> Evaluation:
-        """Add a scrape taken at `now` (seconds) to the history, and return the state of every rule."""
+        """Add a scrape taken at `now` (seconds) to the history, and return the state of every rule.
+
+        Updates the rules' pending timers, and drops history that no rule needs any more.
+        """
         self._history.append((now, {leaf: leaf.evaluate(scrape) for leaf in _LEAVES}))
         while len(self._history) > 1 and self._history[1][0] <= now - _MAX_OFFSET / self.speed:
             self._history.popleft()
@@ -35,7 +38,10 @@ class Evaluator:
         return next((values[leaf] for t, values in reversed(self._history) if t <= then), {})
 
     def _evaluate_rule(self, rule: Rule, now: float) -> Reading:
-        """Update a rule's pending timers, and return its highest value and the series that are firing."""
+        """Update a rule's pending timers, and return a Reading of it at `now`.
+
+        That has its highest value (at least 0; ratios in percent) and the sorted names of the firing series.
+        """
         values = {key: v * (100 if rule.unit else 1) for key, v in evaluate(rule.value, self._lookup).items()}
         before, hold = self._since.get(rule.name, {}), rule.hold / self.speed
         since = {key: before.get(key, now) for key, value in values.items() if value > rule.threshold}

@@ -68,7 +68,11 @@ def samples(report: Report) -> Iterator[Sample]:
 
 
 def _flatten(prefix: str, data: Json, labels: Labels) -> Iterator[Sample]:
-    """Yield a sample for each number in nested JSON, named by its path; some texts become labels."""
+    """Yield a sample for each number in nested JSON, named by its path; some texts become labels.
+
+    A text under a key in _TEXTS yields 1 with the label "value". Booleans, lists, other texts and names
+    matching _SKIPPED are left out.
+    """
     for key, value in data.items():
         name = f"{prefix}_{key}"
         if _SKIPPED.fullmatch(name) or not re.fullmatch(r"\w+", key, re.ASCII):

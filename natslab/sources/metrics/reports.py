@@ -45,7 +45,10 @@ def get_path(data: Any, path: str, default: Any = 0) -> Any:
 
 
 async def poll_lab(fleet: Fleet) -> Poll:
-    """Request every lab server's reports, each over its own connection to cover both sides of a partition."""
+    """Request every lab server's reports, each over its own connection to cover both sides of a partition.
+
+    A server that does not respond is left out of `reports`, but counts in `expected`.
+    """
 
     async def request(name: str) -> Report | None:
         """Return one server's reports, or None if it does not respond."""

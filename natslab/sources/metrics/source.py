@@ -58,7 +58,10 @@ class Scraper:
             await self.scrape()
 
     async def scrape(self) -> None:
-        """Poll the servers, update `latest` and `firing`, append the Snap "alerts", and notify `scraped`."""
+        """Poll the servers, update `latest` and `firing`, append the Snap "alerts", and notify `scraped`.
+
+        For an attached system, the expected server count never decreases.
+        """
         async with self._lock:
             poll = await self._poll()
             if self._tape.foreign:  # the survey forgets a dead server, and that must not clear its alert

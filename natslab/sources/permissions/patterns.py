@@ -45,7 +45,7 @@ def inbox_pattern(subject: str) -> str:
 def merge_families(subjects: Collection[str]) -> set[str]:
     """Return the subjects with each family of ten or more that differ in one token replaced by a pattern.
 
-    JetStream API subjects and different buckets are never merged.
+    JetStream API subjects and different buckets are never merged. The first token never becomes a wildcard.
     """
     result = set(subjects)
     for position in range(max((subject.count(".") for subject in result), default=0), 0, -1):
@@ -61,7 +61,10 @@ def merge_families(subjects: Collection[str]) -> set[str]:
 
 
 def _fixed_token_count(tokens: list[str]) -> int:
-    """Return how many leading tokens of a subject must never become a wildcard."""
+    """Return how many leading tokens of a subject must never become a wildcard.
+
+    That is up to the bucket name for KV and object subjects, all for other "$" subjects, and otherwise 1.
+    """
     for bucket in ("$KV", "$O"):
         if bucket in tokens:
             return tokens.index(bucket) + 2

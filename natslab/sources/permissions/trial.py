@@ -18,6 +18,7 @@ class Trial:
     """A connection with the permissions under test, and an unrestricted one that can send it requests."""
 
     def __init__(self, permissions: Permissions, client: BaseClient, requester: BaseClient) -> None:
+        """Store both connections, and start collecting the permissions violations that `client` receives."""
         self._permissions = permissions
         self._client = client
         self._requester = requester
@@ -25,7 +26,10 @@ class Trial:
         client.refused.add(lambda _, error: self._refusals.append(error))
 
     async def first_refusal(self, *rights: Right) -> str:
-        """Publish or subscribe for each right, and return the server's first error text; "" if all pass."""
+        """Publish or subscribe for each right, and return the server's first error text; "" if all pass.
+
+        Earlier refusals are cleared, and each subscription is ended at once.
+        """
         client = self._client
         self._refusals.clear()
         for right in rights:
@@ -37,7 +41,10 @@ class Trial:
         return next(iter(self._refusals), "")
 
     async def can_reply(self, reply: str, count: int = 1) -> bool:
-        """Send the client a request, and return whether it may then publish `count` times to `reply`."""
+        """Send the client a request, and return whether it may then publish `count` times to `reply`.
+
+        Each subject in its subscribe allow list is tried, with a temporary subscription, until one works.
+        """
         for entry in self._permissions.subscribe.allow or ("request",):
             right = Right.of("subscribe", entry)
             subject = example(right.subject)

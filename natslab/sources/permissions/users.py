@@ -154,7 +154,10 @@ def _user_from_jwt(token: str, server: Server | None) -> User:
 
 
 def _expand_template(template: Permissions, user: Json, account: Json) -> Permissions:
-    """Return a scoped signing key's permissions with {{name()}}, {{tag(x)}} etc. filled in for the user."""
+    """Return a scoped signing key's permissions with {{name()}}, {{tag(x)}} etc. filled in for the user.
+
+    An allow list that expands to nothing denies everything.
+    """
 
     def values(match: re.Match[str]) -> list[str]:
         """Return the values of one template placeholder; a tag can have none or several."""

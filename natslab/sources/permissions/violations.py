@@ -22,7 +22,10 @@ _VIOLATION = re.compile(rf"for (Publish|Subscription) to {QUOTED}(?: using queue
 
 
 def parse_violation(error: str) -> Right:
-    """Return the right (operation, subject, queue) named in a server's permissions violation text."""
+    """Return the right (operation, subject, queue) named in a server's permissions violation text.
+
+    Raises AssertionError for any other text.
+    """
     match = _VIOLATION.search(error)
     assert match is not None, "clients keep only these"
     subject, queue = (unquote(text or '""') for text in match.groups()[1:])
@@ -81,7 +84,10 @@ def _build_violation(error: str, user: User, client: str, usage: Usage, inbox_pr
 
 
 def with_advice(violation: Violation, user: User) -> Violation:
-    """Return a copy of `violation` with the smallest fix for `user`: `change`, `avoid` and a command."""
+    """Return a copy of `violation` with the smallest fix for `user`: `change`, `avoid` and a command.
+
+    The command (`line`) is set only for an editable user. If allow_responses has run out, `rule` says so.
+    """
     before, steps = user.permissions, []
     if violation.kind == "inbox" and violation.right.subject == f"{INBOX}.>":
         prefix = private_inbox(user)

@@ -90,7 +90,9 @@ class RaftReports:
     async def poll(self) -> None:
         """Request RAFTZ from each running server, append changed Snaps, and update leaders and quorums.
 
-        Servers that do not reply in time are skipped.
+        Servers that do not reply in time are skipped. Messages already captured on the links are appended
+        first. JSZ is also requested while a group's stream is unknown, and groups that no server has are
+        forgotten.
         """
         async with self._lock:
             names = [
@@ -149,7 +151,10 @@ class RaftReports:
         return (groups | {META: meta}) if meta else groups
 
     async def _fetch_group_assets(self, server: str) -> None:
-        """Request JSZ from a server, and record the stream and consumer of each RAFT group."""
+        """Request JSZ from a server, and record the stream and consumer of each RAFT group.
+
+        Groups that are new are added, except those of single replicas. Does nothing without a reply.
+        """
         jsz = await self._request(
             server, "jsz", account=LEARNER, accounts=True, streams=True, consumer=True, raft=True
         )
@@ -172,7 +177,10 @@ class RaftReports:
     # --- Snaps --------------------------------------------------------------------------------
 
     def _remove_departed(self, replies: dict[str, dict[str, dict[str, Any]]]) -> None:
-        """Forget groups that no server has any more and servers that left a group; append "gone" Snaps."""
+        """Forget groups that no server has any more and servers that left a group; append "gone" Snaps.
+
+        A forgotten group is also dropped from the tracker. Only servers in `replies` count as having left.
+        """
         for group, state in list(self._groups_by_name.items()):
             members = {name for name, groups in replies.items() if group in groups}
             departed = [name for name in state.reports if name in replies and name not in members]
@@ -190,7 +198,10 @@ class RaftReports:
                 self._emit(name, "raft", {"group": group, "gone": True})
 
     def _emit_group(self, group: str, reports: dict[str, dict[str, dict[str, Any]]]) -> None:
-        """Update a group's peers in the tracker, and append its "group" and "raft" Snaps if they changed."""
+        """Update a group's peers in the tracker, and append its "group" and "raft" Snaps if they changed.
+
+        Only servers in `reports` get a Snap "raft". Does nothing if the group has no report yet.
+        """
         state = self._groups_by_name[group]
         if not state.reports:
             return
@@ -280,7 +291,11 @@ class RaftReports:
     # --- leader and quorum --------------------------------------------------------------------
 
     def _infer_leader(self, group: str, replies: dict[str, dict[str, dict[str, Any]]], t: float) -> None:
-        """Infer a group's leader and quorum from the reports of time `t`, and update the tracker."""
+        """Infer a group's leader and quorum from the reports of time `t`, and update the tracker.
+
+        The tracker may emit Leader and Quorum events. Also maintains `leaderless_since`: after PEER_TIMEOUT
+        without a leader, the quorum counts as lost. Does nothing if no member replied.
+        """
         stored, tracker = self._groups_by_name[group], self._tracker
         fresh = {name: stored.reports[name] for name in replies if name in stored.reports}
         if not fresh:

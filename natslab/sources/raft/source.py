@@ -148,7 +148,10 @@ class RaftSource:
             self._links[link] = link.listen(self._on_frame, account_prefix(self._system), sampled=True)
 
     def _on_frame(self, frame: Frame) -> None:
-        """Pass a frame captured on a link to the tracker, if it may be a RAFT message."""
+        """Pass a frame captured on a link to the tracker, if it may be a RAFT message.
+
+        Then schedules a flush if messages are waiting. Does nothing unless the mode is "wire".
+        """
         if self.by != "wire" or frame.account != self._system or not frame.subject.startswith(_RAFT_PREFIXES):
             return
         self.tracker.receive(
@@ -200,7 +203,11 @@ class RaftSource:
             task.add_done_callback(self._opening.discard)
 
     async def _subscribe(self, server: str) -> None:
-        """Subscribe on a server to election and quorum advisories, and to $NRG.> in "system account" mode."""
+        """Subscribe on a server to election and quorum advisories, and to $NRG.> in "system account" mode.
+
+        Uses its system account connection, opening it if needed, and stores the subscriptions in `_subs`.
+        Does nothing if already subscribed, and gives up silently on an error.
+        """
         with contextlib.suppress(NatslabError, nats.errors.Error, OSError, TimeoutError):
             client: Client = await self._fleet.system_client(server)
             if server in self._subs:
@@ -209,7 +216,11 @@ class RaftSource:
             if self.by == "system account":
 
                 async def on_message(msg: Msg) -> None:
-                    """Pass a RAFT message that reached this server to the tracker, with an unknown sender."""
+                    """Pass a RAFT message that reached this server to the tracker, with an unknown sender.
+
+                    Then schedules a flush if messages are waiting. Does nothing once the mode is
+                    "monitoring".
+                    """
                     if self.by == "monitoring":
                         return
                     now = self._tape.now()

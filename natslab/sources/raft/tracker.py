@@ -65,7 +65,10 @@ class Group:
     lost_at: float = 0.0
 
     def has_quorum(self, since: float) -> bool:
-        """Return whether the group has a leader, and enough followers responded to it after `since`."""
+        """Return whether the group has a leader, and enough followers responded to it after `since`.
+
+        False if the quorum size is 1 or unknown.
+        """
         needed = self.needed or len(self.peers) // 2 + 1
         alive = sum(t > since for name, t in self.responded_at.items() if name != self.leader)
         return bool(self.leader) and needed > 1 and alive + 1 >= needed
@@ -80,7 +83,10 @@ class _AppendRate:
     fast: bool = False
 
     def count_appends(self, t: float, appends: int) -> bool:
-        """Count `appends` at time `t`; return whether the rate is too high to emit them singly."""
+        """Count `appends` at time `t`; return whether the rate is too high to emit them singly.
+
+        It is too high above MAX_PER_WINDOW in this window or the one just before.
+        """
         if not 0 <= t - self.since < WINDOW:
             self.fast = self.count > MAX_PER_WINDOW and t - self.since < 2 * WINDOW
             self.since, self.count = t, 0
@@ -192,7 +198,7 @@ class RaftTracker:
 
         `routed` means that it came over a route, so `dst` wanted it. Over other links a server also gets
         messages for its neighbours, and only those for its own groups are emitted. The message is the last of
-        `count` similar ones. Undecodable messages are dropped.
+        `count` similar ones. Undecodable messages are dropped; those on $NRG are counted in `unknown`.
         """
         subject, reply = strip_gateway_prefix(subject), strip_gateway_prefix(reply) if reply else reply
         message = decode(subject, payload)
@@ -243,7 +249,10 @@ class RaftTracker:
     # --- reports and advisories ---------------------------------------------------------------
 
     def report_leader(self, group: str, leader: str, term: int, t: float, how: How = "inferred") -> None:
-        """Record that `leader` reports leading the group in `term`; emit a Leader event if that is news."""
+        """Record that `leader` reports leading the group in `term`; emit a Leader event if that is news.
+
+        An older term is accepted only after the later one has been silent for longer than an election takes.
+        """
         state = self.group(group)
         if term >= state.term:
             state.claimed_at = t
@@ -252,7 +261,10 @@ class RaftTracker:
         self._set_leader(state, leader, term, t, how)
 
     def report_leaderless(self, group: str, term: int, t: float) -> None:
-        """Record that no responding server knows a leader; emit Leader "" unless an append was just seen."""
+        """Record that no responding server knows a leader; emit Leader "" unless an append was just seen.
+
+        Nothing is emitted either if the group already has no leader, or `term` is outdated.
+        """
         state = self.group(group)
         if state.leader and term >= state.term and t - state.appended_at > FRESH / 2:
             self._set_leader(state, "", term, t, "inferred")
@@ -261,7 +273,8 @@ class RaftTracker:
         """Emit a Quorum event if the group's quorum changes to `lost`, or back.
 
         A loss is ignored while enough followers respond to the leader: a partitioned old leader reports only
-        on its own side.
+        on its own side. A change updates the group's `lost` and `lost_at`, and emits its merged messages
+        first.
         """
         state = self.group(group)
         if lost == state.lost or (lost and state.has_quorum(t - FRESH)):
@@ -289,7 +302,11 @@ class RaftTracker:
         return True
 
     def _handle_vote_request(self, received: _Received, vote: VoteRequest) -> None:
-        """Emit a "vote" event; for a later term, also advance the group's term and clear its leader."""
+        """Emit a "vote" event; for a later term, also advance the group's term and clear its leader.
+
+        Registers the reply inbox, and stops there if the receiver is not an addressee. Otherwise it also
+        records the open request, emits merged messages first, and retries deferred responses.
+        """
         name, candidate = received.subject.split(".", 2)[2], self._name(vote.candidate)
         group = self.group(name)
         self._register_inbox(received.reply, name, candidate)
@@ -314,6 +331,8 @@ class RaftTracker:
         """Emit or merge an "append" or "catchup" event, and update the group's peers and leader.
 
         Returns False if the message must wait for its catch-up inbox or for the sender's votes, else True.
+        Also registers the reply inbox, records the open request and retries deferred responses. Nothing is
+        emitted for a message that is meant for another server.
         """
         leader = self._name(append.leader)
         kind: MessageKind = "append"
@@ -354,7 +373,10 @@ class RaftTracker:
         return True
 
     def _apply_append(self, group: Group, leader: str, append: Append, received: _Received) -> None:
-        """Update a group's leader, term and commit from an append; emit any Leader or Quorum change."""
+        """Update a group's leader, term and commit from an append; emit any Leader or Quorum change.
+
+        An append of an earlier term is ignored, unless it is the previous leader's after a failed election.
+        """
         same_leader = not group.leader and (leader, append.term) == group.previous
         if same_leader and received.t - group.vote_at > FRESH - 1:
             group.term = append.term  # the election came to nothing
@@ -372,7 +394,9 @@ class RaftTracker:
     ) -> bool:
         """Match a vote or append response to its request, emit its event, and update the group.
 
-        Returns False if its inbox is unknown or its request may still arrive, else True.
+        Returns False if its inbox is unknown or its request may still arrive, else True. The request is
+        removed from the open ones. A granted vote retries deferred appends, and a successful append may emit
+        a regained Quorum. A response meant for another server is ignored.
         """
         inbox = self._inboxes.get(received.subject)
         if inbox is None:
@@ -425,7 +449,10 @@ class RaftTracker:
             self._emit_or_merge(record, self._channel(name, received.dst, received.src).rate, False)
 
     def _set_leader(self, group: Group, leader: str, term: int, t: float, how: How) -> None:
-        """Set a group's leader ("" for none) and term, and emit a Leader event, unless outdated or known."""
+        """Set a group's leader ("" for none) and term, and emit a Leader event, unless outdated or known.
+
+        A change also clears `responded_at`, and emits the group's merged messages first.
+        """
         settled = bool(group.leader) if leader else not group.leader
         if term < group.term or (settled and (term == group.term or not leader)):
             return
@@ -450,7 +477,10 @@ class RaftTracker:
     # --- inboxes and channels -----------------------------------------------------------------
 
     def _register_inbox(self, inbox: str, group: str, owner: str) -> None:
-        """Remember which group and server a $NRG reply inbox belongs to; other subjects are ignored."""
+        """Remember which group and server a $NRG reply inbox belongs to; other subjects are ignored.
+
+        Only the latest MAX_INBOXES are kept.
+        """
         if not inbox.startswith(PREFIX):
             return
         self._inboxes[inbox] = (group, owner)
@@ -476,7 +506,9 @@ class RaftTracker:
     def _emit_or_merge(self, record: _Record, rate: _AppendRate, idle: bool) -> None:
         """Emit a record now, or merge it for later if the rate is high or it is `idle` among many groups.
 
-        `idle` means that the message carries nothing new.
+        `idle` means that the message carries nothing new. The record counts towards `rate` and `emitted`. One
+        that represents several messages is always merged, and a single one is emitted after the pair's merged
+        messages.
         """
         t, count = record.received.t, record.received.count
         fast = rate.count_appends(t, count if record.what in ("append", "catchup") else 0) or count > 1
@@ -551,7 +583,10 @@ def _pop_vote_request(channel: _Channel, message: VoteResponse) -> str:
 
 
 def _pop_append_request(channel: _Channel, message: AppendResponse) -> str:
-    """Remove the open append that a response answers, and all older ones; return its rpc, or ""."""
+    """Remove the open append that a response answers, and all older ones; return its rpc, or "".
+
+    A failed response answers the oldest one.
+    """
     pending = channel.appends
     if not message.ok:
         return pending.popleft()[0] if pending else ""

@@ -55,7 +55,10 @@ def _strictest(*limits: Json) -> Json:
 
 
 async def add_own_account(account: Observer, prefix: str, poll: PollResult) -> None:
-    """Request $JS.API.INFO, and add the observer's own account's limits and tiers to `poll.accounts`."""
+    """Request $JS.API.INFO, and add the observer's own account's limits and tiers to `poll.accounts`.
+
+    Merges them into an entry from JSZ, if there is one. Does nothing without a reply that has limits.
+    """
     info = await account.request(f"{prefix}.INFO", timeout=1.0) or {}
     if "limits" not in info:
         return
@@ -73,7 +76,8 @@ async def add_own_account(account: Observer, prefix: str, poll: PollResult) -> N
 def _add_tier(poll: PollResult, key: tuple[str, str], tier: str, usage: Json) -> None:
     """Add a tier to `poll.accounts`, with its storage quotas and reservations times its replica count.
 
-    A tier's quota is for one replica, while its usage counts all of them.
+    A tier's quota is for one replica, while its usage counts all of them. The "limits" dict in `usage` is
+    changed in place.
     """
     replicas = int(tier[1:]) if tier[1:].isdecimal() else 1
     limits = usage.get("limits") or {}
@@ -83,7 +87,10 @@ def _add_tier(poll: PollResult, key: tuple[str, str], tier: str, usage: Json) ->
 
 
 async def read_claims(system: Observer, pager: Pager, poll: PollResult) -> None:
-    """In operator mode, request the busiest accounts' JWTs, and fill `poll.claims` from them."""
+    """In operator mode, request the busiest accounts' JWTs, and fill `poll.claims` from them.
+
+    If ACCOUNTZ is not permitted, or there are more than MAX_CLAIMS accounts, `poll.unchecked` gets a note.
+    """
     if not any(varz.get("trusted_operators_jwt") for varz in poll.varz.values()):
         return
     if not system.may("$SYS.REQ.SERVER.PING.ACCOUNTZ"):
@@ -115,7 +122,10 @@ async def read_claims(system: Observer, pager: Pager, poll: PollResult) -> None:
 
 
 def apply_claims(poll: PollResult) -> None:
-    """Add the limits in `poll.claims` to `poll.accounts`, with the usage that the other reports show."""
+    """Add the limits in `poll.claims` to `poll.accounts`, with the usage that the other reports show.
+
+    Missing accounts and tiers are created, the strictest of each limit is kept, and "expires" is set.
+    """
     for account, claims in poll.claims.items():
         key = (account, poll.domain)
         entry = poll.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
@@ -147,7 +157,10 @@ def _used_bytes(streams: list[Entry], storage: str) -> int:
 
 
 async def read_statistics(account: Observer, poll: PollResult, last: PollResult) -> None:
-    """Request the observer's account's STATZ from each server, and store it in `poll.account_stats`."""
+    """Request the observer's account's STATZ from each server, and store it in `poll.account_stats`.
+
+    Each entry is linked to that server's entry in `last`, for deltas.
+    """
     for reply in await account.gather(_STATZ, timeout=1.0):
         for stats in (reply.get("data") or {}).get("account_statz") or []:
             server = server_of(reply)

@@ -74,7 +74,9 @@ class ClientEvents:
     def on_poll(self, poll: PollResult) -> None:
         """Append events for the connections, subscriptions and counters that changed since the last poll.
 
-        A server that responds but lists no connections counts as unchanged.
+        A server that responds but lists no connections counts as unchanged. If no server lists any, nothing
+        is done. Otherwise each listing server gets a Snap "traffic", account names are learned, and the
+        labels of connections that are not open are freed.
         """
         if not poll.connz_times:
             return
@@ -101,11 +103,14 @@ class ClientEvents:
         self._tape.append(kind(t=max(0.0, self._tape.now() - ago), source="survey", place=server, **fields))
 
     def _is_new(self, entry: Entry) -> bool:
-        """Return whether a connection began after its server's previous report, or was logging in then."""
+        """Return whether a connection began after its server's previous report, or was logging in then.
+
+        False if the server has no previous report.
+        """
         return unix_time(entry.get("start")) > self._report_times.get(entry.server, math.inf) - LOGIN_TIME
 
     def _emit_opened(self, key: _Cid, entry: Entry, why: str = "") -> None:
-        """Start tracking a connection, and append its open Conn event."""
+        """Start tracking a connection, assign its label, and append its open Conn event."""
         label = self.name_of(*key, entry.get("name") or "")
         client = self._open[key] = _Client(
             label, self.account_of(entry.get("account") or ""), entry.get("start")
@@ -113,7 +118,10 @@ class ClientEvents:
         self._emit(Conn, key[0], client=label, cid=key[1], account=client.account, why=why)
 
     def _emit_closed(self, key: _Cid, **extra: str) -> None:
-        """Stop tracking a connection, and append its closed Conn event with these extra fields."""
+        """Stop tracking a connection, and append its closed Conn event with these extra fields.
+
+        Frees its label and subscription slots, and records it as handled in `_closed`.
+        """
         client = self._open.pop(key)
         self._used_labels.discard(self._labels.pop(key))
         self._free_slots += len(client.subs)
@@ -122,7 +130,10 @@ class ClientEvents:
         self._emit(Conn, key[0], state="closed", **fields)
 
     def _emit_departures(self, poll: PollResult) -> None:
-        """Close the tracked connections that are no longer listed, or whose server does not respond."""
+        """Forget tracked connections that are no longer listed or whose server is silent.
+
+        Appends a closed Conn event for each.
+        """
         for key, client in tuple(self._open.items()):
             entry, closed = poll.connections.get(key), poll.closed.get((*key, client.start))
             if key[0] not in poll.servers:
@@ -131,7 +142,10 @@ class ClientEvents:
                 self._emit_closed(key, why=(closed and closed.get("reason")) or "")
 
     def _emit_short_lived(self, poll: PollResult) -> None:
-        """Append open and closed Conn events for connections that came and went between two polls."""
+        """Append open and closed Conn events for connections that came and went between two polls.
+
+        At most MAX_SHORT_LIVED are emitted; all of the poll's closed connections then count as handled.
+        """
         unseen = [
             (key[:2], entry)
             for key, entry in sorted(poll.closed.items())
@@ -146,7 +160,10 @@ class ClientEvents:
         self._closed = set(poll.closed)
 
     def _emit_traffic(self, poll: PollResult, server: str, clients: list[tuple[_Client, Entry]]) -> None:
-        """Append the Sub changes of a server's clients, and a Snap "traffic" with their counter increases."""
+        """Append the Sub changes of a server's clients, and a Snap "traffic" with their counter increases.
+
+        Its "grown" is a flat list of (cid, sid, increase) triples. Stores the counters and the report's time.
+        """
         before = self._report_times.get(server)
         grown: list[int] = []
         left_out = 0
@@ -166,6 +183,7 @@ class ClientEvents:
         """Append Sub events for a client's new and ended subscriptions, and store its counters.
 
         Returns ({sid, SENT or INBOXES: new messages}, number of subscriptions over the tracking limits).
+        Inboxes get no events and are summed under INBOXES. Of a service's $SRV subscriptions one is kept.
         """
         current = {
             (str(sub.get("sid")), sub["subject"], sub.get("qgroup", "")): sub.get("msgs", 0)
@@ -208,9 +226,10 @@ class ClientEvents:
         self._emit(Sub, entry.server, client=client.label, sid=sid, subject=key[1], queue=key[2], state=state)
 
     def _emit_lagging(self, server: str, clients: list[tuple[_Client, Entry]]) -> None:
-        """Append a Snap "connz" of a server's clients with many pending bytes, if it changed.
+        """Mark a server's clients with many pending bytes as lagging; append a Snap "connz" if that changed.
 
-        A client stays listed until it closes, because absence from the Snap means that it is gone.
+        At most MAX_LAGGING are listed, with their counters. A client stays listed until it closes, because
+        absence from the Snap means that it is gone.
         """
         slots = MAX_LAGGING - sum(client.lagging for client, _ in clients)
         for client, entry in sorted(clients, key=lambda pair: -pair[1].get("pending_bytes")):
@@ -222,7 +241,10 @@ class ClientEvents:
             self._emit(Snap, server, what="connz", data={"connections": rows})
 
     def _emit_slow_consumers(self, poll: PollResult) -> None:
-        """Append a Snap "slow" for each of the latest connections newly closed as slow consumers."""
+        """Append a Snap "slow" for each of the latest connections newly closed as slow consumers.
+
+        At most MAX_LAGGING are appended, but all are remembered as emitted.
+        """
         slow = {key: e for key, e in poll.closed.items() if str(e.get("reason")).startswith("Slow Consumer")}
         for key in sorted(slow.keys() - self._emitted_slow, key=lambda key: slow[key].age("stop"))[
             MAX_LAGGING - 1 :: -1

@@ -32,6 +32,8 @@ class Collector:
         """Request all reports and fill `poll`, with `last` as its history.
 
         Unless `full`, data that rarely changes is reused. Connection failures mark `poll` as incomplete.
+        First refreshes the observers' permissions after a violation. A recent traffic sample is carried over
+        from `last`.
         """
         self._pagers = []
         for observer in self._observers:
@@ -62,7 +64,10 @@ class Collector:
     async def _make_pager(
         self, observer: Observer, report: str, poll: PollResult, timeout: float = TIMEOUT
     ) -> Pager:
-        """Return a new pager for a report, and keep it so that its omissions are added to the poll's gaps."""
+        """Return a new pager for a report, and keep it so that its omissions are added to the poll's gaps.
+
+        Without VARZ reports from the system account, this sends a roll call.
+        """
         pager = await observer.pager(report, poll.varz if observer.system else None, timeout)
         self._pagers.append(pager)
         return pager
@@ -88,8 +93,10 @@ class Collector:
             await links.collect(self._system, await self._make_pager(self._system, "LEAFZ", poll), poll)
 
     async def _collect_jetstream(self, poll: PollResult, last: PollResult, full: bool) -> None:
-        """Fill `poll` with streams, consumers and account limits, from JSZ if allowed, else the JetStream
-        API.
+        """Fill `poll` with streams, consumers and account limits, from JSZ or else the JetStream API.
+
+        With an account observer it also requests subject counts and missing streams' names. With neither JSZ
+        permission nor that observer, it only adds a gap and sets `consumers_hidden`.
         """
         system, account = self._system, self._account
         # A leafnode's domain may have a system account of its own.
@@ -121,8 +128,10 @@ class Collector:
             )
 
     async def _collect_claims(self, poll: PollResult, last: PollResult, full: bool) -> None:
-        """Fill `poll.claims` from account JWTs or the cache, and apply their limits; needs the system
-        account.
+        """Fill `poll.claims` from account JWTs, and apply their limits to `poll.accounts`.
+
+        Unless `full`, `last.claims` is reused for CONFIG_TTL. Does nothing without the system account or
+        VARZ.
         """
         if not (self._system and poll.varz):
             return

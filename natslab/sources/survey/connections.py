@@ -42,7 +42,9 @@ class _Stats(msgspec.Struct):
 async def collect_servers(system: Observer, poll: PollResult, last: PollResult) -> None:
     """Request VARZ from all servers, and fill in the poll's responding, silent and lame duck servers.
 
-    A server that was already silent is not waited for, since that would cost every poll the timeout.
+    A server that was already silent is not waited for, since that would cost every poll the timeout. Also
+    fills `varz` and `server_stats`, and removes servers that are silent for RETENTION from `system.servers`.
+    If none replies, none counts as silent.
     """
     subject = "$SYS.REQ.SERVER.PING.VARZ"
     expected = {name for name, info in system.servers.items() if info != last.silent.get(name)}
@@ -60,7 +62,10 @@ async def collect_servers(system: Observer, poll: PollResult, last: PollResult) 
 
 
 def record_server(poll: PollResult, reply: Json) -> str:
-    """Record a reply's server as responding, advance `poll.at`, and return its name ("" if it has none)."""
+    """Record a reply's server as responding, advance `poll.at`, and return its name ("" if it has none).
+
+    It is also removed from `poll.silent`. Without a name, nothing changes.
+    """
     name = server_of(reply)
     if name:
         poll.servers[name] = reply["server"]
@@ -72,7 +77,8 @@ def record_server(poll: PollResult, reply: Json) -> str:
 async def request_connz(observer: Observer, pager: Pager, poll: PollResult, body: Json) -> list[Json]:
     """Return the servers' CONNZ replies: for all accounts as the system account, else for the observer's.
 
-    Records the responding servers in `poll`. Without permission, adds a gap and returns [].
+    Records the responding servers in `poll`. Without permission, adds a gap and returns []. Replies without
+    data are left out.
     """
     subject = f"$SYS.REQ.{'SERVER' if observer.system else 'ACCOUNT'}.PING.CONNZ"
     if not observer.may(subject):
@@ -83,7 +89,10 @@ async def request_connz(observer: Observer, pager: Pager, poll: PollResult, body
 
 
 def iter_connections(observer: Observer, replies: list[Json]) -> Iterator[Entry]:
-    """Yield an Entry for each connection in CONNZ replies, removing its secrets and setting its account."""
+    """Yield an Entry for each connection in CONNZ replies, removing its secrets and setting its account.
+
+    The dicts in `replies` are changed in place; an account that is already named is kept.
+    """
     for reply in replies:
         at = unix_time(reply["data"].get("now"))
         for conn in reply["data"].get("connections") or []:
@@ -99,7 +108,11 @@ def _is_user_client(entry: Entry) -> bool:
 
 
 async def collect_connections(observer: Observer, pager: Pager, poll: PollResult, last: PollResult) -> None:
-    """Request the open connections with their subscriptions, and store clients and leafnodes in `poll`."""
+    """Request the open connections with their subscriptions, and store clients and leafnodes in `poll`.
+
+    Entries are linked to `last`, and natslab's own are skipped. Also fills `connz_times`, `seen`, `names`,
+    `answered` and `queue_readings`, and adds a gap if the list is truncated or servers are missing.
+    """
     replies = await request_connz(
         observer, pager, poll, {"subscriptions_detail": True, "limit": MAX_CONNECTIONS}
     )
@@ -142,7 +155,10 @@ async def collect_connections(observer: Observer, pager: Pager, poll: PollResult
 
 
 def min_server_count(observer: Observer) -> int:
-    """Return a lower bound on the number of servers: those that replied, or two if INFO shows a cluster."""
+    """Return a lower bound on the number of servers: those that replied, or two if INFO shows a cluster.
+
+    It is at least 1.
+    """
     return max(
         len(observer.servers), 2 if observer.info.get("cluster") and observer.info.get("connect_urls") else 1
     )
@@ -151,7 +167,8 @@ def min_server_count(observer: Observer) -> int:
 async def collect_closed(observer: Observer, pager: Pager, poll: PollResult, last: PollResult) -> None:
     """Request recently closed connections, and store them in `poll.closed` with those of earlier polls.
 
-    They accumulate for RETENTION seconds, because one flapping client soon fills the newest hundred.
+    They accumulate for RETENTION seconds, because one flapping client soon fills the newest hundred. Also
+    sets `closed_listed`. For a login in $G, only adds a note to `poll.unchecked`.
     """
     if not observer.system and observer.account == "$G":
         # The server stores them without an account name, and then filters them out.
@@ -168,7 +185,10 @@ async def collect_closed(observer: Observer, pager: Pager, poll: PollResult, las
 
 
 async def collect_services(account: Observer, poll: PollResult, last: PollResult) -> None:
-    """Request $SRV.STATS (ADR-32), and store each valid instance's totals in `poll.services`."""
+    """Request $SRV.STATS (ADR-32), and store each valid instance's totals in `poll.services`.
+
+    Entries are linked to `last`. Sets `services_polled` to whether the request is permitted.
+    """
     poll.services_polled = account.may("$SRV.STATS")
     for reply in await account.gather("$SRV.STATS", timeout=0.5):
         try:

@@ -49,7 +49,10 @@ class CounterEvents:
         self._emitted: dict[str, Mapping[str, Group]] = {STREAM: {}, CONSUMER: {}}
 
     def on_poll(self, poll: PollResult) -> None:
-        """Append a Snap for each changed or deleted stream and consumer, then a Snap "scrape"."""
+        """Append a Snap for each changed or deleted stream and consumer, then a Snap "scrape".
+
+        Stores the merged counters and the poll's time for the next call.
+        """
         scrape = Scrape(
             home=_join_name(poll.account, poll.domain), complete=poll.complete and "streams" in poll.seen
         )
@@ -70,7 +73,10 @@ class CounterEvents:
         self._emit(SCRAPE, scrape)
 
     def _merge_streams(self, poll: PollResult, away: Container[str], complete: bool) -> dict[str, Stream]:
-        """Return the poll's streams by name, plus unreported ones that may still exist, as leaderless."""
+        """Return the poll's streams by name, plus unreported ones that may still exist, as leaderless.
+
+        A missing stream that was never seen gets an entry without counters.
+        """
         streams = {_join_name(*key): _make_stream(key, entry, away) for key, entry in poll.streams.items()}
         missing = {_join_name(*key) for key in poll.missing}
         for name, last in self._streams.items():
@@ -79,7 +85,10 @@ class CounterEvents:
         return {name: Stream(name=name, counted=False) for name in sorted(missing)} | streams
 
     def _merge_consumers(self, poll: PollResult, away: Container[str]) -> dict[str, Consumer]:
-        """Return the poll's consumers by name, plus unreported ones that may still exist, as leaderless."""
+        """Return the poll's consumers by name, plus unreported ones that may still exist, as leaderless.
+
+        Consumers of unknown streams are left out, and one carried over from the last poll is marked stale.
+        """
         consumers: dict[str, Consumer] = {}
         for key, entry in poll.consumers.items():
             consumer = _make_consumer(key, entry, away)
@@ -101,7 +110,10 @@ class CounterEvents:
         return consumers
 
     def _as_leaderless(self, last: G) -> G:
-        """Return a copy of a stream's or consumer's last counters, marked stale and without a leader."""
+        """Return a copy of a stream's or consumer's last counters, marked stale and without a leader.
+
+        Returns `last` itself if it already has no leader.
+        """
         if not last.leader:
             return last
         return replace(last, leader="", followers=last.members, lagging={}, stale=last.stale or self._at)

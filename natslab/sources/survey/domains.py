@@ -19,7 +19,10 @@ _MAX_REPLY = 32 * 1024
 
 
 def reachable_domains(reports: PollResult, account: str) -> set[str]:
-    """Return the domains whose API `account` may reach: those of the servers, and behind its leafnodes."""
+    """Return the domains whose API `account` may reach: those of the servers, and behind its leafnodes.
+
+    The unnamed domain "" is left out.
+    """
     domains = {server.get("domain", "") for server in reports.servers.values()}
     for leafnode in reports.leafnodes.values():
         if leafnode.get("account") == account:
@@ -28,7 +31,10 @@ def reachable_domains(reports: PollResult, account: str) -> set[str]:
 
 
 async def with_all_consumers(observer: Observer, poll: PollResult, domains: set[str]) -> PollResult:
-    """Return a copy of `poll` with the account's consumers in `domains` added, requesting those it lacks."""
+    """Return a copy of `poll` with the account's consumers in `domains` added, requesting those it lacks.
+
+    The copy has `consumers_hidden` set if a domain could not be read fully.
+    """
     covered = {domain for _, domain, _ in poll.accounts} | {poll.domain}
     reports = await asyncio.gather(*(_poll_domain(observer, domain) for domain in domains - covered))
     return dataclasses.replace(

@@ -31,7 +31,10 @@ def push_consumers(poll: PollResult, account: str | None, subjects: Sequence[str
 
 
 def push_consumer_risk(poll: PollResult, account: str | None, subjects: Sequence[str]) -> str:
-    """Return why a subscription to `subjects` may take a push consumer's messages; "" if it cannot."""
+    """Return why a subscription to `subjects` may take a push consumer's messages; "" if it cannot.
+
+    A poll that is incomplete or has hidden consumers also gives a reason.
+    """
     if keys := push_consumers(poll, account, subjects):
         target = poll.consumers[keys[0]].get("config.deliver_subject")
         consumer = f"{keys[0].stream} > {keys[0].consumer}"
@@ -42,7 +45,11 @@ def push_consumer_risk(poll: PollResult, account: str | None, subjects: Sequence
 
 
 def retention_risk(poll: PollResult, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
-    """Return why a temporary consumer may change a stream, named or found by `subjects`; "" if it cannot."""
+    """Return why a temporary consumer may change a stream, named or found by `subjects`; "" if it cannot.
+
+    There is a reason if its retention is not "limits", or if no stream matches in a poll that may have missed
+    it.
+    """
     matched = False
     for key, entry in poll.streams.items():
         stored = entry.config.get("subjects") or []

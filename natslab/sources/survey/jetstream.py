@@ -27,7 +27,9 @@ COUNTED_STREAMS, COUNTED_SUBJECTS = 20, 2000  # subject counts: streams per poll
 async def collect_from_jsz(pager: Pager, poll: PollResult, last: PollResult, *, config: bool) -> None:
     """Request JSZ, and fill `poll` with all accounts' streams, consumers, meta groups and usage.
 
-    Without `config`, which triples the cost, the previous configurations are reused.
+    Without `config`, which triples the cost, the previous configurations are reused. Also records followers,
+    leaderless consumers, missing streams and account names. A missing or partial reply marks the poll as
+    incomplete.
     """
     body = {"accounts": True, "streams": True, "consumer": True, "config": config}
     replies = await pager.request("JSZ", body)
@@ -122,7 +124,9 @@ async def collect_from_api(
     """Fill `poll` with one account's streams and consumers from its JetStream API.
 
     Consumers cost one request per stream, so unless `full`, the streams take turns. `max_reply` is the size
-    in bytes that a list from behind a leafnode should not exceed.
+    in bytes that a list from behind a leafnode should not exceed. Leaderless streams go to `poll.missing`. If
+    streams cannot be listed, it adds a gap and stops; the poll is then incomplete, unless JetStream is not
+    enabled.
     """
     subject = f"{prefix}.STREAM.LIST"
     if not account.may(subject):
@@ -153,7 +157,11 @@ async def collect_from_api(
 async def _collect_consumers(
     account: Observer, prefix: str, poll: PollResult, last: PollResult, full: bool, max_reply: int | None
 ) -> None:
-    """Fill `poll.consumers` by CONSUMER.LIST; unless `full`, refresh only the stalest streams' consumers."""
+    """Fill `poll.consumers` by CONSUMER.LIST; unless `full`, refresh only the stalest streams' consumers.
+
+    The others are copied from `last`. Adds gaps, sets `consumers_hidden` if a list is not permitted, and
+    marks the poll as incomplete if a reply is missing.
+    """
     with_consumers = [key for key, entry in poll.streams.items() if entry.get("state.consumer_count")]
     allowed = [key for key in with_consumers if account.may(f"{prefix}.CONSUMER.LIST.{key.stream}")]
     if len(allowed) < len(with_consumers):
@@ -168,7 +176,10 @@ async def _collect_consumers(
     slots = asyncio.Semaphore(MAX_CONCURRENT)
 
     async def list_consumers(stream: Key) -> None:
-        """Request one stream's consumers, and store them in `poll.consumers`."""
+        """Request one stream's consumers, and store them in `poll.consumers`.
+
+        Marks the poll as incomplete if a page or a consumer is missing.
+        """
         async with slots:
             async for page in _iter_pages(
                 account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply
@@ -197,7 +208,8 @@ def _leader_name(account: Observer, info: Json) -> str:
 async def count_subjects(account: Observer, prefix: str, poll: PollResult, last: PollResult) -> None:
     """Fill `poll.subject_counts` for the streams with filtered consumers, the busiest streams first.
 
-    Only these counts show how many messages a filter matches.
+    Only these counts show how many messages a filter matches. Requests STREAM.INFO for at most
+    COUNTED_STREAMS streams, skipping those with too many subjects.
     """
     deliveries: Counter[Key] = Counter()
     for key, entry in poll.consumers.items():
@@ -215,7 +227,10 @@ async def count_subjects(account: Observer, prefix: str, poll: PollResult, last:
     ]
 
     async def count(key: Key) -> None:
-        """Request one stream's per-subject counts, and store them in `poll.subject_counts`."""
+        """Request one stream's per-subject counts, and store them in `poll.subject_counts`.
+
+        Does nothing if the request fails.
+        """
         info = await account.request(f"{prefix}.STREAM.INFO.{key.stream}", {"subjects_filter": ">"}) or {}
         if "state" in info:
             _store_entry(poll.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
@@ -226,7 +241,11 @@ async def count_subjects(account: Observer, prefix: str, poll: PollResult, last:
 async def _iter_pages(
     account: Observer, prefix: str, subject: str, timeout: float = TIMEOUT, max_reply: int | None = None
 ) -> AsyncIterator[Json]:
-    """Yield the pages of a JetStream API list request; an empty dict if there is no reply."""
+    """Yield the pages of a JetStream API list request; an empty dict if there is no reply.
+
+    Where a page might be too large for a leafnode link, the items are requested singly and yielded as one
+    page.
+    """
 
     async def names(subject: str) -> list[str]:
         """Return all stream or consumer names from a paged NAMES request."""

@@ -13,7 +13,10 @@ class ServerLabels:
         self._clashing: set[str] = set()  # clusters with a relabelled server
 
     def label(self, name: str, cluster: str) -> str:
-        """Return the label of the server with that name in that cluster, registering it on first use."""
+        """Return the label of the server with that name in that cluster, registering it on first use.
+
+        If another cluster has the name, the label is NAME@CLUSTER and the cluster is recorded as clashing.
+        """
         if self._owners.setdefault(name, cluster) == cluster:
             return name
         self._clashing.add(cluster)

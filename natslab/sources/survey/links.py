@@ -13,7 +13,10 @@ _KINDS = {"ROUTEZ": "route", "GATEWAYZ": "gateway", "LEAFZ": "leafnode"}
 
 
 async def collect(system: Observer, pager: Pager, poll: PollResult) -> None:
-    """Request the needed link reports and fill `poll.links`; a fully routed single cluster needs none."""
+    """Request the needed link reports and fill `poll.links`; a fully routed single cluster needs none.
+
+    Records each reply in `poll.link_reports`, and a missing permission in `poll.unchecked`.
+    """
     reports = poll.varz.values()
     needed = {
         "ROUTEZ": any(_lacks_a_route(poll, name) for name in poll.varz),
@@ -22,7 +25,10 @@ async def collect(system: Observer, pager: Pager, poll: PollResult) -> None:
     }
 
     async def read(report: str) -> None:
-        """Request one kind of link report and add its links to `poll`, or note the missing permission."""
+        """Request one kind of link report and add its links to `poll`, or note the missing permission.
+
+        Each reply is also recorded in `poll.link_reports`; the note goes to `poll.unchecked`.
+        """
         if not system.may(f"$SYS.REQ.SERVER.PING.{report}"):
             poll.unchecked.append(f"single {_KINDS[report]} connections, which need {report}")
             return

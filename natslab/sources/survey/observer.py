@@ -88,6 +88,7 @@ class Observer:
         """
 
         async def on_event(msg: Msg) -> None:
+            """Record the current time in `lame_ducks` under the id of the announcing server."""
             self.lame_ducks[msg.subject.split(".")[2]] = time.monotonic()
 
         if self.system and self.may(LAME_DUCKS, "subscribe"):
@@ -101,13 +102,19 @@ class Observer:
             self._permissions = Permissions.parse(user.get("permissions"))
 
     async def _flush_and_check(self) -> bool:
-        """Flush the connection, and return whether a new permissions violation has been received."""
+        """Flush the connection, and return whether a new permissions violation has been received.
+
+        Each violation is reported only once.
+        """
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered
             await self.client.flush()
         return self._take_violation()
 
     def _take_violation(self) -> bool:
-        """Return whether the client's last error is a permissions violation not seen by earlier calls."""
+        """Return whether the client's last error is a permissions violation not seen by earlier calls.
+
+        Marks that error as seen.
+        """
         before, self._error = self._error, self.client.last_error
         return self._error is not before and "permissions violation" in str(self._error).lower()
 
@@ -128,7 +135,8 @@ class Observer:
     async def require_publish(self, subject: str) -> None:
         """Raise ClientError if the user may not publish to `subject`, after rechecking its permissions.
 
-        Without this check, a refused request would look like a timeout.
+        Without this check, a refused request would look like a timeout. The recheck requests USER.INFO and
+        updates the stored permissions. A user with allow_responses always passes.
         """
         if self.may(subject) or self._permissions.responses:  # these come and go with each request
             return
@@ -150,7 +158,10 @@ class Observer:
         return sum(entry[1] for entry in recent), sum(entry[2] for entry in recent)
 
     async def roll_call(self, report: str) -> list[Json]:
-        """Return the identity of each server that answers requests for `report`, without the report."""
+        """Send a roll call on `report`'s subject, and return the `server` block of each reply.
+
+        The servers identify themselves without sending the report; one may be listed twice.
+        """
         scope = "SERVER" if self.system else "ACCOUNT"
         replies = await self.gather(f"$SYS.REQ.{scope}.PING.{report}", ROLL_CALL)
         return [reply["server"] for reply in replies if server_of(reply)]
@@ -197,7 +208,7 @@ class Observer:
 
         Waits up to `timeout` seconds for the servers in `expect` (names or ids), and for others until `gap`
         seconds of silence. Returns [] if the request is not permitted, has no responders, or the connection
-        is lost.
+        is lost. A timeout or error returns the replies so far. The request counts towards `recent_cost`.
         """
         if not (self.may(subject) and self.client.is_connected):
             return []
@@ -224,7 +235,10 @@ class Observer:
             del self._pending[reply]
 
     async def _on_reply(self, msg: Msg) -> None:
-        """Count and decode a reply, record its server, and queue it for `gather` (None for a 503)."""
+        """Count and decode a reply, record its server, and queue it for `gather` (None for a 503).
+
+        Server names in it are replaced with unique labels. A late or undecodable reply is not queued.
+        """
         self._usage.append((time.monotonic(), 0, len(msg.data)))
         reply = decode_reply(msg.data)
         if reply is not None and server_of(reply):

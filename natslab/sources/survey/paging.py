@@ -132,7 +132,8 @@ class Pager:
     async def request(self, report: str, body: Mapping[str, Any] | None = None) -> list[Json]:
         """Return one reply for each server that answers, with the pages of its report merged.
 
-        `body` holds the options of the report, and may hold the usual server filters.
+        `body` holds the options of the report, and may hold the usual server filters. A reply may be an
+        error. Parts that might not fit are left out and recorded in `omitted`.
         """
         options = dict(body or {})
         filters = {key: options.pop(key) for key in (*_FILTERS, "tags", "domain") if key in options}
@@ -180,7 +181,10 @@ class Pager:
     async def _request_cluster(
         self, name: str, members: list[Json], report: str, options: Json
     ) -> list[Json]:
-        """Request an unpaged report from all servers of one cluster, and return their replies."""
+        """Request an unpaged report from all servers of one cluster, and return their replies.
+
+        JSZ replies are completed with the accounts beyond their first page.
+        """
         body = options | {"cluster": name, "exact_match": True}
         replies = await self._send(self._ping_subject(report), body, [server["name"] for server in members])
         replies = [reply for reply in replies if reply["server"].get("cluster") == name]
@@ -202,7 +206,11 @@ class Pager:
         return await self._request_unpaged(server, report, options)
 
     async def _request_once(self, server: Json, report: str, options: Json) -> Json:
-        """Send one request to one server, and return its reply. Raises _NoReply unless it contains data."""
+        """Send one request to one server, and return its reply. Raises _NoReply unless it contains data.
+
+        If the server cannot be addressed without also selecting one behind a leafnode link, nothing is sent:
+        the omission is recorded, and _NoReply is raised.
+        """
         direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
         filters = {key: value for key in (*_FILTERS, "domain") if (value := _filter_value(server, key))}
         selective = self._selects_no_leaf(filters, but=server["id"])
@@ -234,7 +242,8 @@ class Pager:
     ) -> Json:
         """Request `field` of a report in pages, and return the last reply with all items merged into it.
 
-        It starts at the offset and stops at the limit in `options`.
+        It starts at the offset and stops at the limit in `options`. The limit defaults to 1024. Raises
+        _NoReply if a page fails.
         """
         start, wanted = options.get("offset", 0), options.get("limit") or _SERVER_PAGE
         items: list[Json] = []
@@ -294,7 +303,10 @@ class Pager:
         return selections, len(oversized)
 
     async def _request_subsz(self, server: Json, options: Json) -> Json:
-        """Return a server's SUBSZ, with any subscription list requested in pages and deduplicated."""
+        """Return a server's SUBSZ, with any subscription list requested in pages and deduplicated.
+
+        Duplicates mean that others were missed, which is recorded as an omission.
+        """
         if not options.get("subscriptions"):
             return await self._request_once(server, "SUBSZ", options)
         page_size = self._capacity(SUBSCRIPTION)
@@ -308,7 +320,11 @@ class Pager:
         return reply
 
     async def _add_accounts(self, reply: Json, options: Json) -> Json:
-        """Request the accounts beyond a JSZ reply's first page, add them to `reply`, and return it."""
+        """Request the accounts beyond a JSZ reply's first page, add them to `reply`, and return it.
+
+        Does nothing if there are no more, or `options` has a limit. A failed request is recorded as an
+        omission.
+        """
         data = reply.get("data") or {}
         accounts = data.get("account_details") or []
         if len(accounts) == _SERVER_PAGE < data.get("total", 0) and "limit" not in options:
@@ -388,7 +404,10 @@ class Pager:
         raise _NoReply(None)
 
     async def _estimate(self, server: Json, report: str, options: Json) -> int:
-        """Return the assumed size in bytes of a report that cannot be paged."""
+        """Return the assumed size in bytes of a report that cannot be paged.
+
+        May request JSZ or STATSZ for the counts, and raise _NoReply. Returns 0 for reports known to be small.
+        """
         if report == "PROFILEZ":
             return _PROFILE
         if (

@@ -36,6 +36,7 @@ async def take_sample(
     """Subscribe to `patterns`, or the prefixes in use, for `count` messages or `seconds`; return the sample.
 
     Raises NatslabError if the limits or patterns are invalid, or sampling could disturb a push consumer.
+    CONNZ is requested before and after, to find the subjects without a subscriber.
     """
     if not (0 < count <= MAX_COUNT and 0 < seconds <= MAX_SECONDS):
         raise CommandError(
@@ -86,7 +87,8 @@ def _validate_patterns(account: Observer, patterns: Sequence[str]) -> list[str]:
 def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) -> list[str]:
     """Return "<token>.>" for the commonest first tokens in `interest`, avoiding inboxes and push consumers.
 
-    Raises CommandError if there are none, and ClientError if none may be subscribed to.
+    Raises CommandError if there are none, and ClientError if none may be subscribed to. The list is sorted,
+    and has at most MAX_PREFIXES patterns, all permitted.
     """
     firsts = Counter(subject.partition(".")[0] for subject in sorted(interest) if subject[0] not in "*>$")
     inboxes = {subject.partition(".")[0] for subject in interest if is_inbox(subject)}

@@ -61,7 +61,10 @@ class ServerEvents:
         self._varz, self._links = varz, links
 
     def _emit_server(self, name: str, state: _State, report: Json) -> None:
-        """Append a Server event, unless its state and version equal the last ones emitted."""
+        """Append a Server event, unless its state and version equal the last ones emitted.
+
+        Remembers both for the next comparison.
+        """
         version = report.get("ver", "")
         if self._states.get(name) != (state, version):
             self._states[name] = state, version

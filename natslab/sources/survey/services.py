@@ -20,7 +20,10 @@ class ServiceEvents:
         self._due = 0.0
 
     def on_poll(self, poll: PollResult) -> None:
-        """Append a Snap "services" if the instances changed, or their counts did and the next Snap is due."""
+        """Append a Snap "services" if the instances changed, or their counts did and the next Snap is due.
+
+        An incomplete poll without services is ignored.
+        """
         if not poll.services and not poll.complete:
             return  # it may be our connection
         instances = {id: _summarize_stats(entry.info) for id, entry in sorted(poll.services.items())}

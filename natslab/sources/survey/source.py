@@ -118,7 +118,7 @@ class Survey:
         """Poll now, unless the last poll is younger than `max_age` seconds, and return the overview.
 
         A poll updates `latest`, appends the overview if it changed, and notifies `polled`. Unless `full`, it
-        reuses data that rarely changes.
+        reuses data that rarely changes. If no report was read, `latest` keeps the previous poll.
         """
         async with self._lock:
             if time.monotonic() - self._polled_at >= max_age:
@@ -139,7 +139,11 @@ class Survey:
         return self._current
 
     async def with_all_consumers(self, poll: PollResult) -> PollResult:
-        """Return `poll` with the account's consumers in the other JetStream domains that it can reach."""
+        """Return `poll` with the account's consumers in the other JetStream domains that it can reach.
+
+        The result is a copy, and missing consumers are requested. Without an account observer it is `poll`
+        itself.
+        """
         if self.account is None:
             return poll
         reachable = domains.reachable_domains(poll, self.account.account)
@@ -169,7 +173,10 @@ class Survey:
         return Cost(len(spent), sum(usage[0] for usage in spent), sum(usage[1] for usage in spent))
 
     def _update_overview(self, now: PollResult) -> None:
-        """Diagnose a poll, store the result as `overview`, and append it to the tape if it changed."""
+        """Diagnose a poll, store the result as `overview`, and append it to the tape if it changed.
+
+        Advances the rule engine's hold timers, and releases a waiting `start`.
+        """
         tables = {"streams": now.streams, "consumers": now.consumers, "connections": now.connections}
         overview = Overview(
             servers=_overview_nodes(now),

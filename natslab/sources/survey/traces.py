@@ -56,7 +56,10 @@ class TraceEvents:
             self._emit_path(path)
 
     def _emit_path(self, path: list[Report]) -> None:
-        """Append a Pub, the Hops and, if the trace is complete, an End for one message's reports."""
+        """Append a Pub, the Hops and, if the trace is complete, an End for one message's reports.
+
+        The message gets a new id. Nothing is appended if it has no steps or the tape is closed.
+        """
         id, trace, t, root = f"t/{next(self._numbers)}", MessageTrace(), self._tape.now(), path[0]
         # The servers' clocks differ from ours, so date the last step as now.
         zero = max(step.ts.timestamp() for part in path for step in part.events) - t

@@ -12,10 +12,11 @@ Json = dict[str, Any]
 
 
 async def request_user_info(request: Callable[[], Awaitable[Json | None]], server_id: str) -> Json:
-    """Call `request`, which requests USER_INFO, until the reply comes from the server with `server_id`.
+    """Call `request`, which requests USER_INFO, and return the reply of the server with `server_id`.
 
     A server behind a leafnode link replies too, with the permissions of that link, and only the first reply
-    is delivered. Returns an empty dict if the connected server does not reply.
+    is delivered, so it tries up to MAX_ATTEMPTS times. A reply that names no server is returned as it is.
+    Returns an empty dict if there is no reply, or none from that server.
     """
     for _ in range(MAX_ATTEMPTS):
         reply = await request() or {}

@@ -26,7 +26,10 @@ class Taps:
         self._numbers = itertools.count(1)
 
     async def add(self, *clients: str) -> None:
-        """Open a tap to every server for each client name; their later connections go through it."""
+        """Open a tap to every server for each client name; their later connections go through it.
+
+        They are entered in the registry's `redirects`; existing taps are kept.
+        """
         for client, server in itertools.product(clients, self._fleet.servers.values()):
             detours = self._registry.redirects.setdefault(client, {})
             if (url := f"nats://127.0.0.1:{server.port}") not in detours:
