@@ -63,7 +63,11 @@ class ViewState(msgspec.Struct, kw_only=True):
 
 
 def fold_common(state: ViewState, event: Event) -> None:
-    """Apply an event to the shared state: the time, server states, client accounts and RAFT leaders."""
+    """Apply an event to the shared state in place.
+
+    Advance `now`, and update server states, client accounts, RAFT leaders and the RAFT group of each stream
+    or consumer.
+    """
     if event.t > state.now:
         state.now = event.t
     if isinstance(event, Server) and event.state == "removed":
@@ -134,7 +138,10 @@ def describe_staleness(state: ViewState, places: Iterable[str] = (), names: Iter
 
 
 def stream_add_command(name: str, replicas: int = 1) -> str:
-    """Return the `%js stream add` command for a stream called `name`, with a subject derived from it."""
+    """Return the `%js stream add … --defaults` command for a stream called `name`.
+
+    Its subjects derive from the name ("orders.>" for ORDERS), and `--replicas` appears only above 1.
+    """
     subject = "".join(c for c in name.lower() if c.isalnum() or c in "-_") or "orders"
     flags = [
         f"--subjects {quoted(subject[:40] + '.>')}",
@@ -146,7 +153,8 @@ def stream_add_command(name: str, replicas: int = 1) -> str:
 def matches_selection(selection: str, key: str) -> bool:
     """Return whether `selection` highlights the mark `key`: they are equal, or one is a part of the other.
 
-    Parts follow a `/` or `@`: `msg/ORDERS/5` highlights `msg/ORDERS/5@billing`, and vice versa.
+    Parts follow a `/` or `@`: `msg/ORDERS/5` highlights `msg/ORDERS/5@billing`, and vice versa. An empty
+    string matches nothing.
     """
     a, b = sorted((selection, key), key=len)
     return bool(a) and b.startswith(a) and (len(a) == len(b) or b[len(a)] in "/@")

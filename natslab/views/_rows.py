@@ -12,7 +12,8 @@ KEPT, GONE = "stored edge base-ground", "ghost"
 def draw_slot(pen: Pen, name: str, x: float, y: float, seq: int, frame: str = KEPT, level: float = 0) -> None:
     """Draw a message's box with `pen`, starting at `x` and centred on `y`.
 
-    It shows `seq` ("?" for 0) and is filled to `level`, 0 to 1. `frame` gives its style classes.
+    It shows `seq` ("?" for 0, only the last two digits from 1000 on) and is filled to `level`, 0 to 1.
+    `frame` gives its style classes.
     """
     pen.rect(name, x, y - 13, SLOT_WIDTH, 26, frame, 6, width=1 if frame == GONE else 1.6)
     if level:

@@ -41,7 +41,10 @@ class CounterView:
         self.TITLE: str = load_view(name).TITLE
 
     def start(self, of: tuple[str, ...]) -> state.State:
-        """Return an empty state. Filters work as in a lab, but may also use `*` and an account prefix."""
+        """Return an empty state, which tracks consumers only if this view needs them.
+
+        Filters work as in a lab, but may also use `*` and an account prefix.
+        """
         with_consumers = self.name in ("acks", "deadletters", "raft") or (self.name == "stream" and bool(of))
         return state.State(of=of, with_consumers=with_consumers)
 
@@ -67,7 +70,10 @@ class CounterView:
         return scene
 
     def _build_sheet(self, state: state.State) -> Sheet:
-        """Return this view's sheet; missing reports or a doctor's finding replace its headline."""
+        """Return this view's sheet; missing reports or a doctor's finding replace its headline.
+
+        Until the first polling round ends, the sheet has only a placeholder headline.
+        """
         if not state.rounds:
             return Sheet("The first reports are on their way.")
         sheet = SHEETS[self.name](state)

@@ -55,7 +55,10 @@ def acks_sheet(state: State) -> Sheet:
 
 
 def add_rows(state: State, consumers: list[Consumer], sheet: Sheet) -> None:
-    """Append a position row for each consumer to `sheet`, most urgent first."""
+    """Append a position row for each consumer to `sheet`, most urgent first.
+
+    Consumers beyond MAX_LISTED are only counted in `sheet.unlisted`.
+    """
     sheet.add_ranked(
         consumers, lambda consumer: _urgency(state, consumer), lambda consumer: _position_row(state, consumer)
     )

@@ -40,7 +40,10 @@ class Link(NamedTuple):
 
 
 def mirrors_sheet(state: State) -> Sheet:
-    """Return the sheet of the mirrors view: one row for each origin of each mirror or sourcing stream."""
+    """Return the sheet of the mirrors view: one row for each origin of each mirror or sourcing stream.
+
+    A row is included if the filters match the copy or the origin. The most urgent comes first.
+    """
     links = [
         Link(copy, i, origin, state.streams.get(origin.name))
         for copy in state.streams.values()

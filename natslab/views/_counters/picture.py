@@ -13,9 +13,10 @@ _MIN_WIDTH, _GAP = 3, 2  # pixels: of a non-empty bar segment, and between two s
 
 
 def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
-    """Append the sheet's rows and up to three `gaps` notes to `scene`, and set its height and legend.
+    """Append the sheet's total, first MAX_DRAWN rows and up to three `gaps` notes to `scene`.
 
-    Do nothing if the sheet has no rows.
+    Also add a line that counts the other rows, and set the scene's height and legend. Do nothing if the sheet
+    has no rows.
     """
     if not sheet.rows:
         return

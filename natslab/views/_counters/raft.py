@@ -25,7 +25,10 @@ MAX_LEADERS = 9  # servers whose number of leaderships is listed
 
 
 def raft_sheet(state: State) -> Sheet:
-    """Return the sheet of the raft view: the meta group, and all replicated streams and consumers."""
+    """Return the sheet of the raft view: the meta group, and the replicated streams and consumers.
+
+    Only groups that match the filters are included, most urgent first.
+    """
     meta = state.scrape.meta if state.of in ((), ("meta",)) else []
     streams = [
         stream for name, stream in state.streams.items() if not state.of[1:] and matches_name(name, state.of)
@@ -85,7 +88,10 @@ def _member_style(group: Group, server: str) -> str:
 
 
 def _group_row(state: State, group: Group) -> Row:
-    """Return a RAFT group's row: its members, leader and quorum, with an alarm if quorum is lost."""
+    """Return a RAFT group's row: its members, leader and quorum.
+
+    Its alarm is set if the group has lost its quorum, has no leader or has a doctor's finding.
+    """
     if isinstance(group, Consumer):
         kind = f"consumer on {base_name(parent_name(group.name))} {state.where(parent_name(group.name))}"
         row = Row(f"consumer/{group.name}", base_name(group.name), kind.strip())

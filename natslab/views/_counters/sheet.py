@@ -83,7 +83,7 @@ class Sheet:
         self.unlisted += max(0, len(entities) - MAX_LISTED)
 
     def table(self) -> Table:
-        """Return the sheet as a table: a row with the total, if any, then all listed rows."""
+        """Return the sheet as a table: the total, if any, then all listed rows; empty without rows."""
         rows = [row.cells() for row in self.rows]
         keys = [row.key if i < MAX_DRAWN else "more" for i, row in enumerate(self.rows)]
         if rows and self.total:

@@ -67,7 +67,11 @@ def matches_name(name: str, patterns: Sequence[str]) -> bool:
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply an event to the state; counter reports take effect when their polling round ends."""
+    """Apply an event to the state in place: the shared fields, the doctor's findings or a counter report.
+
+    Stream and consumer reports are staged. The event that ends their polling round commits them, and is
+    recorded in `scrape` and `rounds`.
+    """
     fold_common(state, event)
     if not isinstance(event, Snap):
         return

@@ -118,7 +118,10 @@ def _title(stream: Stream, kind: Kind) -> str:
 
 
 def _is_full(stream: Stream) -> bool:
-    """Return whether an unsealed stream with discard=new is at max_msgs or max_bytes, so rejects more."""
+    """Return whether an unsealed stream with discard=new rejects more messages.
+
+    That is so at max_msgs, or if one more message of average size would exceed max_bytes.
+    """
     mean = stream.bytes / max(1, stream.messages)
     if stream.sealed:  # an archive is not "full"
         return False
@@ -144,7 +147,10 @@ def _percent(limit: Limit) -> str:
 
 
 def _stream_row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
-    """Return a stream's row: its size relative to `largest` bytes, sequences, rate and nearest limit."""
+    """Return a stream's row: its size relative to `largest` bytes, sequences, rate and nearest limit.
+
+    For a stream without counters, the row says that only its name is known.
+    """
     row = Row(f"stream/{stream.name}", _title(stream, kind), state.where(stream.name), alarm=_is_full(stream))
     if not stream.counted:
         row.left = "only its name is known"

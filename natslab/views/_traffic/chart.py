@@ -50,7 +50,10 @@ class Section:
     subjects: bool = False  # whether the row names are subjects
 
     def split(self) -> tuple[list[Row], list[Row]]:
-        """Return the busiest rows, and a list with one row that sums up the rest (empty if all fit)."""
+        """Return the `max_rows` busiest rows, busiest first, and a list with one row that sums up the rest.
+
+        If at most one row would be left over, return all rows and an empty list.
+        """
         rows = sorted(self.rows, key=lambda row: (-row.rate, -row.total, row.name, row.detail))
         if len(rows) <= self.max_rows + 1:
             return rows, []
@@ -78,7 +81,10 @@ def group_rows(
 
 
 def format_clients(members: Members) -> str:
-    """Return the members' most common client names, e.g. "billing ×3, audit"."""
+    """Return the members' three most common client names, e.g. "billing ×3, audit".
+
+    With more names, the text is like "9 clients: billing ×3, audit, web, …".
+    """
     names = Counter(client.name for client, _ in members).most_common()
     text = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
     return f"{format_int(len(members))} clients: {text}, …" if names[3:] else text
@@ -178,7 +184,10 @@ class Chart:
         return f"{row.rate:.2g}" if row.rate < 9.95 else _format_count(round(row.rate), 10**6)
 
     def _footer_lines(self, now: float) -> list[str]:
-        """Return the footer: what the bars measure, the report's age if old, and untracked subscriptions."""
+        """Return the footer's lines: what the bars measure, with the report's age if it is old.
+
+        A second line counts the untracked subscriptions, if there are any.
+        """
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
             f"Bars: the rate over {format_elapsed(window)}"
@@ -192,7 +201,7 @@ class Chart:
         )
 
     def table(self) -> Table:
-        """Return the chart as a table: each section's total, followed by its drawn rows."""
+        """Return the chart as a table: each non-empty section's total, followed by its drawn rows."""
         table = Table(["what", "who", "a second", "messages"], [], [])
         for i, section in enumerate(self.sections):
             if section.rows:

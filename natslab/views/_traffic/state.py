@@ -40,7 +40,10 @@ class Traffic(msgspec.Struct):
     t: float = 0.0  # tape time of the latest report
 
     def fold(self, event: Event) -> None:
-        """Update the clients and their counters from a connection, subscription, traffic or server event."""
+        """Add or remove a client or subscription, or apply a traffic report; ignore other events.
+
+        When a server is no longer up, remove its entries from `seconds` and `left_out`.
+        """
         if isinstance(event, Conn) and event.state == "open":
             self.clients[event.client] = Client(event.client, event.place, event.cid, event.account, {})
         elif isinstance(event, Conn):
@@ -57,7 +60,11 @@ class Traffic(msgspec.Struct):
             self.left_out.pop(event.name, None)
 
     def _apply_report(self, event: Snap) -> None:
-        """Add a server's traffic report to its clients' totals, and recompute their rates."""
+        """Add a server's traffic report to its clients' totals, and recompute their rates (0 if not listed).
+
+        Also set `t`, and the server's entries in `seconds` and `left_out`. Unknown clients and subscriptions
+        are skipped.
+        """
         seconds, deltas = float(event.data["seconds"]), event.data["grown"]
         self.t, self.seconds[event.place], self.left_out[event.place] = (
             event.t,
@@ -78,7 +85,10 @@ class Traffic(msgspec.Struct):
 
     @property
     def window(self) -> float:
-        """The seconds over which rates are measured; 0 until every server has reported twice."""
+        """The seconds over which rates are measured: the shortest gap between a server's last two reports.
+
+        It is 0 until every server has reported twice.
+        """
         return min(self.seconds.values(), default=0.0)
 
     @property

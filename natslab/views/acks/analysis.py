@@ -57,7 +57,7 @@ def is_full(consumer: Consumer) -> bool:
 
 @per_render
 def next_deadline(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
-    """Return (tape time, cell) of the consumer's next ack deadline, or None if there is none."""
+    """Return (tape time, cell) of the consumer's earliest ack deadline that has not passed, or None."""
     ends = [
         (end, cell.seq) for cell in consumer.cells.values() if (end := consumer.deadline(cell)) is not None
     ]
@@ -128,7 +128,8 @@ def focused_stream(state: State) -> str:
 def parse_selection(state: State) -> tuple[str, int, str] | None:
     """Return the selected cell as (stream, sequence, consumer name), or None if no message is selected.
 
-    The consumer name is "" if only the message is selected or the consumer is unknown.
+    The consumer name is "" if only the message is selected or the consumer is unknown. A message of an
+    unknown stream gives None.
     """
     parts = state.selection.split("/", 2)
     if len(parts) != 3 or parts[0] != "msg" or parts[1] not in state.streams:

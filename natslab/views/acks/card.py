@@ -75,7 +75,10 @@ class Card:
         return pen.marks
 
     def draw_header(self) -> list[Mark]:
-        """Return the marks of the card's title and, if the lab holds the message, its ack buttons."""
+        """Return the marks of the card's title and, if the lab holds the message, its ack buttons.
+
+        For another pending message of a pull consumer, a wide card shows the command that would hold it.
+        """
         y, cell = self.top + 30, self.cell
         pen = Pen(self.key)
         x, button_y = self.right - 20.5, y + (self.inner - self.top)

@@ -26,7 +26,11 @@ _SETTLED_REASONS = ("acked", "terminated", "no interest", "consumer deleted", ""
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply one event to the streams and consumers in `state`."""
+    """Apply one event to the shared fields, streams and consumers in `state`.
+
+    Events outside the view's filters, failed stores and acks that the server ignored change only the shared
+    fields.
+    """
     fold_common(state, event)
     if isinstance(event, Deliver):
         if is_wanted(state, event.stream, event.consumer):
@@ -57,7 +61,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _on_store(state: State, event: Store) -> None:
-    """Record a stored message: update its stream's activity time, last sequence and subjects."""
+    """Record a stored message: update its stream's activity time, last sequence and subjects.
+
+    The stream is created if it is new. A duplicate updates only the activity time.
+    """
     stream = _ensure_stream(state, event.stream)
     stream.active = event.t
     if event.duplicate:
@@ -75,7 +82,11 @@ def _ensure_stream(state: State, name: str) -> Stream:
 
 
 def _on_drop(state: State, event: Drop) -> None:
-    """Record that messages left a stream, and mark their pending cells as removed."""
+    """Remove the dropped sequences from their stream, and set its activity and removal times.
+
+    Their pending or just-assumed-acked cells are marked as removed, unless the reason is unknown or implies
+    that consumers were done with them.
+    """
     stream = state.streams[event.stream]
     stream.active = stream.dropped = event.t
     if event.seq:  # 0: the removed sequence is unknown
@@ -110,7 +121,10 @@ def _on_deliver(state: State, event: Deliver) -> None:
 
 
 def _on_ack(state: State, event: Ack) -> None:
-    """Apply an ack event to its consumer; with ack policy "all", also settle the earlier messages."""
+    """Apply an ack event to its consumer, which is created if it is new, and update its `changed` time.
+
+    With ack policy "all", an ack or term also settles the earlier messages.
+    """
     consumer = ensure_consumer(state, event.stream, event.consumer)
     consumer.changed = max(consumer.changed, event.t)
     if consumer.ack == "all" and event.verb in ("ack", "term") and not event.removed:

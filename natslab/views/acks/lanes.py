@@ -197,7 +197,10 @@ class Lanes:
     # --- the lanes -------------------------------------------------------------------------------
 
     def draw(self) -> list[Mark]:
-        """Return the marks of all bands and lanes, and record the cells' positions in `places`."""
+        """Return the marks of all bands and lanes, and of the "n more" row if there is one.
+
+        Record the cells' positions in `places`, and the cells with a label under them in `below`.
+        """
         marks: list[Mark] = []
         for consumer in self.plan.bands:
             marks += self.draw_band(consumer)
@@ -240,7 +243,10 @@ class Lanes:
         )
 
     def draw_band(self, consumer: Consumer) -> list[Mark]:
-        """Return the marks of a consumer drawn as one thin row: its cells, name and ack pending count."""
+        """Return the marks of a consumer drawn as one thin row: its cells, name and ack pending count.
+
+        Record the cells' positions in `places`.
+        """
         y = self.rows[consumer.key][0]
         if self.plan.how == "mosaic":
             marks = draw_bars(self.state, self.plan, consumer, y - 8, 16)
@@ -268,7 +274,10 @@ class Lanes:
         return pen.group(f"{format_overflow(self.state, self.plan)}. They are only counted.")
 
     def draw_lane(self, consumer: Consumer) -> list[Mark]:
-        """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters."""
+        """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters.
+
+        Record the cells' positions in `places`, and the cells with a label under them in `below`.
+        """
         y, rows = self.names[consumer.key], self.rows[consumer.key]
         expanded = consumer is self.plan.expanded
         marks = [self.draw_heading(consumer, "t14"), *self.draw_line_labels(consumer, y)]
@@ -307,7 +316,7 @@ class Lanes:
         return marks
 
     def draw_line_labels(self, consumer: Consumer, y: float) -> list[Mark]:
-        """Return a lane's "ack floor" and "delivered" labels and the ack pending bracket between them."""
+        """Return a lane's "ack floor" and "delivered" labels and, if it fits, the ack pending bracket."""
         pen = Pen(f"lane/{consumer.key}")
         a, b = self.plan.edge(consumer.floor), self.plan.edge(consumer.delivered)
         floor, delivered = (
@@ -368,7 +377,10 @@ class Lanes:
         return f"try/{consumer.stream}/{seq}@{consumer.name}"
 
     def time_left(self, consumer: Consumer, cell: Cell, status: str) -> float | None:
-        """Return the remaining fraction of a cell's ack wait or nak delay, or None if neither is running."""
+        """Return the remaining fraction of a cell's ack wait or nak delay; negative once it has passed.
+
+        Return None if `status` is neither "flight" nor a delayed "nak", or if the delivery time is unknown.
+        """
         last, now = cell.last, self.state.now
         if last is None or last.t < 0:
             return None
@@ -377,7 +389,11 @@ class Lanes:
         return 1 - (now - last.ended) / last.delay if status == "nak" and last.delay > 0 else None
 
     def draw_cell(self, consumer: Consumer, seq: int, rows: list[float], r: float) -> list[Mark]:
-        """Return the marks of one message at one consumer: its current mark, below its earlier attempts."""
+        """Return the marks of one message at one consumer: its current mark, below its earlier attempts.
+
+        Earlier attempts are omitted with a single row, or if the message is settled at or below the ack
+        floor. The current mark's position is recorded in `places`.
+        """
         column = self.plan.column(seq)
         assert column is not None
         x = column.middle
@@ -659,7 +675,10 @@ class Lanes:
         return pen.marks
 
     def draw_gaps(self, consumer: Consumer, y: float) -> list[Mark]:
-        """Return three dots at `y` for each range of omitted sequences, coloured by its status."""
+        """Return a mark of three dots at `y` for each range of omitted sequences.
+
+        It is coloured by the status of the range's middle sequence.
+        """
         marks: list[Mark] = []
         for column in self.plan.columns:
             if column.a == column.b:

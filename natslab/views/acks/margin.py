@@ -64,7 +64,8 @@ def _group_counters(state: State, consumer: Consumer, expanded: bool) -> list[li
 def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, expanded: bool) -> list[Mark]:
     """Return the marks of a consumer's server counters, in at most `lines` lines from baseline `y`.
 
-    `expanded` adds its ack settings below them.
+    A counter that the cells contradict gets a warning row, and `expanded` adds the ack settings below. Before
+    the consumer's first report, return only a "not heard yet" label.
     """
     key = f"says/{consumer.key}"
     if consumer.says_t < 0:

@@ -24,7 +24,7 @@ LABELS = {
 
 
 def count_columns(state: State, plan: Plan, consumer: Consumer) -> list[dict[str, int]]:
-    """Return, for each mosaic column, the consumer's number of messages in each category of ORDER."""
+    """Return, for each mosaic column, a dict from each category of ORDER to the consumer's message count."""
     columns, stream = plan.columns, plan.stream
     starts = [c.a for c in columns]
     counts = [dict.fromkeys(ORDER, 0) for _ in columns]

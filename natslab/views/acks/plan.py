@@ -121,7 +121,8 @@ def build_plan(state: State) -> Plan | None:
 def _assign_lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], list[Consumer]]:
     """Split the consumers of stream `name` into (lanes, thin bands, those only counted).
 
-    The last lane is the expanded one: the selected consumer, else the most severe.
+    The last lane is the expanded one: the selected consumer, else the most severe. With more than MAX_LANES
+    consumers, it is the only lane.
     """
     consumers = state.of_stream(name)
     if not consumers:
@@ -160,7 +161,10 @@ def _plan_cells(
     state: State, stream: Stream, lanes: list[Consumer], bands: list[Consumer], hidden: list[Consumer],
     last: int, right: float,
 ) -> Plan | None:  # fmt: skip
-    """Return a layout with one column per visible sequence up to `last`, or None if none fits."""
+    """Return a layout with one column per visible sequence up to `last`, or None if none fits.
+
+    If necessary, columns are narrowed and uneventful ranges are collapsed into one column each.
+    """
     seqs = _required_seqs(state, stream, [*bands, *lanes], last)
     if seqs is None:
         return None

@@ -28,7 +28,10 @@ from natslab.views.acks.state import (
 
 
 def on_stream_report(state: State, event: Snap) -> None:
-    """Create, update or delete a stream in the state from the server's report on it."""
+    """Create, update or delete a stream in the state from the server's report on it.
+
+    Deleting it also deletes its consumers. Streams outside the view's filters are ignored.
+    """
     data = event.data
     name = str(data.get("name", ""))
     if not name or not is_wanted(state, name):
@@ -53,7 +56,7 @@ def on_stream_report(state: State, event: Snap) -> None:
 
 
 def _forget_stream(state: State, name: str) -> None:
-    """Remove a stream and all its consumers from the state."""
+    """Remove a stream, all its consumers and its `deleted` entry from the state, if present."""
     state.streams.pop(name, None)
     state.deleted.pop(name, None)
     for consumer in state.of_stream(name):
@@ -61,7 +64,11 @@ def _forget_stream(state: State, name: str) -> None:
 
 
 def on_consumer_report(state: State, event: Snap) -> None:
-    """Create, update or delete a consumer from the server's report, and reconcile its cells."""
+    """Create, update or delete a consumer from the server's report, and reconcile its cells.
+
+    Its stream is created if it is new. Consumers outside the view's filters are ignored, as is a deletion
+    older than the consumer's newest event.
+    """
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("name", ""))
     if not stream or not is_wanted(state, stream, name):
@@ -104,7 +111,11 @@ def on_consumer_report(state: State, event: Snap) -> None:
 
 
 def _set_leader(consumer: Consumer, server: str) -> None:
-    """Record the consumer's leader. After a change, trust its next report: it may remember less."""
+    """Set `consumer.place` to its leader, `server`.
+
+    If that replaces another leader, reset `changed` and clear `doubts` so that the next report is trusted:
+    the new leader may remember less.
+    """
     if consumer.place and consumer.place != server:
         consumer.changed = -9.0
         consumer.doubts.clear()
@@ -134,10 +145,11 @@ def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None
 def _set_position(
     state: State, consumer: Consumer, t: float, dseq: int, delivered: int, floor: int, *, live: bool = False
 ) -> None:
-    """Update a consumer's delivered position and ack floor from a report made at tape time `t`.
+    """Update a consumer's `dseq`, `delivered`, ack floor and unknown `first` from a report at tape time `t`.
 
-    Pending cells up to the floor are settled, and cells past a rolled-back position are dropped. `dseq` is
-    the consumer sequence; `live` means that the report is certainly newer than all events so far.
+    Pending cells up to the floor are settled or marked as removed, and cells past a rolled-back position are
+    dropped; `runs` are trimmed likewise. A report that may predate the latest event moves nothing back.
+    `dseq` is the consumer sequence; `live` means that the report is certainly newer than all events so far.
     """
     fresh = t - consumer.changed > LAG
     if not consumer.first and dseq == 0:
@@ -165,7 +177,11 @@ def _set_position(
 
 
 def _reconstruct(state: State, consumer: Consumer, t: float) -> None:
-    """Reconcile the cells of a consumer that has no state file with the server's ack pending count."""
+    """Reconcile the cells of a consumer that has no state file with the server's ack pending count.
+
+    If it is 0, settle all pending messages. Otherwise mark purged ones as removed, or add in-flight cells for
+    unobserved deliveries, where that explains the difference exactly.
+    """
     if not consumer.says["pending"] and t - consumer.changed > LAG:
         for cell in consumer.cells.values():
             if cell.waits:
@@ -198,7 +214,11 @@ def remove_purged(state: State, consumer: Consumer, t: float) -> None:
 
 
 def on_file_report(state: State, event: Snap) -> None:
-    """Reconcile a consumer's position and cells with the pending and redelivered lists in its state file."""
+    """Reconcile a consumer's position and cells with the pending and redelivered lists in its state file.
+
+    Also create the consumer if it is new, and record its leader and the file's counts. Ignore an event
+    without an ack floor, or outside the view's filters.
+    """
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
     if not stream or not is_wanted(state, stream, name):
@@ -238,9 +258,10 @@ def on_file_report(state: State, event: Snap) -> None:
 def _mark_pending(
     state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
-    """Mark the sequences that the state file lists as pending, adding cells or `runs` for them.
+    """Mark the sequences that the state file lists as pending, adding or reopening their cells.
 
-    A cell that was settled very recently is only noted in `doubts`, as the file may be older.
+    Attempt counts are raised to match `redelivered`, and `consumer.runs` is replaced by the sequences that
+    get no cell. A cell that was settled very recently is only noted in `doubts`, as the file may be older.
     """
     runs: list[list[int]] = []
     for seq in sorted(pending):
@@ -297,7 +318,8 @@ def _mark_exhausted(
 ) -> None:
     """Mark messages that the state file counts as redelivered but not pending as exhausted.
 
-    Cells inferred to be exhausted earlier are settled if the file no longer lists them.
+    That needs max_deliver, and applies only to messages without a cell, which get one, or with an inferred
+    ack. Cells inferred to be exhausted earlier are settled if the file no longer lists them.
     """
     for seq, count in redelivered.items():
         cell = consumer.cells.get(seq)
@@ -329,7 +351,11 @@ def _close_cell(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
 
 
 def _check_doubts(state: State, consumer: Consumer, t: float) -> None:
-    """Resolve `doubts` in the state file's favour if counters newer than the events agree with it."""
+    """Close or reopen the cells in `doubts` to match the state file, then clear `doubts`.
+
+    Do so only if the server's ack pending count is newer than the events, agrees with the file and differs
+    from the cells.
+    """
     if consumer.says_t < consumer.changed or consumer.says.get("pending") != consumer.file_pending:
         return
     if consumer.doubts and consumer.pending != consumer.file_pending:
@@ -355,7 +381,10 @@ def _count_attempts(consumer: Consumer, count: int) -> int:
 
 
 def on_advisory(state: State, event: Snap) -> None:
-    """Apply an advisory: remove a deleted stream or consumer, or reset a recreated consumer."""
+    """Apply an advisory: remove a deleted stream or consumer, or reset a recreated consumer.
+
+    Ignore other advisories, and those older than the latest event or report about their subject.
+    """
     data = event.data
     kind = str(data.get("type", ""))
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))

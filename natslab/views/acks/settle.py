@@ -23,7 +23,10 @@ _MAX_CLIENTS = 50
 
 
 def ensure_consumer(state: State, stream: str, name: str) -> Consumer:
-    """Return the consumer, adding it and its stream to the state if they are new."""
+    """Return the consumer, adding it and its stream to the state if they are new.
+
+    Adding a consumer also removes its stream's entry from `state.deleted`.
+    """
     key = f"{stream}/{name}"
     if key not in state.consumers:
         state.streams.setdefault(stream, Stream(name=stream))
@@ -45,7 +48,12 @@ def raise_attempt(consumer: Consumer, cell: Cell, attempt: int) -> None:
 
 
 def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
-    """Record a delivery as an attempt on the message's cell, and update the consumer's counters."""
+    """Record a delivery as an attempt on the message's cell, and update the consumer's counters and clients.
+
+    The cell is added if necessary; if there is no room, the message is tracked in `runs`. A redelivery ends
+    an open previous attempt as expired. With ack policy "none" the cell is acked at once and the floor
+    advances.
+    """
     consumer.changed = max(consumer.changed, event.t)
     if event.how == "observed" and event.cseq > consumer.dseq and event.t > consumer.says_t:
         consumer.left = event.pending
@@ -104,7 +112,11 @@ def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
 
 
 def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
-    """Apply an ack, nak, +WPI, term, expiry or exhaustion to its cell, and advance the ack floor."""
+    """Apply an ack, nak, +WPI, term, expiry or exhaustion to its cell; if that settles it, advance the floor.
+
+    A message in `runs` is removed from them. Only a term or exhaustion adds a missing cell. A cell that was
+    seen to finish is left alone, except that an exhaustion overrides anything but a term.
+    """
     if _remove_from_runs(consumer, event.seq) and event.verb in ("ack", "term"):
         _advance_floor(consumer)
         return
@@ -152,7 +164,10 @@ def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
 
 
 def ack_preceding(consumer: Consumer, event: Ack) -> None:
-    """Settle all pending messages before the acked one and raise the floor, for ack policy "all"."""
+    """Settle all pending messages before the acked one and raise the floor, for ack policy "all".
+
+    Sequences up to the acked one are also removed from `consumer.runs`.
+    """
     for seq in sorted(consumer.cells):
         if seq >= event.seq:
             break
@@ -168,7 +183,10 @@ def ack_preceding(consumer: Consumer, event: Ack) -> None:
 
 
 def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
-    """Mark a cell as acked at time `t`, or as terminated if `guessed` and a +TERM was seen for it."""
+    """Mark a cell as acked at time `t`, or as terminated if `guessed` and a +TERM was seen for it.
+
+    Also store `guessed` in the cell, end its open attempt, and update the consumer's pending count.
+    """
     # Outdated reports can make a term look lost, although it did reach the server.
     end = (
         "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
@@ -180,7 +198,10 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
 
 
 def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
-    """Mark a cell as removed: its message left the stream at time `t` without being acked."""
+    """Mark a cell and its open or acked attempt as removed: the message left the stream unacked at `t`.
+
+    Also update the consumer's pending count, and drop the sequence from its `doubts`.
+    """
     set_state(consumer, cell, "removed")
     cell.guessed, cell.t = False, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
@@ -213,7 +234,10 @@ def _advance_floor(consumer: Consumer) -> None:
 
 
 def add_cell(state: State, consumer: Consumer, seq: int) -> Cell | None:
-    """Add and return a cell for `seq`, evicting a settled one at the limit; None if none can be evicted."""
+    """Add and return a cell for `seq` in the state "new", evicting the oldest settled one at the limit.
+
+    Return None, adding nothing, if none can be evicted.
+    """
     limit = max(MIN_TRACKED, MAX_TRACKED // max(1, len(state.consumers)))
     if len(consumer.cells) >= limit:
         old = next((s for s, c in consumer.cells.items() if c.state in SETTLED), None)

@@ -155,7 +155,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
         return last.since + self.wait(cell.attempt)
 
     def due(self, cell: Cell) -> float | None:
-        """Return the tape time from which a pending cell may be redelivered; None if settled or unknown."""
+        """Return the tape time from which a cell may be redelivered; None if not pending or unknown."""
         last = cell.last
         if cell.state == "nak" and last is not None:
             return last.ended + last.delay
@@ -229,7 +229,8 @@ class State(ViewState, kw_only=True):
     def status(self, consumer: Consumer, seq: int) -> str:
         """Return a message's status at a consumer: a cell state, "stored" (undelivered) or "settled".
 
-        Return "" if the message is gone or not known to belong to this consumer.
+        A pending message without a cell is "flight". Return "" if the message is gone or not known to belong
+        to this consumer.
         """
         cell = consumer.cells.get(seq)
         if cell is not None:
@@ -352,7 +353,7 @@ def start(of: tuple[str, ...] = ()) -> State:
 def is_wanted(state: State, stream: str, consumer: str = "") -> bool:
     """Return whether the view's filters include this stream or consumer.
 
-    Without filters, internal streams (buckets, object stores, MQTT) are excluded.
+    Without filters, everything is included except internal streams (buckets, object stores, MQTT).
     """
     if not state.of:
         return not stream.startswith(("KV_", "OBJ_", "$"))

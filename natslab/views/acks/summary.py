@@ -66,7 +66,7 @@ def _summarize(state: State, *, timed: bool) -> tuple[str, str]:
 
 
 def _describe_stale(state: State, plan: Plan, consumers: list[Consumer], stale_note: str) -> tuple[str, str]:
-    """Return the last known headline and `stale_note`, ignoring deadlines as no server responds."""
+    """Return (last known headline, `stale_note`), ignoring deadlines as no server responds."""
     for check in (_describe_blocked, _describe_full):
         for consumer in consumers:
             problem = check(state, consumer)
@@ -238,7 +238,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
 
 
 def _explain_no_match(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]]) -> str:
-    """Return why a fetch would get nothing, if the server agrees; "" if it might get a message."""
+    """Return a sentence on why a fetch would get nothing, if the server agrees; otherwise ""."""
     if any(t.stored for _, t in totals) or any(c.says.get("stored", 1) for c in consumers):
         return ""
     consumer = consumers[0]
@@ -405,7 +405,10 @@ def other_streams(state: State, focused: str) -> list[str]:
 
 
 def idle_streams(state: State) -> list[str]:
-    """Return up to eight stream names to list when there are no lanes; [] if all servers are unavailable."""
+    """Return up to eight stream names to list when there are no lanes; [] if no known server is up.
+
+    If no server is known at all, the names are returned.
+    """
     return list(state.streams)[:8] if not state.servers or "up" in state.servers.values() else []
 
 

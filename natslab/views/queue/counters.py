@@ -24,7 +24,8 @@ def queue_members(state: State) -> Members:
 def build_chart(state: State) -> Chart:
     """Return the chart of queue groups: a row per member, or a row per group if there are many.
 
-    Groups are also distinguished by subject, because every NATS service names its queue group "q".
+    Without groups it has only a headline. Groups are also distinguished by subject, because every NATS
+    service names its queue group "q".
     """
     members = queue_members(state)
     groups = sorted(

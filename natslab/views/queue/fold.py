@@ -31,7 +31,10 @@ from natslab.views.queue.state import (
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply one event to the queue groups, plain subscribers and publishers in `state`."""
+    """Apply one event to the shared fields, queue groups, plain subscribers and publishers in `state`.
+
+    For an attached NATS, update only the shared fields and `state.traffic`.
+    """
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -62,7 +65,12 @@ def _is_wanted(state: State, queue: str, pattern: str) -> bool:
 
 
 def _on_sub(state: State, event: Sub) -> None:
-    """Add a subscription to its client's lane, creating lane and group if needed, or remove a closed one."""
+    """Add a subscription to its client's lane, creating lane and group if needed, or remove a closed one.
+
+    A lane that loses its last subscription is marked as gone, and a new one revives it. A new member may
+    evict a departed one; if it is external or behind a leafnode, the group's expected shares are reset.
+    Internal subjects and groups outside the filters are ignored.
+    """
     if event.state == "closed":
         for group, lane in iter_lanes(state):
             if lane.client == event.client and event.sid in lane.subs:
@@ -135,7 +143,10 @@ def _ensure_lane(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
 
 
 def _evict_lane(group: Group) -> None:
-    """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing."""
+    """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing.
+
+    Its messages are subtracted from `group.total`.
+    """
     if len(group.lanes) <= MAX_LANES:
         return
     gone = [lane for lane in group.lanes.values() if not lane.alive]
@@ -146,7 +157,11 @@ def _evict_lane(group: Group) -> None:
 
 
 def _on_conn(state: State, event: Conn) -> None:
-    """Record a client's server and whether it is external; close or revive its lanes accordingly."""
+    """Record a client's server and whether it is external; close or revive its lanes accordingly.
+
+    A lost or closed connection marks their in-flight messages as lost; a closed one also clears their
+    subscriptions.
+    """
     if event.place and (event.client in state.places or len(state.places) < MAX_PLACES):
         state.places[event.client] = event.place
     if event.state != "open":
@@ -166,7 +181,10 @@ def _on_conn(state: State, event: Conn) -> None:
 
 
 def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: float) -> None:
-    """Mark a lane as gone at time `t`, and its in-flight messages as lost."""
+    """Mark a lane as gone for `reason` at time `t`, and its in-flight messages as lost.
+
+    For a group member, also set `lane.went` to the group's message count.
+    """
     lane.gone, lane.closed = reason, t
     if group is not None:
         lane.went = group.seen
@@ -184,7 +202,11 @@ def _mark_lost(lane: Lane, brick: Brick) -> None:
 
 
 def _on_pub(state: State, event: Pub) -> None:
-    """Number a published message for each group that should get it, or count it as missed by empty ones."""
+    """Number a published message for each group that should get it, or count it as missed by empty ones.
+
+    If any group should get it, also store it in `state.messages`, and count it for its publisher and, with
+    several groups, in `state.twice`. Internal subjects are ignored.
+    """
     if _is_internal(event.subject):
         return
     due = {}
@@ -218,7 +240,10 @@ def _candidates(group: Group, subject: str) -> list[str]:
 
 
 def _count_published(state: State, client: str, subject: str, count: int) -> None:
-    """Add `count` messages and their subject to the client's Publisher, creating it if there is space."""
+    """Add `count` messages and their subject to the client's Publisher, creating it if it is new.
+
+    A new client is ignored once there are MAX_CLIENTS publishers.
+    """
     publisher = state.publishers.get(client)
     if publisher is None:
         if len(state.publishers) >= MAX_CLIENTS:
@@ -237,7 +262,11 @@ def _remember(state: State, message: Message) -> None:
 
 
 def _on_recv(state: State, event: Recv) -> None:
-    """Record a received message in the lane of the group member or plain subscriber that got it."""
+    """Count a received message and record its brick in the lane of the member or plain subscriber.
+
+    A member's delivery also updates its group's total and expected shares. Unknown receivers are ignored, as
+    are plain copies that are duplicates or concern no group.
+    """
     message = state.messages.get(event.id) if event.id else None
     if not event.queue:
         lane = _find_lane(state.copies, event.client, event.sid)
@@ -269,7 +298,11 @@ def _on_recv(state: State, event: Recv) -> None:
 
 
 def _on_hop(state: State, event: Hop) -> None:
-    """Record a trace's delivery to a queue member, adding a lane if the member is external."""
+    """Record a trace's delivery to a queue member, adding or reviving a lane if the member is external.
+
+    The message is marked as lost if the hop failed or the member is gone. Ignore other hops, unknown groups
+    and messages, and clients with several live lanes in the group.
+    """
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
     group, message = (
@@ -306,7 +339,8 @@ def _record_delivery(
 ) -> None:
     """Record that a message was sent to `lane` (status "way") or received by it ("here").
 
-    The first report adds a brick and updates counts and expected shares; later ones only update the brick.
+    The first report adds a brick and updates counts and expected shares; later ones only mark the brick as
+    received, undoing a loss. An unknown message `id` is numbered and added to `state.messages`.
     """
     message = state.messages.get(id) if id else None
     if message is None and id:
@@ -364,7 +398,11 @@ def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
 
 
 def _on_many(state: State, event: Many) -> None:
-    """Add a batch of published or received messages to the counts of groups, lanes and publishers."""
+    """Add a batch of published or received messages to the counts of groups, lanes and publishers.
+
+    A batch that a member received also adds to the expected shares. No bricks are added, and internal
+    subjects are ignored.
+    """
     if event.count <= 0 or _is_internal(event.subject):
         return
     if event.way == "pub":
@@ -424,7 +462,7 @@ def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
 
 
 def _on_connz(state: State, event: Snap) -> None:
-    """Update the lanes of external clients from the per-subscription counts in a connz report."""
+    """Update external clients' lanes and their groups' totals from a connz report's subscription counts."""
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for sub in conn.get("subscriptions") or []:
@@ -448,7 +486,10 @@ def _find_sid(lane: Lane, sid: str, pattern: str) -> int | None:
 
 
 def _recount_external(group: Group | None, lane: Lane) -> None:
-    """Raise an external lane's count to the larger of the server's and the traces'; update its group."""
+    """Raise an external lane's count to the larger of the server's and the traces'.
+
+    Set its `bulk` to the untraced part, and adjust the group's `total` and `bulk` if `group` is given.
+    """
     count = max(lane.told, lane.past + sum(lane.served.values()), lane.count)
     bulk = count - lane.told
     if group is not None:
@@ -458,7 +499,11 @@ def _recount_external(group: Group | None, lane: Lane) -> None:
 
 
 def _on_drop(state: State, event: Drop) -> None:
-    """Record that a slow client discarded messages: mark its most recently used lane slow, count the loss."""
+    """Record that a slow client discarded messages: mark its most recently used lane slow, count the loss.
+
+    If that lane has a brick for every message, the dropped one is marked as lost. Do nothing unless the
+    client got messages as a group member.
+    """
     lanes = [
         lane for group, lane in iter_lanes(state) if group and lane.client == event.client and lane.count
     ]

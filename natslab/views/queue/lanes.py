@@ -75,7 +75,10 @@ class Lanes:
         return f"msg/{brick.id}@{lane.label}" + (f"/{group.name}" if group else "/")
 
     def _draw_all(self) -> float:
-        """Draw all plain subscribers and groups, record their positions, and return the y below them."""
+        """Draw the plain subscribers and groups into `pen` and `hulls`, and return the y below them.
+
+        Record their positions in `places` and `gates`. Plain subscribers beyond MAX_PLAIN are only counted.
+        """
         y = TOP
         for lane in self.plain[:MAX_PLAIN]:
             self.places["", lane.label] = y
@@ -148,7 +151,10 @@ class Lanes:
         return [*pen.marks, self.draw_heading(f"plain/{lane.label}", lane, y, title)]
 
     def draw_ticks(self, lane: Lane, pitch: float, y: float) -> list[Mark]:
-        """Return the message numbers that fit under a plain lane: lost (bold), last, first, quartiles."""
+        """Return the message number labels that fit under a plain lane: lost (bold), last, first, quartiles.
+
+        Return [] for fewer than four bricks, or if none is numbered.
+        """
         bricks, n = lane.bricks, len(lane.bricks)
         if n < 4 or not any(b.n for b in bricks):
             return []
@@ -171,7 +177,10 @@ class Lanes:
         return pen.marks
 
     def draw_group(self, group: Group, top: float) -> float:
-        """Draw one group's box and members from `top`, record their positions, and return its bottom y."""
+        """Draw one group from `top`, its box and bands into `hulls` and its members into `pen`.
+
+        Record the lanes in `places` and the entry point in `gates`. Return the y of the box's bottom.
+        """
         plan, at = self.plan, self.plan.at
         shown, rest = split_lanes(self.state, group)
         step = TIGHT if plan.tight else LANE
@@ -243,7 +252,7 @@ class Lanes:
         return pen.marks
 
     def draw_share_label(self, key: str, lane: Lane, y: float, right: float) -> list[Mark]:
-        """Return a lane's fair share label, near its band's `right` edge; [] if it does not fit."""
+        """Return a list with a lane's fair share label near its band's `right` edge; [] if it won't fit."""
         text = format_share(lane)
         width = text_width(text, "t11")
         taken = self.plan.x(lane.count) + 4
@@ -253,7 +262,11 @@ class Lanes:
         return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")] if x <= self.plan.right else []
 
     def format_loss(self, lane: Lane) -> str:
-        """Return the label for a lane that lost messages: "lost", "lost 23" or "5 lost"."""
+        """Return the label for a lane that lost messages.
+
+        It is "lost" beside numbered bricks, else "lost 23" for one message with a known number, else e.g. "5
+        lost".
+        """
         if self.plan.how == "numbered":
             return "lost"
         return (

@@ -40,7 +40,10 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """Return the buttons that publish to the first group and add a member to it; [] without a group."""
+    """Return the "Publish 10", "100" and "1000" buttons, and one that adds a member to the first group.
+
+    Return [] without a group. Publishing needs a published or literal subscribed subject.
+    """
     group = next(iter(state.groups.values()), None)
     if group is None:
         return []
@@ -186,7 +189,10 @@ class _Canvas:
         return copies
 
     def flights(self) -> list[Flight]:
-        """Return animations for up to eight just published messages; the newest is large and numbered."""
+        """Return an animation per drawn copy of up to eight just published messages.
+
+        Those of the newest message are large and numbered, unless the lanes are packed.
+        """
         flights: list[Flight] = []
         since, newest = self.state.now - RECENTLY, list(self.state.messages.values())[-8:]
         recent = [m for m in newest if m.t >= since and m.client in self.publisher_y]

@@ -62,7 +62,11 @@ def is_tight(state: State) -> bool:
 
 
 def split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
-    """Return the group's lanes to draw, top to bottom, and the remaining ones that are only counted."""
+    """Return the group's lanes to draw, top to bottom, and the remaining ones that are only counted.
+
+    Packed lanes are sorted busiest first, and beyond MAX_LANES_DRAWN the middle ones are left out. Otherwise
+    all are drawn, in order of joining.
+    """
     lanes = list(group.lanes.values())
     if not is_tight(state):
         return lanes, []

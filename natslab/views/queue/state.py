@@ -121,7 +121,7 @@ class Group(msgspec.Struct, omit_defaults=True):
 
     @property
     def chi2(self) -> float:
-        """Pearson's chi-squared statistic over the members that expect at least five messages."""
+        """Pearson's chi-squared over the members that expect five or more messages; 0 if under two do."""
         return sum((lane.count - lane.mean) ** 2 / lane.mean for lane in self._testable_lanes())
 
     @property

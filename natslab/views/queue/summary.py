@@ -13,7 +13,10 @@ from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State
 
 
 def departure_verb(lane: Lane) -> str:
-    """Return how a departed member went: "died", "lost its connection" or "left"."""
+    """Return how a departed member went: "died", "lost its connection" or "left".
+
+    It died if it lost messages without being slow.
+    """
     if lane.lost and not lane.slow:
         return "died"
     return "lost its connection" if lane.gone == "lost" else "left"
@@ -38,7 +41,10 @@ def format_spread(lanes: Sequence[Lane]) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline (the shares, and whether they are fair) and a note on losses and membership."""
+    """Return the headline (the shares, and whether they are fair) and a note on losses and membership.
+
+    Without groups they say so; for an attached NATS they summarise the counter chart.
+    """
     if state.foreign:
         return build_chart(state).summary
     groups = list(state.groups.values())
@@ -196,7 +202,11 @@ def _count_missing(state: State, group: Group) -> int:
 
 
 def _is_typo(a: str, b: str) -> bool:
-    """Return whether two names of three or more characters differ only in case or by one letter."""
+    """Return whether two different names of three or more characters look like a typo of each other.
+
+    They do if they differ only in case, or by one added or changed character. An added digit, or one digit
+    changed to another, does not count.
+    """
     if a == b or min(len(a), len(b)) < 3:
         return False
     if a.lower() == b.lower():

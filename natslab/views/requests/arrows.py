@@ -36,7 +36,10 @@ class Arrows:
         return f"msg/{name}@{r.requester if line == 'requester' else line}"
 
     def draw_request(self, band: Band) -> list[Mark]:
-        """Return all marks of one request: its bars, deadline, arrows, icons and labels."""
+        """Return all marks of one request: its bars, deadline, arrows, icons and labels.
+
+        Replace `segments` with its arrows, and reserve its labels' boxes in `labels` and `taken`.
+        """
         r, nodes = band.request, band.nodes
         key = f"req/{r.id}"
         x0, xs = self.x(r, "requester"), self.x(r, "server")
@@ -78,7 +81,11 @@ class Arrows:
         return [*under.marks, *over.marks, *texts.marks]
 
     def draw_work_bars(self, band: Band, texts: Pen) -> list[Mark]:
-        """Return a bar per responder, from receiving the request to replying; add their labels to `texts`."""
+        """Return a bar per responder, from receiving the request to its first reply, or to now while awaited.
+
+        With up to three responder lifelines, also add "works …" and "no reply" labels to `texts` and reserve
+        their boxes in `taken`. Responders without a lifeline are skipped.
+        """
         r, nodes = band.request, band.nodes
         marks: list[Mark] = []
         with_labels = sum(role == "responder" for role, _ in self.lines.places) <= 3
@@ -109,7 +116,10 @@ class Arrows:
         return marks
 
     def place_side_label(self, key: str, x: float, y: float, text: str) -> list[Mark]:
-        """Return a label beside the lifeline at `x` and reserve its box; [] if it fits on neither side."""
+        """Return a list with a label beside the lifeline at `x`, and append its box to `taken`.
+
+        Return [] if it fits on neither side.
+        """
         size = text_width(text, "t11")
         for dy in (0, 14, -14, 21):
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
@@ -122,9 +132,10 @@ class Arrows:
         return []
 
     def draw_arrow(self, band: Band, a: str, b: str, texts: Pen) -> list[Mark]:
-        """Return the arrow from node `a` to node `b`, and add its label to `texts`.
+        """Return a list with the arrow from node `a` to node `b`, and add its label, if any, to `texts`.
 
-        Of the arrows to responders without a lifeline, only the first is drawn; the others return [].
+        A subject or reply label also reserves its box in `labels`. Of the arrows to responders without a
+        lifeline, only the first is drawn; the others return [].
         """
         r, (p, q) = band.request, (band.nodes[a], band.nodes[b])
         if q.line in self.lines.hidden and b != next(
@@ -163,7 +174,10 @@ class Arrows:
     def arrow_label(
         self, key: str, middle: float, baselines: tuple[float, ...], text: str, font: str
     ) -> list[Mark]:
-        """Return a label on the first free one of `baselines` and reserve its box; [] if none is free."""
+        """Return a list with a label on the first free one of `baselines`, and append its box to `labels`.
+
+        Return [] if none is free.
+        """
         half = text_width(text, font) / 2
         for y in baselines:
             box = (middle - half, y - 8, middle + half, y + 2)

@@ -71,7 +71,10 @@ class Lifelines:
         return self.places["responder", REST if line in self.hidden else line]
 
     def draw_heads(self, y: float) -> tuple[list[Mark], float]:
-        """Position all lifelines in `places`; return their heading marks and the y of their ports."""
+        """Position all lifelines in `places`; return their heading marks and the y of their ports.
+
+        Also fill in `queues` and `hidden`.
+        """
         requesters = list(dict.fromkeys(r.requester for r in self.shown))
         at = self.at
         step = at.step if len(requesters) < 3 else at.step - 12
@@ -115,7 +118,7 @@ class Lifelines:
         return marks, base + 30
 
     def draw_name(self, role: str, client: str, text: str, caption: str, y: float) -> list[Mark]:
-        """Return the label `text` above a client's lifeline, with `caption` under it if not empty."""
+        """Return the label marks above a client's lifeline: `text`, and `caption` under it if not empty."""
         x = self.places[role, client]
         pen = Pen()
         pen.label(f"name/{role}/{client}", x, y, text, "t14 w6 middle")
@@ -154,7 +157,10 @@ class Lifelines:
         return order
 
     def queue_runs(self, responders: list[str]) -> list[tuple[str, list[str]]]:
-        """Return (queue name, members) per run of adjacent responders with the same queue and subject."""
+        """Return (queue name, members) per run of adjacent responders with the same queue and subject.
+
+        Responders outside a queue group are left out.
+        """
         runs: list[tuple[str, list[str]]] = []
         for client in responders:
             queue = self.queues.get(client, "")

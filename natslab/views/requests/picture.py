@@ -45,7 +45,10 @@ def _controls(state: State) -> list[Action]:
 
 
 def _wrap(text: str, max_width: float, classes: str) -> list[str]:
-    """Wrap text into at most two lines of `max_width` pixels; a colon also ends the first line."""
+    """Wrap text into at most two lines of `max_width` pixels; a colon also ends the first line.
+
+    What does not fit is shortened with an ellipsis.
+    """
     lines = [""]
     for word in text.split(" "):
         longer = f"{lines[-1]} {word}".strip()
@@ -112,7 +115,10 @@ class _Canvas:
         return [*marks, *inside, *(m for gap in gaps for m in self.arrows.draw_gap(*gap))]
 
     def draw_older(self, y: float) -> tuple[list[Mark], float]:
-        """Return marks that count the older requests by outcome and subject, and the y below them."""
+        """Return marks that count the older requests by outcome and subject, and the y below them.
+
+        Without older requests, return ([], `y`).
+        """
         if not self.older:
             return [], y
         marks, x = Pen(), 82.0
@@ -165,7 +171,10 @@ class _Canvas:
         return pen.group(title, state={**details, "late": r.late, "discarded": r.discarded, **times}), height
 
     def flights(self) -> list[Flight]:
-        """Return up to eight animations for recent messages: each request first, then its replies or 503."""
+        """Return the last eight animations of recent requests, replies and 503s.
+
+        Replies and 503s start later, but are listed first so that the requests are drawn on top.
+        """
         flights: list[Flight] = []
         for band in self.bands:
             r, nodes = band.request, band.nodes

@@ -141,7 +141,11 @@ def start(of: tuple[str, ...] = ()) -> State:
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply one event to the requests, replies and subscriptions in `state`."""
+    """Apply one event to the shared fields, requests, replies and subscriptions in `state`.
+
+    A closed connection abandons its client's waiting requests. For an attached NATS, update only the shared
+    fields and `state.traffic`.
+    """
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -166,7 +170,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _on_sub(state: State, event: Sub) -> None:
-    """Add an opened non-inbox subscription to `state.subs`, or remove a closed one."""
+    """Add an opened subscription to `state.subs`, or remove a closed one.
+
+    Inboxes, natslab's own subjects and any beyond MAX_SUBS are not added.
+    """
     key = f"{event.client}/{event.sid}"
     if event.state == "closed":
         state.subs.pop(key, None)
@@ -182,7 +189,11 @@ def _is_wanted(state: State, event: Pub) -> bool:
 
 
 def _on_pub(state: State, event: Pub) -> None:
-    """Record a publish as a reply to a known request, or as a new request if it has an inbox and timeout."""
+    """Record a publish as a reply to a known request, or as a new request if it has an inbox and timeout.
+
+    Both are indexed in `of_inbox`; replies beyond MAX_REPLIES are only counted. A new request raises `total`
+    and evicts the oldest beyond MAX_REQUESTS. Dry runs and requests outside the filters are ignored.
+    """
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
         if len(request.replies) < MAX_REPLIES:
@@ -213,7 +224,10 @@ def _on_pub(state: State, event: Pub) -> None:
 
 
 def _evict(state: State, request: Request) -> None:
-    """Remove a request from the state, keeping only a count of its outcome and subject in `past`."""
+    """Remove a request from `asked` and `of_inbox`, keeping a count of its outcome and subject in `past`.
+
+    Beyond MAX_KINDS entries, a new subject is counted under the outcome alone.
+    """
     del state.asked[request.id]
     for name in [request.inbox, *(reply.id for reply in request.replies)]:
         state.of_inbox.pop(name, None)
@@ -224,7 +238,10 @@ def _evict(state: State, request: Request) -> None:
 
 
 def _on_recv(state: State, event: Recv) -> None:
-    """Record when a responder received a request, or when the requester received a reply or a 503."""
+    """Record when a responder received a request, or when the requester received a reply or a 503.
+
+    A Leg or Reply that is not known yet is added to the request. Other messages are ignored.
+    """
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is None:
         request = state.asked.get(event.id)
@@ -251,7 +268,10 @@ def _on_recv(state: State, event: Recv) -> None:
 
 
 def _on_hop(state: State, event: Hop) -> None:
-    """Record from a trace step when a request or reply passed the server, and who got the request."""
+    """Record from a trace step when a request or reply passed the server, and who got the request.
+
+    If a client reused the request's trace header on another subject, that is added to `request.others`.
+    """
     request = state.asked.get(event.id)
     if request is None:
         request = state.asked.get(state.of_inbox.get(event.id, ""))
@@ -287,7 +307,7 @@ def _on_forwarded(request: Request, event: Hop) -> None:
 
 
 def _on_end(state: State, event: End) -> None:
-    """Set a request's outcome, error, reply count and duration from its End event."""
+    """Set a request's outcome, end time, error, reply count and duration; ignore other End events."""
     request = state.asked.get(event.id)
     if request is not None and event.of == "request":
         request.outcome, request.ended = event.outcome, event.t

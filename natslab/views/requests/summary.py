@@ -31,7 +31,10 @@ def _describe_empty(state: State) -> tuple[str, str]:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline (request counts by outcome, without times) and an explanatory note."""
+    """Return the headline (request counts by outcome, without times) and an explanatory note.
+
+    For an attached NATS they summarise the counter chart.
+    """
     if state.foreign:
         return build_chart(state).summary
     if not state.total:
@@ -109,7 +112,10 @@ def _note(state: State) -> str:
 
 
 def table(state: State) -> Table:
-    """Return the table: a totals row, rows that count older requests, then one per drawn request."""
+    """Return the table: a totals row, rows that count older requests, then one per drawn request.
+
+    It has no rows before the first request. For an attached NATS, return the counter chart's table.
+    """
     if state.foreign:
         return build_chart(state).table()
     result = Table(

@@ -29,7 +29,10 @@ MAX_ENDED = 100  # closed subscriptions kept because a retained message may have
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply one event to the subscriptions, traced messages, counts and mappings in `state`."""
+    """Apply one event to the shared fields, subscriptions, traced messages, counts and mappings in `state`.
+
+    Any event may also expire the oldest pending trace. For an attached NATS, `state.traffic` is updated too.
+    """
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -59,7 +62,11 @@ def fold(state: State, event: Event) -> None:
 
 
 def _on_sub(state: State, event: Sub) -> None:
-    """Add, update or close a subscription; a new one replaces its placeholder from a trace, if any."""
+    """Add or close a subscription, or update an open one's auto-unsubscribe limit.
+
+    A new one replaces its placeholder from a trace, moves a closed one with the same sid to another key, and
+    enters its client in `state.received`. Closing may prune old closed subscriptions.
+    """
     key = f"sub/{event.client}/{event.sid}"
     existing = state.subs.get(key)
     if event.state == "closed":
@@ -120,7 +127,10 @@ def _close(sub: Subscription, n: int) -> None:
 
 
 def _on_conn(state: State, event: Conn) -> None:
-    """Record a client's account and server, and suspend, restore or close its subscriptions with it."""
+    """Record a client's account, server and whether it is external; forget them when it closes.
+
+    Its subscriptions are suspended when the connection is lost, restored when it reopens, and closed with it.
+    """
     if event.account:
         state.accounts[event.client] = event.account
     if event.place and event.state == "open":
@@ -149,7 +159,10 @@ def _on_conn(state: State, event: Conn) -> None:
 
 
 def _count_published(state: State, client: str, subject: str, count: int) -> Publisher:
-    """Add `count` messages to the client's Publisher and the total; return the (possibly new) Publisher."""
+    """Add `count` messages to the client's Publisher and to `state.published`; return the Publisher.
+
+    Also set its last subject. A new Publisher evicts the oldest if there are MAX_PENDING.
+    """
     if client not in state.publishers and len(state.publishers) >= MAX_PENDING:
         del state.publishers[next(iter(state.publishers))]
     publisher = state.publishers.setdefault(client, Publisher())
@@ -160,7 +173,11 @@ def _count_published(state: State, client: str, subject: str, count: int) -> Pub
 
 
 def _on_pub(state: State, event: Pub) -> None:
-    """Count a publish; start or fill in its Message if it is traced, else add it to the current burst."""
+    """Count a publish; start or fill in its Message if it is traced, else add it to the current burst.
+
+    Hidden subjects are ignored, dry runs are not counted, and the burst takes only subjects that match the
+    filters.
+    """
     if state.hides(event.subject):
         return
     if not event.dry:
@@ -190,7 +207,9 @@ def _add_pending(state: State, message: Message) -> Message:
 def _on_hop(state: State, event: Hop) -> None:
     """Append a trace step to its message, and count the delivery or stream copy that it reports.
 
-    A delivery to an unknown subscription adds a placeholder subscription.
+    An unknown message is added to `state.pending`, and an import or export step finishes a pending one. A
+    delivery to an unknown subscription adds a placeholder subscription. Steps after a client has forwarded
+    the trace header are ignored.
     """
     message = state.pending.get(event.id)
     if message is None:
@@ -268,7 +287,11 @@ def _placeholder_sid(subject: str, queue: str) -> int:
 
 
 def _on_trace_end(state: State, event: End) -> None:
-    """Complete a pending message with its trace's outcome and duration; ignore unknown ids."""
+    """Remove a message from `state.pending`, set its outcome and duration, and finish it.
+
+    That counts its mapping, and appends it to `state.messages` if it matches the filters. Unknown ids are
+    ignored.
+    """
     message = state.pending.pop(event.id, None)
     if message is None:
         return
@@ -277,7 +300,10 @@ def _on_trace_end(state: State, event: End) -> None:
 
 
 def _expire_pending(state: State, t: float) -> None:
-    """Give up on the oldest pending trace if it timed out by time `t`; keep any hops, flagged as torn."""
+    """Remove the oldest message from `state.pending`, which must not be empty, if it timed out by time `t`.
+
+    If it has hops, flag it as torn and finish it like a complete trace.
+    """
     message = next(iter(state.pending.values()))
     if t - message.t > TRACE_TIMEOUT:
         del state.pending[message.id]
@@ -287,7 +313,11 @@ def _expire_pending(state: State, t: float) -> None:
 
 
 def _finish(state: State, message: Message) -> None:
-    """Count a traced message's mapping, and append it to `state.messages` if it matches the filters."""
+    """Count a traced message's mapping, and set its publisher's `mapped` flag.
+
+    If it matches the filters, also append it to `state.messages`, which keeps the newest MAX_MESSAGES, and
+    prune closed subscriptions.
+    """
     publisher = state.publishers.get(message.publisher)
     if publisher is not None:
         publisher.mapped = bool(message.mapped_to) or message.lost
@@ -300,7 +330,10 @@ def _finish(state: State, message: Message) -> None:
 
 
 def _prune_subs(state: State) -> None:
-    """Drop closed subscriptions that no retained message could have matched, and any beyond MAX_ENDED."""
+    """Drop closed subscriptions that no retained message could have matched, and any beyond MAX_ENDED.
+
+    Those of lab clients are noted in `state.forgotten`. Those that await a reconnect are kept.
+    """
     ended = [s for s in state.subs.values() if not s.open and s.limit >= 0]
     oldest = min((m.n for m in (*state.messages, *state.pending.values())), default=0)
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
@@ -311,7 +344,11 @@ def _prune_subs(state: State) -> None:
 
 
 def _count_branch(state: State, message: Message) -> None:
-    """Count the mapping destination that a message took in `state.branches`; ignore dry runs."""
+    """Count the mapping destination that a message took in `state.branches`, and store the step in `mapped`.
+
+    First update `state.rules` to the mapping server's version of that rule. Ignore dry runs and unmapped
+    messages.
+    """
     step = message.mapping
     if step is None or message.dry:
         return
@@ -369,7 +406,10 @@ def _count_received(
 
 
 def _on_many(state: State, event: Many) -> None:
-    """Count a batch of untraced published or received messages, as part of the current burst."""
+    """Count a batch of untraced published or received messages, as part of the current burst.
+
+    After a pause a new burst starts. A received batch also sets `state.rush`. Hidden subjects are ignored.
+    """
     if event.way == "recv":
         sub = state.subs.get(f"sub/{event.client}/{event.sid}")
         if state.hides(sub.subject if sub else event.subject):
@@ -389,7 +429,10 @@ def _on_many(state: State, event: Many) -> None:
 
 
 def _extend_burst(state: State, event: Base) -> None:
-    """Extend `state.burst` to this event, first starting a new burst if more than GAP has passed."""
+    """Move the event number and time of `state.burst` to this event.
+
+    If more than GAP has passed, first start a new burst and reset every subscription's `burst` count.
+    """
     if event.t - state.burst.t > GAP:
         state.burst = Burst()
         for sub in state.subs.values():
@@ -399,7 +442,10 @@ def _extend_burst(state: State, event: Base) -> None:
 
 
 def _add_to_burst(burst: Burst, client: str, subject: str, count: int) -> None:
-    """Add `count` messages to a burst's total and to its counts by subject and publisher."""
+    """Add `count` messages to a burst's total and to its counts by subject and publisher.
+
+    Each of those counts takes no new name beyond MAX_MESSAGES.
+    """
     burst.count += count
     for counts, name in ((burst.subjects, subject), (burst.publishers, client)):
         if name in counts or len(counts) < MAX_MESSAGES:
@@ -434,7 +480,10 @@ def _on_snapshot(state: State, event: Snap) -> None:
 
 
 def _on_traffic(state: State, event: Snap) -> None:
-    """Adopt an attached NATS's subscription counts, and close placeholders known only from traces."""
+    """Adopt an attached NATS's subscription counts for the reporting server.
+
+    Also close all placeholders known only from traces, and prune closed subscriptions.
+    """
     for sub in state.subs.values():
         client = state.traffic.clients.get(sub.client)
         if sub.sid < 0:
@@ -455,9 +504,10 @@ def _set_rules(state: State, account: str, rules: Rules) -> None:
 
 
 def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
-    """Update the streams hosted on `server` from its report, preferring the leader's counts.
+    """Add or update the streams hosted on `server` from its report, preferring the leader's counts.
 
-    New sequences on subjects of the current burst are attributed to that burst.
+    A stream that is not listed loses that server, and is deleted with its last one. New sequences on subjects
+    of the current burst are attributed to that burst.
     """
     by_name = {str(s.get("name", "")): s for s in reports}
     for name in [name for name, stream in state.streams.items() if server in stream.servers]:
@@ -484,7 +534,10 @@ def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) ->
 
 
 def _on_store(state: State, event: Store) -> None:
-    """Record on the current burst that a stream stored or rejected its messages; ignore unrelated events."""
+    """Record on the current burst that a stream stored or rejected its messages; ignore unrelated events.
+
+    A duplicate counts as rejected. A stored message also raises the stream's last sequence.
+    """
     # An event read from the stream itself may concern any client, another time or a copied message.
     stream = state.streams.get(event.stream, Stream())
     in_burst = event.subject in state.burst.subjects or (event.client and not event.subject)
@@ -498,7 +551,7 @@ def _on_store(state: State, event: Store) -> None:
 
 
 def _add_stored_range(burst: Burst, stream: str, before: int, last: int) -> None:
-    """Record that `stream` stored the burst's sequences after `before` up to `last`.
+    """Record in `burst.streams` that `stream` stored the sequences after `before` up to `last`.
 
     Ranges are merged, because several sources report the same messages.
     """
@@ -507,7 +560,10 @@ def _add_stored_range(burst: Burst, stream: str, before: int, last: int) -> None
 
 
 def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) -> None:
-    """Set an external client's subscription counts from connz, since it reports nothing itself."""
+    """Set an external client's subscription counts from connz, since it reports nothing itself.
+
+    Also adjust its total in `state.received`. Unknown and hidden subscriptions are skipped.
+    """
     for report in subs:
         sub = state.subs.get(f"sub/{client}/{report.get('sid')}")
         if sub is not None and not state.hides(sub.subject):

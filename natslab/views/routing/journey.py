@@ -139,7 +139,7 @@ def _arrange(visits: list[Visit]) -> None:
 
 
 def _draw_line(message: Message, visit: Visit, y: float, pitch: float, max_columns: int) -> list[Mark]:
-    """Return the line through one server's steps, and the connector from the previous server."""
+    """Return the path marks of the line through a server's steps, and of its link from the previous one."""
     key, low = f"trace/line{visit.row}", y + LINE * visit.row
     x0 = FIRST + pitch * visit.column
     x1 = FIRST + pitch * (min(visit.column + len(visit.steps), max_columns) - 1)

@@ -13,7 +13,10 @@ CARD_X, CARD_R, CARD_H = 164.5, 354.5, 73.0
 
 
 def draw_card(state: State, shown: Shown, centre: float) -> list[Mark]:
-    """Return the card with the subject before and after mapping, centred on y = `centre`; [] if unmapped."""
+    """Return a list with the card that shows the subject before and after mapping; [] if unmapped.
+
+    The card is centred on y = `centre`.
+    """
     step = shown.message.mapping if shown.message is not None else None
     if step is None:
         return []

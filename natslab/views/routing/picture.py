@@ -38,7 +38,10 @@ SOURCES = "seen by the server's message trace"
 
 
 def draw(state: State) -> Scene:
-    """Return the scene for the selected or latest message; for an attached NATS, with its counter chart."""
+    """Return the scene for the selected or latest message or burst.
+
+    For an attached NATS the counter chart is added below, or is the whole scene if nothing was traced.
+    """
     if state.foreign and not state.messages:
         return build_chart(state).to_scene(state, "routing", TITLE)
     shown = select_shown(state)
@@ -121,7 +124,10 @@ def _box_title(state: State, shown: Shown) -> str:
 
 
 def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
-    """Return the column headings, and the field that shows the message's subject above the tree."""
+    """Return the marks of the column headings, and of the field with the message's subject above the tree.
+
+    A label also counts the internal subscriptions that are not drawn, if there are any.
+    """
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_publisher_names(state, shown))
@@ -463,9 +469,9 @@ def _draw_streams(
 
 
 def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Flight]:
-    """Return the shown message's animations: one per receiver, or one that ends where it was dropped.
+    """Return the shown message's animations: one per drawn receiver, or one that ends where it was dropped.
 
-    Recent messages with the same path are animated along with it.
+    Recent messages with the same path are animated along with it. Return [] if no single message is shown.
     """
     message = shown.message
     if message is None:
@@ -538,7 +544,8 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
 def _companions(state: State, message: Message) -> list[Message]:
     """Return the messages sent just before `message` with the same publisher, mapping and receivers.
 
-    A static image shows them underneath it.
+    Only the last eight count, if at most half a second older than it and a second old. A static image shows
+    them underneath it.
     """
     receivers = _receivers(message)
     return [
@@ -555,7 +562,10 @@ def _receivers(message: Message) -> set[tuple[str, str, str]]:
 
 
 def _legend(shown: Shown) -> list[Legend]:
-    """Return the legend entries, with counts, for what happened to the shown message or burst."""
+    """Return the legend entries, with counts, for what happened to the shown message or burst.
+
+    If neither is shown, return one entry for the waiting subscriptions, or [] without any.
+    """
     entries: list[Legend] = []
     message = shown.message
     if message is None and shown.burst is None:

@@ -145,7 +145,10 @@ class Plan:
 
 
 def build_plan(state: State, shown: Shown) -> Plan:
-    """Return the layout for `shown`: the subject tree, its columns, and a row for each subscription."""
+    """Return the layout for `shown`: the subject tree, its columns, and a row for each subscription.
+
+    With more than MAX_ROWS subscriptions, only the busiest get a row and the others are summed up.
+    """
     verdicts = sorted(shown.verdicts, key=lambda v: sub_sort_key(v.sub))
     if len(verdicts) > MAX_ROWS:
         ranked = sorted(verdicts, key=lambda v: (-v.sub.received, *sub_sort_key(v.sub)))
@@ -281,7 +284,10 @@ def _set_extent(node: Node, right: float, lefts: list[float], widths: list[float
 
 
 def _stack_leaves(root: Node, top: float) -> list[Leaf]:
-    """Set every leaf's top, height and y, stacking them from `top` in tree order; return the leaves."""
+    """Set every leaf's top, height and y, stacking them from `top` in tree order; return the leaves.
+
+    Each node's leaves are first sorted in place by queue name.
+    """
     for node in walk(root):
         node.leaves.sort(key=lambda leaf: leaf.queue)
     y = top

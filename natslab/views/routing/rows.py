@@ -26,7 +26,7 @@ class Layers:
     foreground: list[Mark] = field(default_factory=list)
 
     def add_path(self, key: str, points: list[Point], taken: bool, **attrs: Any) -> None:
-        """Add a path through `points`: thick if the shown message took it, else thin."""
+        """Append a path mark through `points`: to `thick` if the shown message took it, else to `thin`."""
         r = 8 if key.startswith("way/sub/") else 10
         path = Path(
             key=key,
@@ -87,12 +87,18 @@ def _draw_port(key: str, reached: bool, has_message: bool = True, differs: bool 
 
 
 def join_runs(runs: list[Run], extra: list[Run]) -> list[Run]:
-    """Return `runs` and `extra` as one line with a gap between, so that they stay together in any font."""
+    """Return the runs `runs`, a gap and `extra` as one list; just `runs` if `extra` is empty.
+
+    As one line of text they stay together in any font.
+    """
     return [*runs, ("\u2002\u2002", "t11"), *extra] if extra else runs
 
 
 def _fit_reason(v: Verdict, max_width: float) -> list[Run]:
-    """Return the verdict's reason or note as runs, in the longest form that fits; [] if there is none."""
+    """Return the verdict's reason or note as runs, in the longest form that fits `max_width` pixels.
+
+    Return [] if it has neither, or if there is too little space.
+    """
     for variant in (v.why, v.short, [("no match", "")] if v.fail >= 0 else []):
         runs = [(isolate(sanitize_text(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
         if runs and runs_width(runs) <= max_width:

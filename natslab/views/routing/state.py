@@ -290,7 +290,7 @@ class State(ViewState, kw_only=True):
         return sub.account or self.accounts.get(sub.client, "")
 
     def hides(self, subject: str) -> bool:
-        """Return whether `subject` is internal (an inbox, `$JS.` and so on) and not named by the filters."""
+        """Return whether `subject` has an internal prefix (`_INBOX.`, `$JS.`) that no filter starts with."""
         head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
         return bool(head) and not any(o.startswith(head) for o in self.of)
 

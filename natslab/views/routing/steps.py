@@ -83,7 +83,7 @@ def _format_offset(seconds: float, first: bool) -> str:
 
 
 def draw_step(step: Step, x: float, y: float, pitch: float, start_time: float, end: float) -> Group:
-    """Return the mark of a step at (x, y): dot, label, and time since tape time `first`.
+    """Return the mark of a step at (x, y): dot, label, and time since tape time `start_time`.
 
     The label must fit into `pitch` pixels, or may run up to x = `end` if that is not 0.
     """

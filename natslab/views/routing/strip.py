@@ -15,7 +15,10 @@ from natslab.views.routing.verdicts import Shown
 
 
 def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple[list[Mark], float]:
-    """Return the marks of the trace strip, drawn below y = `bottom`, and the resulting scene height."""
+    """Return the marks of the trace strip, drawn below y = `bottom`, and the resulting scene height.
+
+    Without a traced message the strip is one label: a placeholder, or a summary of the shown burst.
+    """
     y = bottom + 30.5
     message = shown.message
     servers = len({h.place for h in message.hops}) if message is not None else 0
@@ -99,9 +102,9 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
 def _draw_bracket(
     pen: Pen, steps: list[Step], count: int, pitch: float, y: float, min_x: float, right: float
 ) -> None:
-    """Draw a bracket labelled with `count` over the delivery steps in `steps`, if there are two or more.
+    """Draw with `pen` a bracket labelled with `count` over the delivery steps, if there are two or more.
 
-    Its label must start right of x = `free`; if it then does not fit, nothing is drawn.
+    Its label must start right of x = `min_x`; if it then does not fit, nothing is drawn.
     """
     indices = [i for i, s in enumerate(steps) if s.delivery]
     if len(indices) < 2:

@@ -33,7 +33,10 @@ def _receiver_names(shown: Shown) -> list[str]:
 
 
 def build_headline(state: State, shown: Shown) -> list[Run]:
-    """Return the headline as text runs that fit one line: what happened to the shown message or burst."""
+    """Return the headline as text runs that fit one line: what happened to the shown message or burst.
+
+    If neither is shown, it says that there is no server, subscription or publish yet.
+    """
     if not state.servers and not state.subs and not state.published:
         return [("There is no server yet.", "")]
     if shown.message is None and shown.burst is None:
@@ -258,7 +261,10 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
 
 
 def describe_route(state: State, shown: Shown, message: Message) -> str:
-    """Return a sentence on which servers and links the message passed through; "" with only one server."""
+    """Return a sentence on which servers and links the message passed through.
+
+    Return "" with fewer than two servers, or if the message has no hops.
+    """
     if len(state.servers) < 2 or not message.hops:
         return ""
     first = message.hops[0].place
@@ -285,7 +291,10 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline (who got the shown message) and the note (what happened on its path)."""
+    """Return the headline (who got the shown message) and the note (what happened on its path).
+
+    For an attached NATS without traced messages, they summarise the counter chart.
+    """
     if state.foreign and not state.messages:
         return build_chart(state).summary
     shown = select_shown(state)

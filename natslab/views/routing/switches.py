@@ -40,7 +40,10 @@ SLIM = Columns(24, 68, 130, 300, 314, 400, 456)
 
 
 def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mark], float]:
-    """Return the marks of these mappings drawn below y = `top`, and the y at which they end."""
+    """Return the marks of these mappings drawn below y = `top`, and the y at which they end.
+
+    Without rules, return ([], `top`).
+    """
     if not rules:
         return [], top
     at = FULL if state.width == WIDTH else SLIM
@@ -124,7 +127,10 @@ def _draw_switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
 
 
 def _draw_bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) -> None:
-    """Draw a branch's message count with `pen` as a bar, over its expected range if the rule is weighted."""
+    """Draw a branch's message count with `pen` as a bar and a number, after its output port if it has one.
+
+    For a weighted rule, the bar lies over the band of expected counts.
+    """
     if branch.to:
         pen.add(glyphs.port(f"{pen.key}/{key}/out", at.out, y, branch.seen > 0))
     scale = (at.bar_end - at.bar) / max(1, rule.total)
@@ -164,9 +170,9 @@ def _source_indices(source: list[str], token: str) -> list[int]:
 
 
 def _align_tokens(pattern: list[str], subject: str) -> list[str]:
-    """Return the part of `subject` for each pattern token, or the pattern itself if they do not align.
+    """Return the part of `subject` for each pattern token, or the pattern's tokens if they do not align.
 
-    In the latter case, mapping functions are shown as "…".
+    In the latter case, which includes an empty subject, mapping functions are shown as "…".
     """
     parts = subject.split(".", len(pattern) - 1 if pattern[-1] == ">" else -1)
     if subject and len(parts) == len(pattern) and not re.search("(?i){ *(split|slice)", ".".join(pattern)):

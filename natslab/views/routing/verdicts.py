@@ -97,7 +97,10 @@ class Shown:
 
 
 def select_shown(state: State) -> Shown:
-    """Return what to show, with its verdicts: the selected message, else the newest message or burst."""
+    """Return what to show, with its verdicts: the selected message, else the newest message or burst.
+
+    If there is neither, the result has only a verdict for each open subscription.
+    """
     message, burst = state.last, None
     chosen = next((m for m in state.messages if f"msg/{m.id}" == state.selection), None)
     if chosen is not None:
@@ -167,7 +170,10 @@ def _got_burst(state: State, burst: Burst, sub: Subscription) -> bool:
 
 
 def _mark_other_account(v: Verdict, account: str) -> None:
-    """Mark a verdict as unmatched because its subscription is in `account`, which the message missed."""
+    """Mark a verdict as unmatched because its subscription is in `account`, which the message missed.
+
+    Also set its `account`, `why` and `short`.
+    """
     v.matched, v.account = False, account
     v.why, v.short = [("is in another account", "")], [("other account", "")]
 

@@ -25,7 +25,7 @@ class Row:
     """Draws the marks of one stream whose columns are already laid out in `belt`."""
 
     def __init__(self, state: State, stream: Stream, belt: Belt, label_offset: float = 0.0) -> None:
-        """`down` is how many pixels below a consumer's row its status text is drawn."""
+        """`label_offset` is how many pixels below a consumer's row its status text is drawn."""
         self.label_offset = label_offset
         self.state = state
         self.stream = stream
@@ -122,9 +122,10 @@ class Row:
         return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
 
     def draw_histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
-        """Return a histogram, with its base at `y`, of a collapsed column's messages over their sequences.
+        """Return a list with one histogram mark of a collapsed column's messages over their sequences.
 
-        Only `subjects` are counted, or all if that is None. Return [] if there are no such messages.
+        Its base is at `y`. Only `subjects` are counted, or all if that is None. Return [] if there are no
+        such messages.
         """
         counts = count_per_bin(self.stream, column, subjects, HISTOGRAM_BINS)
         peak, step = max([1, *counts]), column.w / HISTOGRAM_BINS
@@ -145,7 +146,7 @@ class Row:
     ) -> Mark:
         """Return a consumer's row: a thick line up to its ack floor, and a caret at its last delivery.
 
-        Its name is cut to `label_width` pixels. Its status text is drawn at x = `end`, unless that is 0.
+        Its name is cut to `label_width` pixels. Its status text is drawn at x = `status_x`, unless that is 0.
         """
         pen, belt = Pen(f"reader/{self.stream.name}/{reader.name}"), self.belt
         at, floor = belt.after(reader.delivered), belt.after(min(reader.floor, reader.delivered))
@@ -205,7 +206,7 @@ class Row:
         run: list[tuple[Column, str]] = []
 
         def flush_run() -> None:
-            """Draw the worker's name across the current run of columns, and clear the run."""
+            """Draw the worker's name, if known, across the current run of columns; clear the run."""
             if run and run[0][1]:
                 a, b = run[0][0], run[-1][0]
                 max_width = b.x - a.x + self.belt.pitch - 4
@@ -284,7 +285,8 @@ def draw_consumers(
 ) -> tuple[list[Mark], float]:
     """Return the marks of a stream's consumers from `y` down, and the y of the next free row.
 
-    The style depends on the retention policy. Status text is drawn at `status_x`, unless that is 0.
+    A work queue gets worker and ack rows, an interest stream tabs, and any other cursors. Consumers beyond
+    MAX_READERS are only counted. Status text is drawn at `status_x`, unless that is 0.
     """
     stream = row.stream
     readers = list(stream.readers.values())
@@ -314,7 +316,10 @@ def draw_consumers(
 
 
 def _reader_placeholders(row: Row, readers: list[Reader], y: float) -> list[Mark]:
-    """Return an empty mark per consumer of a work queue, since a card has no space for their cursors."""
+    """Return an empty mark per consumer of a work queue, since a card has no space for their cursors.
+
+    Those beyond MAX_READERS share one mark.
+    """
     stream = row.stream
     marks: list[Mark] = []
     for reader in readers[:MAX_READERS]:

@@ -89,7 +89,10 @@ class Cards:
         return marks
 
     def draw_card(self, stream: Stream, x: float, y: float, height: float, rows: int) -> list[Mark]:
-        """Return the marks of one stream's card at (x, y), and record its columns in `columns`."""
+        """Return the marks of one stream's card at (x, y), and record its columns in `columns`.
+
+        A stream that no longer exists gets only the frame and heading, and no columns.
+        """
         pen, w = Pen(f"stream/{stream.name}"), self.width - 1
         kind = RETENTION_LABELS.get(stream.limits.retention, stream.limits.retention)
         name = fit(stream.name, w - 240, "t14 w6")
@@ -160,7 +163,10 @@ class Cards:
         return f"A slot falls to a limit: {limits}." if limits else "Without a limit nothing falls."
 
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
-        """Return a card's two captions: why its drawn messages were removed, and what the rest await."""
+        """Return a card's two captions: why its drawn messages were removed, and what the rest await.
+
+        For a limits stream, the second says how many messages are only counted. Either may be "".
+        """
         by_reason: dict[str, list[int]] = {}
         removed = removed_by_seq(stream)
         for c in columns:

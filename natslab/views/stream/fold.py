@@ -35,7 +35,10 @@ _BATCH_TAIL = 40  # the newest messages of a batch still get their own slots
 
 
 def fold(state: State, event: Event) -> None:
-    """Apply one event to the streams, their messages and their consumers in `state`."""
+    """Apply one event to the shared fields, streams, their messages and their consumers in `state`.
+
+    A server that comes up sets `again` on the single-replica streams that it may host.
+    """
     fold_common(state, event)
     if isinstance(event, Store):
         if _is_wanted(state, event.stream):
@@ -72,7 +75,11 @@ def _ensure_stream(state: State, name: str) -> Stream:
 
 
 def _on_store(state: State, stream: Stream, event: Store) -> None:
-    """Apply a JetStream publish result to `stream`: record the ack, and store or count the messages."""
+    """Apply a JetStream publish result to `stream`: record the ack, and store or count the messages.
+
+    Refusals and duplicates are only counted. A stored message marks the stream as existing, and may merge old
+    slots into ranges. Events from before the stream's deletion are ignored.
+    """
     if stream.ended:
         if event.t < stream.ended:
             return  # it belonged to the deleted stream
@@ -99,7 +106,10 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
 
 
 def _record_answer(stream: Stream, event: Store) -> None:
-    """Save a publish result as the latest for its subject, counting repeated refusals and duplicates."""
+    """Save a publish result in `stream.answers` as the latest for its subject.
+
+    Repeated refusals and duplicates are counted, and the oldest subjects beyond MAX_ANSWERS are evicted.
+    """
     outcome = "refused" if event.code or event.error else "duplicate" if event.duplicate else "stored"
     previous = stream.answers.pop(event.subject, None)
     repeated = (
@@ -122,7 +132,12 @@ def _record_answer(stream: Stream, event: Store) -> None:
 
 
 def _store_one(state: State, stream: Stream, event: Store) -> None:
-    """Add a Slot for a newly stored message or refine its existing one, and update the related counts."""
+    """Add a Slot for a newly stored message, or refine its existing one.
+
+    A new one updates the stream's last sequence and subject counts, and its consumers' `due`. A message that
+    is already removed or counted in a range gets no Slot. The payload text of the message MAX_TEXTS earlier
+    is dropped.
+    """
     seq, slot = event.seq, stream.slots.get(event.seq)
     headers = {k.lower(): v for k, v in event.headers}
     if slot is None:
@@ -205,7 +220,11 @@ def _note_arrival(stream: Stream, seq: int, t: float, count: int = 1) -> None:
 
 
 def _store_batch(state: State, stream: Stream, event: Store) -> None:
-    """Add a batch of stored messages to the stream: the newest as Slots, the rest as a counted Range."""
+    """Add a batch of stored messages to the stream: the newest as Slots, the rest as a counted Range.
+
+    Also update its last sequence and subject count. Without a subject there are no Slots; if all are tracked
+    already, nothing changes.
+    """
     first, last = event.seq - event.count + 1, event.seq
     tracked = [s for s in stream.slots if first <= s <= last]
     fresh = event.count - len(tracked)
@@ -223,7 +242,10 @@ def _store_batch(state: State, stream: Stream, event: Store) -> None:
 
 
 def _count_subject(stream: Stream, subject: str, delta: int) -> None:
-    """Add `delta` to a subject's message count, never below zero; skip a new subject if at the limit."""
+    """Add `delta` to a subject's count in `stream.subjects`, never going below zero.
+
+    At MAX_SUBJECTS, a new subject replaces one without messages, or is skipped if there is none.
+    """
     if subject not in stream.subjects and len(stream.subjects) >= MAX_SUBJECTS:
         spare = next((s for s, n in stream.subjects.items() if n <= 0), None)
         if spare is None:
@@ -233,7 +255,10 @@ def _count_subject(stream: Stream, subject: str, delta: int) -> None:
 
 
 def _compact_slots(state: State, stream: Stream) -> None:
-    """If the stream has too many Slots, merge the oldest fifth of the limit into counted Ranges."""
+    """If the stream has too many Slots, merge the oldest fifth of the limit into counted Ranges.
+
+    Beyond MAX_RANGES, neighbouring ranges are then merged in pairs.
+    """
     limit = max(MIN_SLOTS, MAX_SLOTS // max(1, len(state.streams)))
     if len(stream.slots) <= limit:
         return
@@ -261,7 +286,11 @@ def _compact_slots(state: State, stream: Stream) -> None:
 
 
 def _on_drop(stream: Stream, event: Drop) -> None:
-    """Remove the event's messages from the stream's slots, ranges and counts, and record the reason."""
+    """Remove the event's messages from the stream's slots, ranges and counts; record them in `gone`.
+
+    If the sequences are unknown, remove the oldest messages of the ranges; without ranges, only save the
+    reason in `stream.hint`.
+    """
     first, last = event.seq, max(event.seq, event.last)
     if first <= 0:
         # The sequences are unknown: assume the oldest of the messages that are only counted.
@@ -294,7 +323,8 @@ def _on_drop(stream: Stream, event: Drop) -> None:
 def _drop_untracked(stream: Stream, event: Drop, first: int, last: int, removed: int) -> None:
     """Record the removal of those messages of a Drop event that were not among the `removed` tracked ones.
 
-    Either a report already implied it, whose guessed reason is then corrected, or they were never seen.
+    Either a report already implied it, whose guessed reason is then corrected, or they were never seen: then
+    they get a new `gone` record, and `missing` and `last_seq` are adjusted.
     """
     explained = removed
     for gone in stream.gone:
@@ -328,7 +358,7 @@ def _record_gone(stream: Stream, gone: Gone) -> None:
 
 
 def _correct_reason(stream: Stream, gone: Gone, why: str) -> None:
-    """Replace a removal's guessed reason with `why`, and move its count in `stream.reasons`."""
+    """Replace a removal's reason with `why`, clear `guessed`, and move its count in `stream.reasons`."""
     stream.reasons[gone.why] -= gone.count
     if not stream.reasons[gone.why]:
         del stream.reasons[gone.why]
@@ -337,7 +367,11 @@ def _correct_reason(stream: Stream, gone: Gone, why: str) -> None:
 
 
 def _cut_ranges(stream: Stream, first: int, last: int) -> dict[str, int]:
-    """Remove sequences `first` to `last` from the counted ranges; return the number removed per subject."""
+    """Remove sequences `first` to `last` from the counted ranges; return the number removed per subject.
+
+    Partial overlaps are estimated in proportion, and emptied ranges are deleted. `stream.subjects` is not
+    changed.
+    """
     removed: dict[str, int] = {}
     for block in stream.ranges:
         a, b = max(first, block.first), min(last, block.last)
@@ -364,7 +398,10 @@ def _cut_ranges(stream: Stream, first: int, last: int) -> dict[str, int]:
 
 
 def _on_deliver(stream: Stream, event: Deliver) -> None:
-    """Record a delivery on its consumer, which is created if new, and update its position and counts."""
+    """Record a delivery on its consumer, which is created if new, and update its position and counts.
+
+    Its oldest deliveries beyond MAX_DELIVERIES are evicted.
+    """
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     hand = reader.hands.pop(event.seq, None)
     # A delivery inferred from the state file has no pending count, and a report may have included it already.
@@ -383,7 +420,12 @@ def _on_deliver(stream: Stream, event: Deliver) -> None:
 
 
 def _on_ack(stream: Stream, event: Ack) -> None:
-    """Apply an ack, nak, term or +WPI to a consumer's deliveries, its unacked count and its ack floor."""
+    """Apply an ack, nak, term, expiry or exhaustion to a consumer's deliveries, unacked count and floor.
+
+    The consumer and the delivery are created if they are new. With ack policy "all", an ack or term also acks
+    earlier deliveries. A +WPI only restarts a known delivery's ack wait, and an ignored ack only creates the
+    consumer.
+    """
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     if event.ignored:
         return
@@ -433,7 +475,11 @@ def _on_snapshot(state: State, event: Snap) -> None:
 
 
 def _on_stream_report(state: State, event: Snap, name: str) -> None:
-    """Update or end stream `name` from the server's report; remove messages that it no longer holds."""
+    """Create, update or end stream `name` from the server's report.
+
+    Messages that it no longer holds are removed, with guessed reasons. If it was recreated since its
+    deletion, a report that it is gone only clears `ended` and `renewed`.
+    """
     data = event.data
     if data.get("gone"):
         if name in state.streams and state.streams[name].renewed:
@@ -492,7 +538,7 @@ def _end_stream(state: State, name: str, ended: float) -> None:
 
 
 def _infer_removal(stream: Stream, slot: Slot, why: str, t: float) -> None:
-    """Remove a slot from the stream and record it as gone at time `t`, for the guessed reason `why`."""
+    """Remove a slot from the stream and its subject's count; record it as gone at `t`, guessing `why`."""
     del stream.slots[slot.seq]
     _count_subject(stream, slot.subject, -1)
     _record_gone(stream, Gone(slot.seq, slot.seq, why, slot.subject, t, inferred=True, guessed=True))
@@ -550,7 +596,11 @@ def _on_consumer_report(reader: Reader, event: Snap) -> None:
 
 
 def _on_state_file(reader: Reader, event: Snap) -> None:
-    """Update a consumer's position and pending deliveries from its state file, which covers all clients."""
+    """Update a consumer's position and pending deliveries from its state file, which covers all clients.
+
+    If the file's lists are complete, outstanding deliveries that they omit become acked. An event without an
+    ack floor is ignored.
+    """
     data = event.data
     if "floor" not in data:
         return  # a memory consumer has no file; the event only says that its acks are too fast to list

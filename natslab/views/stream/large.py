@@ -138,7 +138,11 @@ class Large:
         return end
 
     def draw_shelves(self) -> list[Mark]:
-        """Return a mark for each subject's shelf, with its name, message count and purge action."""
+        """Return a mark for each subject's shelf, with its name, message count and purge action.
+
+        The remaining subjects share one shelf without an action. Without subjects, return an empty shelf and
+        a label with the stream's first subject pattern.
+        """
         stream, right, max_width = self.stream, self.at.right + 4, self.x0 - LABEL - 8
         limit = stream.limits.per_subject
         if not self.named and not self.rest:
@@ -232,7 +236,10 @@ class Large:
         return marks
 
     def format_reason(self, column: Column, gone: Gone | None) -> str:
-        """Return the short reason shown beside a removed message; "" if unknown or evident from a blade."""
+        """Return the short reason shown beside a removed message; "" if unknown or evident from a blade.
+
+        A guessed reason starts with "≈".
+        """
         if gone is None or (
             gone.why in {name for name, _ in self.blades} and column.first < self.stream.first
         ):
@@ -415,7 +422,10 @@ class Large:
             self.stream.ids or self.stream.limits.window != DEFAULT_WINDOW)  # fmt: skip
 
     def draw_window(self, y: float) -> list[Mark]:
-        """Return a bracket at `y` along the messages in the duplicate window; only a label if none are."""
+        """Return a list with one mark: a labelled bracket at `y` along the messages in the duplicate window.
+
+        If no drawn message is inside the window, the mark has only the label.
+        """
         stream, pen = self.stream, Pen(f"window/{self.stream.name}")
         since = self.state.now - stream.limits.window
         inside = [c for c in self.belt.columns if c.kind == "slot" and stream.slots[c.first].t >= since]
@@ -441,7 +451,11 @@ class Large:
         return [pen.group(title)]
 
     def draw_gauges(self, y: float) -> tuple[list[Mark], float]:
-        """Return gauges for the stream's message, byte and consumer limits, and the y below them."""
+        """Return the gauges of the stream's messages, bytes and, if limited, consumers, and the y below them.
+
+        Without a limit a gauge is only a number. A warning is added if the server's count differs from the
+        view's.
+        """
         stream, limits = self.stream, self.stream.limits
         rows: list[tuple[str, str, str, float, str]] = []
         n = stream.messages

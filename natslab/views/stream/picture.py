@@ -37,7 +37,10 @@ def draw(state: State) -> Scene:
 
 
 def table(state: State) -> Table:
-    """Return the table: one row per stream, subject shelf, drawn message and consumer."""
+    """Return the table: one row per stream, drawn column of messages and consumer.
+
+    A single stream also gets a row per subject shelf; several get a totals row instead.
+    """
     shown = state.shown
     rows = []
     if len(shown) == 1 and shown[0].exists:

@@ -83,7 +83,8 @@ def removed_by_seq(stream: Stream) -> dict[int, Gone]:
 def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[Column]:
     """Return a stream's unplaced columns, fitted to about `max_columns` by collapsing the middle.
 
-    The oldest few and the newest messages get their own columns, after up to `lead` removed ones.
+    The oldest few and the newest messages get their own columns, after up to `lead` removed ones (all of them
+    if everything fits). An empty stream gets only columns of removed messages.
     """
     kept = list(stream.slots)
     start = stream.limits.first
@@ -171,7 +172,10 @@ def layout_belt(stream: Stream, x0: float, right: float, blades: int, lead: int 
 
 
 def assign_shelves(stream: Stream) -> tuple[list[str], list[str]]:
-    """Return the subjects with their own shelf, in order of appearance, and those that share the last one."""
+    """Return the subjects with their own shelf, in order of appearance, and those that share the last one.
+
+    With more than MAX_SHELVES subjects, those with the most messages get their own; otherwise all do.
+    """
     subjects = stream.shelves()
     if len(subjects) <= MAX_SHELVES:
         return subjects, []

@@ -210,7 +210,10 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     @property
     def removed(self) -> dict[int, str]:
-        """The removal reason of each recently removed message, by sequence."""
+        """The removal reason of each recently removed message, by sequence.
+
+        Removals that span more than MAX_GONE sequences are left out.
+        """
         return {
             seq: g.why for g in self.gone for seq in range(g.seq, g.last + 1) if g.last - g.seq < MAX_GONE
         }
@@ -222,7 +225,10 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     @property
     def full(self) -> str:
-        """The stream-wide limit that is reached: "max_msgs", "max_bytes" or ""."""
+        """The stream-wide limit that is reached: "max_msgs", "max_bytes" or "".
+
+        max_bytes counts as reached if one more message of average size would exceed it.
+        """
         if self.limits.msgs and self.messages >= self.limits.msgs:
             return "max_msgs"
         if (

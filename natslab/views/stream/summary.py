@@ -206,7 +206,10 @@ def _describe_streams(streams: list[Stream]) -> str:
 
 
 def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
-    """Yield note sentences for several streams: outages, retention, origins, and streams not shown."""
+    """Yield note sentences for several streams: outages, retention, origins, and streams not shown.
+
+    The first is "" if nothing is stale.
+    """
     yield _describe_stale(state, streams)
     if (
         len({s.came for s in streams}) == 1
@@ -232,7 +235,7 @@ def _describe_stale(state: State, streams: list[Stream]) -> str:
 
 
 def _origin_notes(stream: Stream) -> Iterator[str]:
-    """Yield a sentence on the streams that this one mirrors or sources, if any."""
+    """Yield a sentence on the stream that this one mirrors, and one on those that it sources, if any."""
     if stream.limits.mirror:
         yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
@@ -304,7 +307,10 @@ def latest_incidents(stream: Stream) -> tuple[Gone | None, Answer | None, Answer
 
 
 def _retention_notes(stream: Stream) -> Iterator[str]:
-    """Yield a sentence on what a work queue or interest stream's messages wait for; none for limits."""
+    """Yield a sentence on what a work queue or interest stream's messages wait for.
+
+    Yield nothing for limits retention or an empty work queue.
+    """
     limits, readers = stream.limits, list(stream.readers.values())
     names = join_names([short_name(r.name) for r in readers[:4]]) if readers else ""
     if limits.retention == "workqueue":
@@ -431,7 +437,10 @@ def describe_removal(stream: Stream, seq: int) -> str:
 
 
 def format_position(reader: Reader, short: bool = False) -> str:
-    """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor."""
+    """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor.
+
+    With ack policy "none" acks are not mentioned, and a paused consumer's text ends in ", paused".
+    """
     parts = [f"at {format_int(reader.delivered)}"]
     if reader.ack != "none":
         parts += [] if short else [f"acked to {format_int(reader.floor)}"]
@@ -442,7 +451,10 @@ def format_position(reader: Reader, short: bool = False) -> str:
 
 
 def describe_slot_status(stream: Stream, slot: Slot) -> str:
-    """Return a stored message's status at each consumer, plus any duplicates or marker; "" if none."""
+    """Return a stored message's status at each consumer, plus any duplicates or marker; "" if none.
+
+    Consumers are mentioned only for work queue and interest streams, and only if they want the subject.
+    """
     parts = []
     for reader in stream.readers.values():
         hand = reader.hands.get(slot.seq)
