@@ -47,7 +47,10 @@ def _apply_report(state: State, accounts: dict[str, Any]) -> None:
 
 
 def _apply_hop(state: State, trace: Trace, hop: Hop) -> None:
-    """Add a hop to a message's trace, and count the message once on each import that it crossed."""
+    """Update a trace's accounts and subject from a hop, and count the message once per import it crossed.
+
+    A crossed import also gets the hop's time and becomes `state.newest`.
+    """
     if hop.step == "in" and not trace.accounts:
         trace.accounts.append(hop.account)
     elif hop.step == "map":
@@ -76,7 +79,10 @@ def _crossed_import(imp: Import, trace: Trace, hop: Hop) -> bool:
 
 
 def _count_stop(state: State, account: str, subject: str) -> None:
-    """Count a message that stayed in its account in `state.stops`, and make that row the newest."""
+    """Count a message that stayed in its account in `state.stops`, and make that row the newest.
+
+    The row is created if needed, and the oldest is evicted above MAX_STOPS.
+    """
     stop = Stop(account, subject, stop_reason(state, account, subject))
     stop = state.stops[stop.key] = state.stops.pop(stop.key, stop)
     stop.count += 1

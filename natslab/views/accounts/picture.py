@@ -62,7 +62,10 @@ def draw(state: State) -> Scene:
 def _draw_border(
     scene: Scene, state: State, plan: Plan, pair: tuple[str, str], rows: list[Import | Stop], top: float
 ) -> float:
-    """Add the wall and rows between two accounts to `scene`, and return the y below them."""
+    """Add the wall and rows between two accounts to `scene.marks`, and return the y below them.
+
+    An import that a message just crossed also adds to `scene.flights`.
+    """
     sides = dict(zip(pair, (plan.left, plan.right), strict=True))
     frame = Pen(f"border/{' '.join(pair)}")
     if top > TOP:

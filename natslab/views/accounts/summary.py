@@ -10,7 +10,10 @@ from natslab.views.accounts.state import Import, State, Stop, select_rows
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline on whether the newest message crossed or stayed, and an explanatory note."""
+    """Return a headline on whether the newest message crossed or stayed, and an explanatory note.
+
+    Without such a message, say whether there are accounts and imports at all.
+    """
     if not state.exports and (offline := describe_outage(state)):
         return offline, ""
     if state.foreign:

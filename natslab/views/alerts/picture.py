@@ -33,7 +33,10 @@ class _Axis:
 
 
 def draw(state: State) -> Scene:
-    """Return the scene: the rules' values and alerts over time, the faults, and kill/restart buttons."""
+    """Return the scene: the rules' values and alerts over time, the faults, and kill/restart buttons.
+
+    Without rules it has only the headline and a button that starts them.
+    """
     scene = blank_scene(state, "alerts", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     if not state.rows:

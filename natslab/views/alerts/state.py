@@ -116,7 +116,7 @@ def fold(state: State, event: Event) -> None:
 def _set_fault(state: State, target: str, label: str, t: float) -> None:
     """End the open fault of `target` and start a new one named `label`, unless that is "".
 
-    If the open fault already has this label, nothing changes.
+    If the open fault already has this label, nothing changes. Only the newest MAX_FAULTS are kept.
     """
     for fault in state.faults:
         if fault.of == target and fault.ended is None:
@@ -154,7 +154,10 @@ def _add_point(row: Row, t: float) -> None:
 
 
 def _update_episode(state: State, row: Row, t: float) -> None:
-    """Start, fire or end a row's episode from its reading; a cleared alert ends its user-marked fault."""
+    """Start, fire or end a row's episode from its reading; a cleared alert ends its user-marked fault.
+
+    At MAX_EPISODES the oldest is dropped, preferably one that never fired.
+    """
     current = row.lasting
     if row.reading.value > row.reading.threshold:
         if current is None:

@@ -35,7 +35,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _evict_messages(state: State) -> None:
-    """Drop the older half of `state.messages`, except those on a dead letter's trail."""
+    """Drop the older half of `state.messages`, except those on a dead letter's trail.
+
+    Clear the digest of dead letters whose payload is ambiguous, so that they do not look unique later.
+    """
     needed = set()
     for trail in state.trails():
         needed |= {id(trail.original), id(trail.copy), id(trail.redrive)}
@@ -65,7 +68,11 @@ def _handle_store(state: State, event: Store) -> None:
 
 
 def _handle_ack(state: State, event: Ack) -> None:
-    """Record how a delivery attempt ended, and add a dead letter on a term or on reaching max_deliver."""
+    """Record how a delivery attempt ended, and add a dead letter on a term or on reaching max_deliver.
+
+    Above MAX_LETTERS the oldest letter is dropped and counted in `state.earlier`. Filtered-out consumers and
+    already acked messages are ignored.
+    """
     if not state.shows(event.stream, event.consumer):
         return
     message = _ensure_message(state, event.stream, event.seq)
@@ -86,7 +93,11 @@ def _handle_ack(state: State, event: Ack) -> None:
 
 
 def _handle_drop(state: State, event: Drop) -> None:
-    """Mark the messages that a Drop event removed as gone, or as UNSURE if it names no sequence."""
+    """Set `gone` to the reason on the messages that a Drop event removed.
+
+    If it names no sequence, mark all the stream's remaining messages as UNSURE; a removal by acks spares
+    those that reached max_deliver.
+    """
     last = event.last or event.seq
     if event.seq and last - event.seq < MAX_MESSAGES:
         keys = (message_key(event.stream, seq) for seq in range(event.seq, last + 1))

@@ -112,7 +112,7 @@ def _draw_row(trail: Trail, width: int, top: float) -> Group:
 
 
 def _draw_trail(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) -> None:
-    """Draw the original, its copy and its redrive joined by arrows, or say why they cannot be matched."""
+    """Draw the original, its copy and its redrive joined by arrows, and a note if they cannot be matched."""
     copy, parked, end = trail.copy, trail.status == "parked", 0.0
     stations = [
         ("original", trail.original, format_presence(trail.original)),

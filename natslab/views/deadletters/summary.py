@@ -26,7 +26,10 @@ FAST_NOTE = "A consumer was too fast for each answer to be seen: there may be mo
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline that counts the dead letters by status, and a note on the most urgent status."""
+    """Return a headline that counts the dead letters by status, and a note on the most urgent status.
+
+    A single dead letter is described instead of counted; without any, the headline says so.
+    """
     trails = state.trails()
     if not trails:
         if offline := describe_outage(state):

@@ -70,7 +70,8 @@ def add_entry(
 ) -> None:
     """Count an event and merge it into a recent similar entry, or insert a new entry in time order.
 
-    Do nothing if it fails the view's filter; `names` are extra names that the filter may match.
+    Only the newest MAX_ENTRIES are kept. Do nothing if it fails the view's filter; `names` are extra names
+    that the filter may match.
     """
     servers = [p for p in dict.fromkeys(places) if p]
     if not passes_filter(state, kind, (item, *servers, *names)):
@@ -142,7 +143,10 @@ def _caused(crash: Entry, effect: Entry) -> bool:
 
 
 def _handle_server(state: State, event: Server) -> None:
-    """Record a server's new state and add an entry for the change, except for "starting"."""
+    """Record a server's cluster and state; for a change, add an entry and append to `state.lives`.
+
+    "starting" adds neither, and does not replace a known state.
+    """
     name, previous = event.name, state.known.get(event.name, "")
     state.clusters[name] = event.cluster or state.clusters.get(name, "")
     if event.state == "starting":
@@ -163,7 +167,10 @@ def _handle_server(state: State, event: Server) -> None:
 
 
 def _handle_link(state: State, event: Link) -> None:
-    """Track a link's state and add an entry if it was cut, held, delayed, healed, connected or lost."""
+    """Track a link's state and add an entry if it was cut, held, delayed, healed, connected or lost.
+
+    A removed link is forgotten without an entry.
+    """
     key = f"{event.a}>{event.b}"
     previous, was_connected = state.wires.get(key, ("", False))
     if event.state == "removed":
@@ -191,7 +198,10 @@ def _handle_link(state: State, event: Link) -> None:
 
 
 def _handle_connection(state: State, event: Conn) -> None:
-    """Track a client's connection and add an entry for it, ignoring the lab's internal accounts."""
+    """Track a client's connection and add an entry for it, ignoring the lab's internal accounts.
+
+    A closed client is forgotten. A connection after a lost one is reported as "moved".
+    """
     if event.account in ("SYS", "LAB") and not state.foreign:
         return
     previous = state.clients.get(event.client, ("", ""))[1]
@@ -268,7 +278,10 @@ def record_quorum(state: State, event: Base, title: str, lost: bool) -> None:
 
 
 def _retitle_entries(state: State, group: str, title: str) -> None:
-    """Replace the RAFT group id `group` with `title` in earlier leader entries, removing duplicates."""
+    """Replace the RAFT group id `group` with `title` in earlier leader entries.
+
+    Where that would duplicate an entry, remove the id instead and reduce the event counts.
+    """
     entries = [entry for entry in state.entries if entry.kind == "leader"]
     for entry in [entry for entry in entries if group in entry.items]:
         same = [e for e in entries if (e.verb, e.about) == (entry.verb, entry.about) and title in e.items]
@@ -284,7 +297,11 @@ def _retitle_entries(state: State, group: str, title: str) -> None:
 
 
 def _handle_snapshot(state: State, event: Snap) -> None:
-    """Apply a snapshot: learn a RAFT group's title, or add entries for an advisory or varz counters."""
+    """Apply a snapshot: learn a RAFT group's title, or add entries for an advisory or varz counters.
+
+    A new title replaces the group's id in earlier entries, `leaders` and `unsafe`. Leader and quorum
+    advisories update those two as well.
+    """
     data = event.data
     if event.what == "group":
         group, stream, consumer = (str(data.get(k) or "") for k in ("group", "stream", "consumer"))
@@ -326,7 +343,10 @@ def _handle_snapshot(state: State, event: Snap) -> None:
 
 
 def _handle_mark(state: State, event: Mark) -> None:
-    """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused."""
+    """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused.
+
+    Marks of the kind "run" are ignored.
+    """
     if event.what == "run":
         return
     text = sanitize_text(event.text)[:160]

@@ -128,7 +128,10 @@ def _state_before(state: State, name: str, n: int) -> str:
 
 
 def _draw_segment(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]:
-    """Return a lifeline segment styled for a server state; [] if it is down or the segment is too short."""
+    """Return a list with one lifeline segment styled for a server state.
+
+    Return [] if the state is down, removed or unknown, or the segment is shorter than 1 px.
+    """
     if state not in DASHES or y1 - y0 < 1:
         return []
     dash = DASHES[state]

@@ -165,7 +165,7 @@ def _fit_runs(entry: Entry, cols: Columns, x: float, strong: int) -> list[Run]:
 
 
 def _build_legend(state: State) -> list[Legend]:
-    """Return a legend entry for each kind of event that occurred, with its total count."""
+    """Return a legend entry, with its total, per kind of event that occurred, except faults and checks."""
     glyphs = {
         "server": Legend("fill ink", "circle", KINDS["server"]),
         "wire": Legend("edge ink2", "line", KINDS["wire"]),

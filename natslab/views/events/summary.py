@@ -25,7 +25,10 @@ def count_older(state: State) -> int:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the newest notable entry as the headline, and a note with event counts; no times."""
+    """Return the newest notable entry, or else the newest, as the headline, and a note with event counts.
+
+    Neither has times. Without entries, say that nothing happened; an attached NATS gets POLLING_NOTE.
+    """
     shown = visible_entries(state)
     if not shown:
         if describe_outage(state):
@@ -58,7 +61,10 @@ def _describe_counts(state: State) -> str:
 
 
 def table(state: State) -> Table:
-    """Return a table of the visible entries, oldest first, between a count of older ones and the totals."""
+    """Return a table of the visible entries, oldest first, between a count of older ones and the totals.
+
+    Without entries it is empty, or has one row that names the filter.
+    """
     result = Table(columns=["kind", "where", "what"], rows=[], keys=[])
     shown = visible_entries(state)
     if not shown:

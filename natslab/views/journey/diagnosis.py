@@ -90,7 +90,10 @@ def _order_columns(case: Case, column: Column) -> list[Column]:
 
 
 def _apply_hops(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
-    """Fill a column's findings and listeners from that server's hops, adding any losses to `case`."""
+    """Fill a column's findings and listeners from that server's hops, adding any losses to `case`.
+
+    Stored copies are counted in `case.copies`. If no copy is known, an account crossing sets `case.gap`.
+    """
     ingress, findings = hops[0], column.findings
     findings["mapping"] = Finding("cleared", "not mapped", ingress.subject)
     findings["account"] = Finding("cleared", "stays in account", ingress.account)
@@ -138,7 +141,10 @@ def _permission_advice(state: State, client: str, refusal: str) -> str:
 
 
 def _blame_refusal(state: State, case: Case, column: Column, sender: str, error: str) -> None:
-    """Add a permission loss to `case` for a publish that the server rejected on arrival."""
+    """Add a permission loss to `case` for a publish that the server rejected on arrival.
+
+    On the first server, also set `case.told`: the publisher got the error in its callback.
+    """
     denied = "permission" in error.lower()
     reason = f"{short_name(sender)} may not publish it" if denied else "the server refused it"
     advice = _permission_advice(state, sender, error) if denied else "See the server's log."
@@ -164,7 +170,7 @@ def _blame_withheld(case: Case, column: Column, hop: Hop) -> None:
 
 
 def _record_store(case: Case, column: Column, stream: str, error: str, caption: str) -> None:
-    """Add a stream as a listener: count a stored copy in `case`, or add a loss if there is an `error`."""
+    """Add a stream to the column's listeners; count a stored copy in `case`, or add a loss on an `error`."""
     stream = stream or "the stream"
     if error:
         column.listeners.append(Listener(stream, "lost", "refused it"))
@@ -178,7 +184,9 @@ def _record_store(case: Case, column: Column, stream: str, error: str, caption: 
 def _explain_absent(state: State, case: Case, message: Message) -> None:
     """Add listeners and losses to `case` for subscribers that the trace does not mention.
 
-    Causes: a refused subscription, a server without interest, another account, a mapping, or no subscriber.
+    Causes: a refused subscription, a server without interest (which gets a column), another account, a
+        mapping, or no subscriber. MQTT clients set `case.gap`. Traced servers without an "interest" finding
+        get an unknown one.
     """
     subs = [sub for sub in state.subs.values() if not state.hides(sub.subject)]
     absent = [v for v in build_verdicts(state, message, subs) if v.hop is None]
@@ -262,7 +270,10 @@ def _blame_unreached(state: State, case: Case, message: Message, verdict: Verdic
 
 
 def _blame_no_interest(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
-    """Add a loss for a message that matched no subscription, naming a former, similar or later one."""
+    """Add a loss for a message that matched no subscription.
+
+    A former, similarly spelled or later subscriber, if there is one, is added as a listener.
+    """
     subject = message.subject
     ended = [sub_end for sub_end in state.left if sub_end.n < message.n and matches(sub_end.subject, subject)]
     late = [v.sub for v in absent if not v.there and matches(v.sub.subject, subject)]

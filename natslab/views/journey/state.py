@@ -65,7 +65,11 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_connection(state: State, event: Conn) -> None:
-    """Record a disconnected client's subscriptions as ended, and any permission violation it reports."""
+    """Record a disconnected client's subscriptions as ended, and any permission violation it reports.
+
+    A violation goes to the untraced publish or to `state.refusals`, which drops unknown subscriptions. A new
+    client clears the ended subscriptions of an earlier one with its name.
+    """
     if event.state != "open":
         for sub in state.subs.values():
             if sub.client == event.client and sub.open:
@@ -85,6 +89,6 @@ def _handle_connection(state: State, event: Conn) -> None:
 
 
 def _record_ended(state: State, event: Conn | Sub, subject: str, how: str) -> None:
-    """Append an ended subscription to `state.left`, unless the view hides its subject."""
+    """Append an ended subscription to `state.left` unless its subject is hidden; drop the oldest if full."""
     if not state.hides(subject):
         state.left = [*state.left[-MAX_HISTORY:], EndedSub(event.n, event.client, subject, how)]

@@ -62,7 +62,10 @@ def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
 
 
 def table(state: State) -> Table:
-    """Return a table with a row for the publish, for each server's findings and listeners, and per loss."""
+    """Return a table with a row for the publish, for each server's findings and listeners, and per loss.
+
+    It has no rows if there is no message yet.
+    """
     result = Table(["server", "what", "verdict", "evidence"], [], [])
     case = case_of(state)
     if case is None:

@@ -119,7 +119,9 @@ def _parse_int(text: str) -> int:
 def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
     """Add a stored message to its key as a revision, and mark the revisions it displaces as gone.
 
-    A revision that is already known is only completed, and an aggregated event is only counted.
+    Also advance `bucket.rev`, note the last changed key and bucket, record a conditional write in
+    `bucket.tries`, and evict above MAX_ENTRIES. A known revision is only completed, an aggregated event is
+    only counted, a filtered-out key is not added, and a duplicate is ignored.
     """
     if event.duplicate or not event.seq:
         return
@@ -203,7 +205,7 @@ def _mark_gone(entry: Entry, reason: str, t: float) -> None:
 
 
 def _remove_before(key: Key, rev: int, reason: str, t: float) -> None:
-    """Mark all revisions of a key before `rev` as removed for `reason` at time `t`."""
+    """Mark all revisions of a key before `rev` as removed for `reason` at time `t`; zero `key.earlier`."""
     key.earlier = 0
     for entry in key.entries:
         if entry.rev < rev:
@@ -211,7 +213,10 @@ def _remove_before(key: Key, rev: int, reason: str, t: float) -> None:
 
 
 def _enforce_history(bucket: Bucket, key: Key, t: float) -> None:
-    """Mark a key's revisions beyond the bucket's history as removed; forget all but a few removed ones."""
+    """Mark a key's revisions beyond the bucket's history as removed, reducing `key.earlier` first.
+
+    Delete all but the newest MAX_REMOVED removed ones from `key.entries` and `bucket.where`.
+    """
     if bucket.history:
         excess = key.kept - bucket.history
         shrunk = min(max(0, excess), key.earlier)
@@ -233,7 +238,8 @@ def _enforce_history(bucket: Bucket, key: Key, t: float) -> None:
 def _evict_oldest(bucket: Bucket) -> None:
     """Shrink a bucket's tracked revisions to 90 % of the limit, removed ones first, then the oldest.
 
-    Evicted revisions that the bucket still holds are counted in `Key.earlier`.
+    Evicted revisions that the bucket still holds are counted in `Key.earlier`. Keys left without entries are
+    deleted.
     """
     goal = MAX_ENTRIES * 9 // 10
     entries = {e.rev: e for key in bucket.keys.values() for e in key.entries}
@@ -250,7 +256,10 @@ def _evict_oldest(bucket: Bucket) -> None:
 
 
 def _record_attempt(bucket: Bucket, attempt: Try) -> None:
-    """Number a conditional or refused write, append it to `bucket.tries` and update the counters."""
+    """Number a conditional or refused write, append it to `bucket.tries` and update the counters.
+
+    Only the newest MAX_TRIES are kept.
+    """
     bucket.asked += 1
     bucket.refused += not attempt.ok
     attempt.n = bucket.asked
@@ -258,7 +267,10 @@ def _record_attempt(bucket: Bucket, attempt: Try) -> None:
 
 
 def _handle_refusal(state: State, bucket: Bucket, event: Store) -> None:
-    """Record a write that the server refused, with the expected and the actual revision."""
+    """Record a refused write in `bucket.tries`, with the expected and the actual revision.
+
+    Create its key if it is new, and make it the last changed one. Filtered-out keys are ignored.
+    """
     name = key_of(event.subject)
     if not _is_key_shown(state, bucket, name):
         return
@@ -286,7 +298,7 @@ def _handle_refusal(state: State, bucket: Bucket, event: Store) -> None:
 
 
 def _handle_drop(bucket: Bucket, event: Drop) -> None:
-    """Mark the revisions in a Drop event's range as removed, with its reason."""
+    """Mark the revisions in a Drop event's range as removed, with its reason; forget older removed ones."""
     last = max(event.last, event.seq)
     span = range(event.seq, last + 1)
     revs = [r for r in bucket.where if r in span] if len(span) > len(bucket.where) else span
@@ -305,7 +317,11 @@ def _handle_drop(bucket: Bucket, event: Drop) -> None:
 
 
 def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: str) -> None:
-    """Update a bucket's configuration and counts from its stream's report, or mark it as deleted."""
+    """Create or update a bucket from its stream's report, or mark it and its watchers as gone.
+
+    A recreated bucket starts empty. Revisions before the first sequence or beyond the history are marked as
+    removed. Streams that are not buckets of this view are ignored.
+    """
     bucket = _get_bucket(state, str(data.get("name", "")), existing=bool(data.get("gone")))
     if bucket is None:
         return
@@ -338,7 +354,11 @@ def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: st
 
 
 def _apply_consumer_report(state: State, data: dict[str, Any], t: float) -> None:
-    """Create or update a bucket's watcher from a consumer report, or mark it as gone."""
+    """Create or update a bucket's watcher from a consumer report, or mark it as gone.
+
+    A push consumer without a subscriber counts as gone. Consumers of unknown buckets, mirrors and sources are
+    ignored.
+    """
     bucket = _get_bucket(state, str(data.get("stream", "")), existing=True)
     name, config = str(data.get("name", "")), data.get("config") or {}
     if bucket is None:
@@ -378,7 +398,10 @@ def _ensure_watcher(bucket: Bucket, name: str, t: float) -> Watcher:
 
 
 def _handle_delivery(state: State, bucket: Bucket, event: Deliver) -> None:
-    """Advance a watcher to the delivered revision, and note when it has all initial values."""
+    """Advance a watcher, created if new, to the delivered revision and count the delivery.
+
+    Record its client, and set `done` to this revision once it has all initial values.
+    """
     watcher = _ensure_watcher(bucket, event.consumer, event.t)
     watcher.client = event.client or watcher.client
     watcher.rev = max(watcher.rev, event.seq)

@@ -70,7 +70,10 @@ def draw(state: State) -> Scene:
 
 
 def _build_controls(state: State) -> list[Action]:
-    """Return buttons to put, delete or purge the last changed key and to watch its bucket."""
+    """Return buttons to put, delete or purge the last changed key and to watch its bucket.
+
+    Delete and purge need a key with a value. Return [] if the bucket is deleted.
+    """
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     if bucket.gone < math.inf:
         return []
@@ -127,7 +130,10 @@ class _Section:
         self.bottom = self._draw()
 
     def _draw(self) -> float:
-        """Draw the bucket's title, key lanes and watchers, and return the y below them."""
+        """Draw the bucket's title, key lanes and watchers, and return the y below them.
+
+        Also fill `lane_ys`, and `flights` with recent deliveries.
+        """
         self.draw_title()
         y = self.top + FIRST
         if self.plan.keys:
@@ -349,7 +355,10 @@ class _Section:
         self.pen.label(f"{mark_key}/rev", x, y + 16.5, runs)
 
     def draw_attempt(self, key: Key, attempt: Try, y: float) -> None:
-        """Draw a conditional write: the server's verdict, and an arrow from the expected revision."""
+        """Draw a conditional or refused write: the server's verdict, and an arrow from the expected revision.
+
+        There is no arrow if the write was unconditional, or the revision it leads to has no column.
+        """
         plan, mark_key = self.plan, f"try/{self.bucket.name}/{key.name}"
         below = not plan.at.answers
         x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
@@ -404,7 +413,10 @@ class _Section:
         return y + 24
 
     def draw_watchers(self, y: float, visible: list[Watcher], hidden: list[Watcher]) -> float:
-        """Draw a row for each `visible` watcher and a count of the `hidden` ones; return the y below."""
+        """Draw a row for each `visible` watcher and a count of the `hidden` ones; return the y below.
+
+        Recent deliveries are appended to `flights`.
+        """
         bucket = self.bucket
         self.pen.path(f"watch/{bucket.name}/line", f"M{NAMES:g} {y:g}H{self.plan.at.end:g}", "edge hair")
         self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t11 ink3")
@@ -421,7 +433,10 @@ class _Section:
         return y - 10
 
     def draw_watcher(self, watcher: Watcher, y: float) -> None:
-        """Draw a watcher's row: its name, an eye at its last revision, and its initial-values status."""
+        """Draw a watcher's row: its name, an eye at its last revision, and its initial-values status.
+
+        If an active watcher just received the newest revision, append a flight to `flights`.
+        """
         plan, bucket = self.plan, self.bucket
         pen, gone = Pen(f"watch/{bucket.name}/{watcher.consumer}"), watcher.gone < math.inf
         name, text_x = watcher_name(watcher), min(plan.latest, plan.at.end - plan.at.answers)

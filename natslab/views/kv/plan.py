@@ -130,7 +130,10 @@ def visible_watchers(state: State, bucket: Bucket) -> tuple[list[Watcher], list[
 
 
 def split_buckets(state: State) -> tuple[list[Bucket], list[Bucket]]:
-    """Return the buckets that get a full section and those listed only by name."""
+    """Return up to MAX_BUCKETS buckets that get a full section, and the others, listed only by name.
+
+    Existing buckets come before deleted ones; the last changed one always gets a section.
+    """
     names = sorted(state.buckets, key=lambda n: (state.buckets[n].gone < math.inf, n))
     if len(names) > MAX_BUCKETS and state.last in names:
         names.remove(state.last)

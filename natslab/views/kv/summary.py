@@ -63,7 +63,10 @@ def format_verdict(attempt: Try) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline about the last change to a key, and a note with hints and the watchers."""
+    """Return a headline about the last change to a key, and a note with hints and the watchers.
+
+    Without buckets, say why there is none and how to get one.
+    """
     if not state.buckets:
         if describe_outage(state):
             return describe_outage(state), "Buckets appear here when one is up."

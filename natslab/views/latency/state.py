@@ -29,7 +29,7 @@ def start(of: tuple[str, ...]) -> State:
 
 
 def fold(state: State, event: Event) -> None:
-    """Update `state` in place with one tape event, keeping the newest runs that pass the filter."""
+    """Update `state` with one tape event: count each benchmark run, keep the newest that pass the filter."""
     fold_common(state, event)
     if not isinstance(event, Snap) or event.what != "bench":
         return

@@ -17,7 +17,10 @@ def format_rate(run: Benchmark) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline on the runs' p99 latency, or else the best throughput, and a caveat as the note."""
+    """Return a headline on the runs' p99 latency, or else the best throughput, and a caveat as the note.
+
+    Without runs, say so and give a hint.
+    """
     runs = state.runs
     if not runs and state.total:
         return "No run has that number or word.", "All of them: %natslab view latency"

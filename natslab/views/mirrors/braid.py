@@ -99,7 +99,7 @@ def _draw_slot(
 
 
 def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> Mark:
-    """Return the label of a source's row: the origin's name and how many messages came from it."""
+    """Return a source row's label as one group: the origin's name and how many messages came from it."""
     pen = Pen(f"braid/{stream.name}/{link.index}")
     pen.label("name", NAMES, y + 4, link.origin, "t13", max_width=places.grid - NAMES - 20)
     if link.carried:

@@ -49,7 +49,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_wire(state: State, event: events.Link) -> None:
-    """Add, update or remove a link between two servers in `state.wires`."""
+    """Add, update or remove a link between two servers in `state.wires`, which holds MAX_WIRES."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
@@ -66,7 +66,10 @@ def _ensure_stream(state: State, name: str) -> Stream | None:
 
 
 def _handle_refusal(state: State, event: Store) -> None:
-    """Record a refused publish in `state.bounces` if it was meant for a mirror or sourcing stream."""
+    """Record a refused publish in `state.bounces` if it was meant for a mirror or sourcing stream.
+
+    Keep the newest MAX_BOUNCES, and count all in `state.bounced`.
+    """
     target = next((v for k, v in event.headers if k.lower() == "nats-expected-stream"), event.stream)
     stream = state.streams.get(target)
     if stream is None or not stream.links:
@@ -84,7 +87,11 @@ def _handle_refusal(state: State, event: Store) -> None:
 
 
 def _handle_store(state: State, event: Store) -> None:
-    """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher."""
+    """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher.
+
+    Create the stream if needed, advance its sequence range and remember the subject. A sourced message waits
+    in `stream.early` until the stream is reported; new ones after its deletion are ignored.
+    """
     stream = _ensure_stream(state, event.stream)
     if stream is None:
         return
@@ -116,7 +123,9 @@ def _handle_store(state: State, event: Store) -> None:
 def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> None:
     """Record on the matching link that the stream's message `copy_seq` came from one of its sources.
 
-    `header` is the Nats-Stream-Source value: `NAME SEQ FILTER DESTINATION SUBJECT ...`.
+    This updates its `pairs`, `reached`, `carried` and `moved`. `header` is the Nats-Stream-Source value:
+    `NAME SEQ FILTER DESTINATION SUBJECT ...`. A malformed header, an unknown source and a repeated message
+    are ignored.
     """
     parts = header.split(" ")
     if len(parts) < 2 or not parts[1].isdigit():
@@ -147,7 +156,10 @@ def _prefix_hash(external: str) -> str:
 
 
 def _handle_drop(stream: Stream, event: Drop) -> None:
-    """Record a Drop event's sequences and reason in `stream.missing`, unless the range is too large."""
+    """Record a Drop event's sequences and reason in `stream.missing`, unless the range is too large.
+
+    Only the newest MAX_MISSING are kept.
+    """
     last = max(event.last, event.seq)
     if last - event.seq < MAX_MISSING:
         for seq in range(event.seq, last + 1):
@@ -157,7 +169,11 @@ def _handle_drop(stream: Stream, event: Drop) -> None:
 
 
 def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: str) -> None:
-    """Update a stream and its links from its report, handling deletion and re-creation."""
+    """Create or update a stream and its links from its report, and raise the affected links' peak lag.
+
+    Sourced messages waiting in `early` are attributed. A deleted stream is removed, or only marked as gone if
+    it is an origin. A recreated one starts empty, and its mirrors get `skips`.
+    """
     name = str(data.get("name", ""))
     stream = _ensure_stream(state, name)
     if stream is None:
@@ -200,7 +216,10 @@ def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: st
 def _update_links(
     state: State, stream: Stream, config: dict[str, Any], data: dict[str, Any], t: float
 ) -> None:
-    """Rebuild `stream.links` from its config and reports; links no longer configured are marked as cut."""
+    """Rebuild `stream.links` from its config and reports, and add unknown origins to `state.streams`.
+
+    Links no longer configured are marked as cut; up to three of them are kept.
+    """
     mirror = config.get("mirror")
     configured = [(mirror, True)] if mirror else [(s, False) for s in config.get("sources") or []]
     reports = [data.get("mirror") or {}, *(data.get("sources") or [])]

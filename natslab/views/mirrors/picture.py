@@ -149,7 +149,10 @@ class _Block:
         self.bottom = self._draw()
 
     def _draw(self) -> float:
-        """Draw the pipes, the origin's row and each copy's row, and return the y below them."""
+        """Draw the pipes, the origin's row and each copy's row, and return the y below them.
+
+        Recent copying is appended to `flights`.
+        """
         pipes: list[Mark] = []
         y = self.top
         rows = []
@@ -186,7 +189,10 @@ class _Block:
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
 
     def draw_origin(self) -> None:
-        """Draw the origin's row: its name, message count, and its messages as slots or as a bar."""
+        """Draw the origin's row: its name, message count, and its messages as slots or as a bar.
+
+        An origin that does not exist gets a placeholder instead of the messages.
+        """
         dims, origin, y, key = self.dims, self.origin, self.top, f"origin/{self.block.origin}"
         exists = origin.known or bool(origin.last)
         pen, ink = Pen(key), "t14 w6" if exists and origin.gone == math.inf else "t14 ink3"
@@ -259,7 +265,10 @@ class _Block:
         self.pen.add(pen.group(title, x=x, y=y - SLOT / 2, state={"what": status}, light=lights))
 
     def draw_bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
-        """Draw the sequences `first` to `last` as a labelled bar with gaps for removed messages."""
+        """Draw the sequences `first` to `last` as a labelled bar with gaps for removed messages.
+
+        A deleted stream gets only an outline, an empty one the label "empty".
+        """
         block = self.block
         x0, x1 = block.x(first), block.x(last + 1)
         width = max(2.0, x1 - x0)

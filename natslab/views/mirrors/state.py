@@ -120,7 +120,7 @@ class State(ViewState, kw_only=True):
         return list(iter_links(self))
 
     def behind(self, link: Link) -> int:
-        """Return how many of the origin's messages the link's copy currently lacks."""
+        """Return how many of the origin's messages the link's copy currently lacks; 0 for a removed link."""
         return behind(self, link)
 
 
@@ -238,7 +238,11 @@ def reached(state: State, link: Link) -> int:
 
 
 def spared(state: State, link: Link) -> int:
-    """Return how many messages the copy still holds although the origin has removed them."""
+    """Return how many messages the copy still holds although the origin has removed them.
+
+    Return 0 for a removed link or an unknown origin. For sources and filtered mirrors only the messages in
+    `link.pairs` count.
+    """
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if origin is None or copy is None or not origin.known or link.cut < math.inf:
         return 0
@@ -277,7 +281,10 @@ def is_ahead(state: State, link: Link) -> bool:
 
 
 def link_problem(state: State, link: Link) -> str:
-    """Return why a link cannot copy (origin deleted, server error, unreachable, ...); "" if it can."""
+    """Return why a link cannot copy (origin deleted, server error, unreachable, ...).
+
+    Return "" if it can, or if it was removed.
+    """
     if link.cut < math.inf:
         return ""
     origin = state.streams.get(link.origin) or Stream(name=link.origin)

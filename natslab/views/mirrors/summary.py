@@ -27,7 +27,10 @@ from natslab.views.mirrors.state import (
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline about the worst problem or lag, or else what is copied, and a note."""
+    """Return a headline about the worst problem or lag, or else what is copied, and a note.
+
+    Without links, say why nothing is copied and how to start.
+    """
     links = list(iter_links(state))
     if not links:
         return _describe_empty(state)

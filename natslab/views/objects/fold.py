@@ -69,7 +69,10 @@ def _ensure_bucket(state: State, stream: str) -> Bucket | None:
 
 
 def _apply_stream_report(state: State, event: Snap) -> None:
-    """Update a bucket's counts and limits from its stream's report, or remove it if it was deleted."""
+    """Create or update a bucket (counts, limits) from its stream's report, or remove it if deleted.
+
+    Streams that are not OBJ_*, or are filtered out, are ignored.
+    """
     bucket = _ensure_bucket(state, event.data["name"])
     if bucket is None:
         return
@@ -83,7 +86,7 @@ def _apply_stream_report(state: State, event: Snap) -> None:
 
 
 def _handle_store(bucket: Bucket, event: Store) -> None:
-    """Record a stored chunk or meta record in its bucket.
+    """Record a stored chunk or meta record in its bucket, up to MAX_MESSAGES and MAX_OBJECTS.
 
     A message may be reported twice, by its publisher and from the stream's file; it is recorded once.
     """
@@ -120,7 +123,10 @@ def _parse_meta(event: Store) -> Meta:
 
 
 def _set_meta(bucket: Bucket, name: str, meta: Meta) -> None:
-    """Make `meta` the record of object `name` unless it is outdated, remembering the version it replaces."""
+    """Make `meta` the record of object `name` unless it is outdated; `meta.before` is the one it replaces.
+
+    Also index it in `bucket.stored`, name its upload, and prune the uploads of older versions.
+    """
     old = bucket.objects.get(name)
     if old and (old.seq > meta.seq or (old.seq == meta.seq and meta.chunks is None)):
         return
@@ -135,7 +141,10 @@ def _set_meta(bucket: Bucket, name: str, meta: Meta) -> None:
 
 
 def _handle_drop(bucket: Bucket, seqs: list[int], reason: str) -> None:
-    """Mark the chunks in `seqs` as gone for `reason`, and remove objects whose meta record is in `seqs`."""
+    """Mark the chunks in `seqs` as gone for `reason`, and remove objects whose meta record is in `seqs`.
+
+    The sequences leave `bucket.stored`, and uploads that become empty and unreferenced are deleted.
+    """
     nuids = set()
     for seq in seqs:
         owner = bucket.stored.pop(seq, "")

@@ -76,7 +76,10 @@ class Bucket(msgspec.Struct):
         return self.messages - sum(seq <= self.last for seq in self.stored)
 
     def rows(self) -> list[Row]:
-        """Return the objects by name, each followed by its replaced version, then the ownerless chunks."""
+        """Return a Row per object by name, each followed by its replaced version, then the ownerless chunks.
+
+        A replaced version gets its row only once its chunks are gone; until then they count as ownerless.
+        """
         unseen = self.unseen
         # An unreadable meta record may own any of the chunks.
         uncertain = unseen != 0 or any(not (meta.nuid or meta.link) for meta in self.objects.values())

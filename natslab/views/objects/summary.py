@@ -9,7 +9,10 @@ from natslab.views.objects.state import Row, Section, State, urgency_key
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline and note for the worst problem in any store, or else for the newest object."""
+    """Return the headline and note for the worst problem in any store, or else for the newest object.
+
+    Without stores, say so and how to create one.
+    """
     if not state.buckets:
         if offline := describe_outage(state):
             return offline, ""

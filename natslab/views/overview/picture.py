@@ -20,7 +20,10 @@ SOURCES = "seen in the servers' reports"
 
 
 def draw(state: State) -> Scene:
-    """Return the scene: the server map, the top findings, the totals and the coverage cards."""
+    """Return the scene: the server map, the top findings, the totals and the coverage cards.
+
+    Before the first report it has only the headline.
+    """
     scene = blank_scene(state, "overview", TITLE, SOURCES, *describe(state))
     scene.width = state.width
     if (overview := state.overview) is None:

@@ -50,7 +50,7 @@ def finding_cells(finding: Finding) -> list[str]:
 
 
 def table(state: State) -> Table:
-    """Return a table with a row per finding, most urgent first."""
+    """Return a table with a row per finding, most urgent first, up to MAX_LISTED."""
     findings = state.findings[:MAX_LISTED]
     keys = [f"finding/{i + 1}" if i < MAX_ROWS else "more" for i in range(len(findings))]
     return Table(COLUMNS, [finding_cells(finding) for finding in findings], keys)

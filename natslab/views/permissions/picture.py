@@ -112,7 +112,7 @@ def _draw_block(
 def _draw_request_link(
     pen: Pen, shown: list[Cell], places: Places, inbox: Cell, violation: Violation
 ) -> None:
-    """Draw a line from a request's allowed publish cell to the user's refused inbox subscription cell."""
+    """Draw a line from a request's allowed publish cell, if shown, to the user's refused inbox cell."""
     for cell in shown:
         if cell[:4] == (inbox.user, "publish", violation.request, "allowed"):
             (x0, y0), (x1, y1) = places[cell.key], places[inbox.key]

@@ -54,7 +54,11 @@ def start(of: tuple[str, ...]) -> State:
 
 
 def fold(state: State, event: Event) -> None:
-    """Update `state` in place: store a permission test and drop the violations it fixes, or add one."""
+    """Update `state` in place: store a permission test and drop the violations it fixes, or add one.
+
+    The previous test moves to `state.before`. A violation replaces an earlier one of the same user and right;
+    those of filtered-out users are ignored.
+    """
     fold_common(state, event)
     if not isinstance(event, Snap):
         return

@@ -38,7 +38,8 @@ class Side(msgspec.Struct):
 def focused_group(state: State) -> Group | None:
     """Return the group to draw as a ring, or None to show the group list instead.
 
-    In order: the group named by `state.of`, the selected one, the only replicated stream, the meta group.
+    In order: the group named by `state.of`, the selected one, the only replicated stream, the meta group. A
+    ring needs 1 to MAX_RING peers; the last two choices apply only up to MAX_FOCUS_GROUPS groups.
     """
     if state.of:
         matching = [g for g in state.groups.values() if g.type and matches_filter(state.of, g)]
@@ -61,7 +62,10 @@ def group_key(group: Group) -> str:
 
 
 def list_groups(state: State) -> list[Group]:
-    """Return the groups, meta first, then each stream with its consumers; filtered by `state.of`."""
+    """Return the groups of known type: meta first, then each stream with its consumers.
+
+    If the view is filtered, only the groups of the stream `state.of[0]` are returned.
+    """
     rank = {"meta": 0, "stream": 1, "consumer": 1}
     groups = [g for g in state.groups.values() if g.type and (not state.of or g.stream == state.of[0])]
     return sorted(
@@ -76,7 +80,10 @@ def list_groups(state: State) -> list[Group]:
 
 
 def find_partitions(state: State, group: Group) -> list[Side]:
-    """Return the group's network partitions, largest first. Members that are down are in none."""
+    """Return the group's network partitions, largest first. Members that are down are in none.
+
+    If only frozen members are left, return one Side with them as `silent` and no hub.
+    """
     remaining = [p for p in group.peers if is_up(state, p)]
     frozen = [p for p in group.peers if state.servers.get(p) == "frozen"]
     leading = [m.name for m in claimed_leaders(state, group)]
@@ -102,7 +109,7 @@ def find_partitions(state: State, group: Group) -> list[Side]:
 
 
 def _is_link_open(state: State, a: str, b: str) -> bool:
-    """Return whether the link between two servers is neither cut nor held, ignoring server state."""
+    """Return whether the link between two servers is unknown, open or delayed, ignoring server state."""
     link = find_wire(state, a, b)
     return link is None or link.state in ("open", "delayed")
 

@@ -14,7 +14,7 @@ MIN_DURATION = 0.1  # seconds; a story line that lasts this long shows a time ra
 
 
 def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
-    """Return the quorum bars of the two largest partitions as one mark; [] below two peers.
+    """Return a list with one mark holding the quorum bars of the two largest partitions; [] below two peers.
 
     A bar has a filled segment for each reachable member and a line at the quorum size.
     """

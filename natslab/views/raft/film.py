@@ -124,7 +124,10 @@ def _format_silence(election: Election) -> str:
 
 
 def _summarize_election(group: Group, election: Election, fault: Line | None, after: str) -> str:
-    """Return a headline about a won election: its cause, the votes and the winner, shortened to fit."""
+    """Return a headline about a won election: its cause, the votes and the winner, shortened to fit.
+
+    `after` is a phrase such as "after 6.1 s " that precedes the vote request, or "".
+    """
     voters = [v for v in election.granted() if v != election.who]
     cause = f"{fault.text}; " if fault is not None else ""
     request = f"{after}{election.who} asks for votes in term {election.term}"
@@ -201,7 +204,10 @@ def _plan_frame(state: State, group: Group) -> Plan:
 
 
 def _scale_marks(marks: Iterable[Mark]) -> Iterable[Mark]:
-    """Yield the circles and paths among `marks`, flattened and scaled to a frame; text is dropped."""
+    """Yield copies of the circles and paths among `marks`, flattened and scaled to a frame.
+
+    Badges and all other kinds of mark are dropped, and walls are shortened.
+    """
     for mark in marks:
         if isinstance(mark, Marks):
             yield from _scale_marks(mark.marks)
@@ -249,7 +255,7 @@ def scale_path(d: str) -> str:
 
 
 def _scale_flight(flight: Flight) -> Flight:
-    """Return a copy of `flight` scaled to frame size, without its number label."""
+    """Return a copy of `flight` scaled to frame size; a numeric `sign` is removed, others are kept."""
     return msgspec.structs.replace(
         flight, d=scale_path(flight.d), x=round(flight.x * SCALE, 2), y=round(flight.y * SCALE, 2),
         r=min(flight.r, 6.0), sign="" if flight.sign.isdecimal() else flight.sign,

@@ -36,7 +36,11 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_raft(state: State, event: Raft) -> None:
-    """Apply a RAFT protocol message to its group, if that group is tracked in detail."""
+    """Apply a RAFT protocol message to its group, creating the group if needed.
+
+    This also delivers acks that are due, marks overdue entries and updates the commit index. The message is
+    ignored if the group is not tracked in detail, or if a server sent it to itself.
+    """
     group = reports.ensure_group(state, event.group)
     if group is None or not is_tracked(state, group) or event.a == event.b:
         return
@@ -71,7 +75,10 @@ def _update_commit(group: Group, event: Event) -> None:
 
 
 def _handle_snapshot(state: State, event: Snap) -> None:
-    """Apply a "group", "raft" or "stream" report to the state; ignore other snapshots."""
+    """Apply a "group", "raft" or "stream" report to the state; ignore other snapshots.
+
+    After a "raft" report, also update the group's committed and overdue entries.
+    """
     if event.what == "group":
         reports.apply_group_report(state, event)
     elif event.what == "raft":
@@ -85,7 +92,7 @@ def _handle_snapshot(state: State, event: Snap) -> None:
 
 
 def _handle_leader(state: State, event: Leader) -> None:
-    """Record the leader that a Leader event names, creating its group if needed."""
+    """Mark a Leader event's group as active, creating it if needed; set its leader if one is named."""
     group = reports.ensure_group(state, event.group)
     if group is None:
         return
@@ -95,7 +102,10 @@ def _handle_leader(state: State, event: Leader) -> None:
 
 
 def _handle_quorum(state: State, event: Quorum) -> None:
-    """Record that a group lost or regained its quorum, with a story line if that is a change."""
+    """Set `group.lost` from a Quorum event, creating the group if needed.
+
+    Only a change marks the group as active and adds a story line.
+    """
     group = reports.ensure_group(state, event.group)
     if group is None or group.lost == event.lost:
         return
@@ -108,7 +118,11 @@ def _handle_quorum(state: State, event: Quorum) -> None:
 
 
 def _handle_server(state: State, event: Server) -> None:
-    """Apply a server's state change to its groups: add story lines, reset its role, end its elections."""
+    """Apply a server's state change to its groups; do nothing if the state is unchanged.
+
+    Add story lines, unless the server is new. If it is down or removed, clear its role and vote; then, or if
+    it is frozen, close its elections. Record when it thaws. A removed server leaves `state.servers`.
+    """
     previous = state.servers.get(event.name, "")
     if event.state == previous:
         return
@@ -138,7 +152,11 @@ def _handle_server(state: State, event: Server) -> None:
 
 
 def _handle_link(state: State, event: Link) -> None:
-    """Add, update or remove a link; on a change, reset its lost-message counts and add story lines."""
+    """Add, update or remove a link in `state.wires`.
+
+    If its state or delay changed (not on removal), reset its lost-message counts and add a story line in each
+    group that uses it.
+    """
     key = link_key(event.a, event.b)
     if event.state == "removed":
         state.wires.pop(key, None)

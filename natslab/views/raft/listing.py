@@ -119,7 +119,10 @@ def draw_row(state: State, group: Group, y: float) -> Mark:
 
 
 def draw_other_groups(state: State, shown: Group, y: float) -> tuple[list[Mark], float]:
-    """Return rows for a few groups other than `shown`, starting at `y`, and the y below them."""
+    """Return the marks that list a few groups other than `shown`, starting at `y`, and the y below.
+
+    Without other groups, return ([], y).
+    """
     groups = analysis.other_groups(state, shown)
     if not groups:
         return [], y

@@ -39,7 +39,10 @@ class LogMatrix:
         self.kinds: set[str] = set()  # labels of the internal entries drawn
 
     def draw(self) -> list[Mark]:
-        """Return all marks of the matrix: headings, publish lanes, log rows and notes."""
+        """Return the marks of the headings, publish lanes, log rows and notes; update the legend counts.
+
+        If the plan has no columns, return only the members' names and a placeholder.
+        """
         if not self.plan.columns:
             y = self.plan.rows[self.group.peers[0]] if self.group.peers else self.plan.head + 69
             placeholder = label(
@@ -80,7 +83,10 @@ class LogMatrix:
     # --- publishes ---------------------------------------------------------------------------------
 
     def draw_lanes(self) -> list[Mark]:
-        """Return the lanes above the logs: each entry's publish status, then the failed publishes."""
+        """Return the marks of the lanes above the logs, and update the legend counts.
+
+        They show each entry's publish status, then the failed publishes.
+        """
         is_stream = self.group.type == "stream"
         pen = Pen()
         for i, (server, entries) in enumerate(self.plan.lanes):
@@ -95,7 +101,11 @@ class LogMatrix:
         return [*pen.marks, *self.draw_failures(self.plan.head + 25)]
 
     def draw_entry(self, entry: Entry, y: float) -> list[Mark]:
-        """Return an entry's mark (internal, acked, in flight or unanswered); [] if it has no column."""
+        """Return a list with an entry's mark: internal, acked, in flight or unanswered.
+
+        Count it for the legend, and add an internal entry's operations to `kinds`. Return [] if it has no
+        column.
+        """
         x = self.plan.x(entry.index)
         if x is None:
             return []
@@ -140,7 +150,10 @@ class LogMatrix:
         return [Marks(key=key, marks=marks, title=title, state={"index": entry.index, "term": entry.term})]
 
     def draw_failures(self, y: float) -> list[Mark]:
-        """Return marks for recent publishes that were refused or timed out without becoming an entry."""
+        """Return marks for recent publishes that were refused or timed out without becoming an entry.
+
+        Those sent before the newest committed message are skipped. Timeouts are counted for the legend.
+        """
         last = max((e.t for e in self.group.entries.values() if e.messages and e.done >= 0), default=-1.0)
         x = self.plan.verdict + (
             text_width("at " + self.plan.lanes[0][0], "t12") + 12 if self.plan.lanes[0][0] else 0
@@ -161,7 +174,10 @@ class LogMatrix:
         return marks
 
     def draw_failure(self, kind: str, requests: list[Ask], x: float, y: float) -> list[Mark]:
-        """Return one counted mark for publishes that failed the same way, "refused" or "timeout"."""
+        """Return a list with one mark for all `requests` that failed the same way, "refused" or "timeout".
+
+        Its caption shows their number. Timeouts are counted for the legend.
+        """
         newest = requests[-1]
         key = f"publish/{kind}"
         prefix = f"{len(requests)} " if len(requests) > 1 else ""
@@ -179,7 +195,7 @@ class LogMatrix:
     # --- the logs ------------------------------------------------------------------------------------
 
     def draw_rows(self) -> list[Mark]:
-        """Return the name label and the log row of every member."""
+        """Return the name label and the log row of every member, and count the cells for the legend."""
         marks: list[Mark] = []
         for name in self.group.peers:
             marks.append(self.draw_row_name(name))
@@ -199,7 +215,10 @@ class LogMatrix:
         )
 
     def draw_row(self, name: str) -> list[Mark]:
-        """Return a member's log cells, then its commit index and lag, or when it was last seen if down."""
+        """Return the marks of a member's row, and count its cells for the legend.
+
+        The log cells are followed by its commit index and lag, or by when it was last seen if it is not up.
+        """
         member = self.group.members.get(name) or Member(name=name)
         y = self.plan.rows[name]
         cells = [self.draw_cell(member, c.a, c.x, y) for c in self.plan.columns if c.a == c.b]

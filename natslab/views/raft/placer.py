@@ -39,7 +39,10 @@ class LabelPlacer:
         return None
 
     def place_block(self, key: str, lines: Runs, spots: list[Spot]) -> list[Mark]:
-        """Return stacked labels at the first spot where all fit and reserve their space; [] if none."""
+        """Return stacked labels at the first spot where all fit and reserve their space; [] if none.
+
+        Each of `lines` is a (text, classes) pair and becomes one label.
+        """
         for x, y, align in spots:
             boxes = [text_bounds([line], x, y + 17 * i, align) for i, line in enumerate(lines)]
             if all(self.is_free(*box) for box in boxes):
@@ -52,7 +55,10 @@ class LabelPlacer:
         return []
 
     def place_with_detail(self, key: str, runs: Runs, detail: str, spot: Spot) -> list[Mark]:
-        """Return a label at `spot` and `detail` below it, shifted inside the limits; reserve their space."""
+        """Return a label at `spot` and `detail` below it, shifted inside the limits; reserve their space.
+
+        An empty text gets no label. Overlaps are not checked.
+        """
         x, y, align = spot
         marks: list[Mark] = []
         for i, (line, base) in enumerate(((runs, y), ([(detail, "t12 ink2")], y + 17))):

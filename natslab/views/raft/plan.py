@@ -157,7 +157,10 @@ def choose_columns(state: State, group: Group) -> list[Column]:
 
 
 def _required_indexes(state: State, group: Group, top: int) -> set[int]:
-    """Return the indexes to keep visible: the newest two and the ends of ranges where logs differ."""
+    """Return the indexes to keep visible: the newest two and the ends of ranges where logs differ.
+
+    The set may include 0.
+    """
     indexes = {top, top - 1}
     leader = analysis.reference_member(state, group)
     for member in group.members.values():
@@ -234,5 +237,5 @@ def visible_uncommitted(state: State, group: Group) -> list[Entry]:
 
 
 def format_index(index: int, i: int) -> str:
-    """Return the heading of column `i`; from index 10,000 on, "" for all but every third column."""
+    """Return `index` as the heading of column `i`; from 10,000 on, "" for all but every third column."""
     return format_int(index) if index < 10_000 or i % 3 == 0 else ""

@@ -37,7 +37,10 @@ def ensure_member(group: Group, name: str) -> Member:
 
 
 def apply_message(state: State, group: Group, event: Raft) -> None:
-    """Record one RAFT message for drawing, and update the group's members, elections and logs from it."""
+    """Record one RAFT message for drawing, and update the group's members, elections, logs and story from it.
+
+    Unknown senders and receivers become members. A blocked message is also counted in `group.gone`.
+    """
     if event.what == "catchup" and group.leader not in ("", event.b):
         # A catch-up carries the term and leader of the original entries, not of the sender.
         event = msgspec.structs.replace(event, a=group.leader)
@@ -72,7 +75,10 @@ def _is_blocked(state: State, event: Raft) -> bool:
 
 
 def _record_flight(group: Group, event: Raft, arrival: float) -> None:
-    """Append a message to `group.flown` for drawing; a reply also marks its request as answered."""
+    """Append a message to `group.flown` for drawing, keeping the newest MAX_FLIGHTS.
+
+    A reply also marks its request as answered.
+    """
     request_kinds = {"voted": ("vote",), "appended": ("append", "catchup")}.get(event.what, ())
     request_n = 0
     for sent in reversed(group.flown):
@@ -126,7 +132,8 @@ def find_election(group: Group, term: int, name: str) -> Election | None:
 def ensure_election(state: State, group: Group, event: Event, name: str, term: int) -> Election:
     """Return the election of candidate `name` for `term`.
 
-    If it is new, append it to the group, close elections of earlier terms and add a story line.
+    If it is new, append it to the group (which keeps MAX_ELECTIONS), add `name` as a member if needed, close
+    elections of earlier terms and add a story line.
     """
     existing = find_election(group, term, name)
     if existing is not None:
@@ -157,7 +164,10 @@ def close_election(election: Election, event: Event) -> None:
 
 
 def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
-    """Make the sender a candidate and record its vote request; ignore a request from an older term."""
+    """Make the sender a candidate, set its last log entry and record its vote request in its election.
+
+    A new election is created, with a story line. A request from before the sender's term is ignored.
+    """
     if event.term < sender.term:
         return
     sender.role, sender.term, sender.voted = "candidate", event.term, sender.name
@@ -168,7 +178,11 @@ def _handle_vote_request(state: State, group: Group, event: Raft, sender: Member
 
 
 def _handle_vote_reply(group: Group, event: Raft, voter: Member, nominee: Member, arrival: float) -> None:
-    """Update the voter's term, role and vote, and record its answer in the election and the story."""
+    """Update the voter's term, role and vote, and record its answer in the election and the story.
+
+    A leader that steps down gets a story line. The answer is not recorded without a matching election, and
+    gets no line if it is repeated or the election is over.
+    """
     if event.term > voter.term:
         voter.voted = ""
     if event.ok and event.term >= voter.term:
@@ -211,9 +225,10 @@ def _refusal_reason(voter: Member, nominee: Member, election: Election) -> str:
 
 
 def set_leader(state: State, group: Group, event: Event, name: str, term: int) -> None:
-    """Record that server `name` leads in `term` (0 if unknown).
+    """Record that server `name` leads in `term` (0 if unknown), adding it as a member if needed.
 
-    A new leader closes the open elections and gets a story line. A stale term updates only that member.
+    A new leader or term clears the followers' acks, closes the elections up to that term, marks its own as
+    won and gets a story line. A stale term updates at most that member.
     """
     leader = ensure_member(group, name)
     if term and (term < group.term or term < leader.term):
@@ -241,7 +256,10 @@ def set_leader(state: State, group: Group, event: Event, name: str, term: int) -
 
 
 def _set_last_entry(member: Member, index: int, term: int, t: float) -> None:
-    """Make (index, term) the last entry of a member's log, at time `t`; do nothing if `term` is 0."""
+    """Make (index, term) the last entry of a member's log, dropping later ones, and set `moved` to `t`.
+
+    Do nothing if `term` is 0 or that already is the last entry.
+    """
     if term and (member.log.last, member.log.term(member.log.last)) != (index, term):
         member.log.put(index, term)
         member.moved = t
@@ -250,7 +268,12 @@ def _set_last_entry(member: Member, index: int, term: int, t: float) -> None:
 def _handle_append(
     state: State, group: Group, event: Raft, sender: Member, receiver: Member, arrival: float
 ) -> None:
-    """Apply an append or catch-up: update the sender as leader and, if it arrives, the receiver."""
+    """Apply an append or catch-up to its sender and, if it arrives, to its receiver.
+
+    An append makes the sender the leader and extends its log; the receiver becomes a follower and its
+    elections close. Both kinds update the commit indexes and `receiver.heard`, but not the receiver's log. A
+    new leader, a deposed leader and the start of a catch-up get story lines.
+    """
     handed = 0 <= event.t - group.handed < MIN_TIMEOUT and event.term == group.term
     if event.what == "append" and event.term >= sender.term and not handed:
         if sender.role != "leader" or event.term > sender.term or not group.leader:
@@ -322,7 +345,8 @@ def _is_catching_up(group: Group, name: str, leader: str) -> bool:
 def _add_entry(state: State, group: Group, event: Raft, index: int, guess: Entry | None = None) -> None:
     """Store the entry that an append wrote at `index`, replacing the inferred entry `guess` if given.
 
-    Also match waiting publishes to it, and record a leader transfer if it contains one.
+    Keep at most MAX_ENTRIES, note reused indexes in the story and match waiting publishes. A leader transfer
+    sets `group.handed`, makes the sender a follower and adds a story line.
     """
     messages = sum(op in MESSAGE_OPS for op in event.ops)
     if messages == len(event.ops) and event.entries > messages:
@@ -351,7 +375,11 @@ def _add_entry(state: State, group: Group, event: Raft, index: int, guess: Entry
 
 
 def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Member, arrival: float) -> None:
-    """Apply an append reply: on success, align the follower's log with the leader's and queue the ack."""
+    """Apply an append reply: raise the follower's term and, on success, align its log with the leader's.
+
+    Dropped entries and a finished catch-up get story lines. If the reply reaches the current leader, queue
+    the ack in `group.coming` and mark the leader's election as settled.
+    """
     follower.term = max(follower.term, event.term)
     if not event.ok:
         return
@@ -373,14 +401,17 @@ def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Me
 
 
 def _mark_settled(group: Group, event: Raft, leader: Member) -> None:
-    """Mark the election that `leader` won as settled by this event, if it is the first acked append."""
+    """Set `settled` of the election that `leader` won to this event's number, unless it is already set."""
     won = find_election(group, leader.term, leader.name)
     if won is not None and won.won and not won.settled:
         won.settled = event.n
 
 
 def deliver_acks(group: Group, now: float) -> None:
-    """Move the append acks that have reached the leader by `now` from `group.coming` to `group.known`."""
+    """Move the append acks that have reached the leader by `now` from `group.coming` to `group.known`.
+
+    Do nothing while the first queued ack is still in flight.
+    """
     if not group.coming or group.coming[0][0] > now:
         return
     pending = []

@@ -22,7 +22,10 @@ OVERDUE_AFTER = 1.0  # seconds after which an uncommitted entry gets a story lin
 
 
 def handle_connection(state: State, event: Conn) -> None:
-    """Record in `state.places` which server a client connected to, or forget it on disconnect."""
+    """Record in `state.places` which server a client connected to, or forget it on disconnect.
+
+    Only the newest 500 clients are kept.
+    """
     if event.state == "open":
         state.places[event.client] = event.place
         if len(state.places) > 500:
@@ -32,7 +35,11 @@ def handle_connection(state: State, event: Conn) -> None:
 
 
 def handle_publish(state: State, event: Pub) -> None:
-    """Track a publish in `state.asks` if it has a reply subject and goes to a tracked stream."""
+    """Track a publish in `state.asks` and match it to a log entry, if it goes to a tracked stream.
+
+    Dry runs and publishes without a reply subject are ignored. Above MAX_PUBLISHES the oldest is dropped,
+    finished ones first.
+    """
     group = find_stream_group(state, event.subject)
     if group is None or not event.reply or event.dry:
         return
@@ -62,7 +69,8 @@ def find_stream_group(state: State, subject: str) -> Group | None:
 def match_publishes(state: State, group: Group) -> None:
     """Assign unmatched publishes to the group's log entries in time order, updating both.
 
-    A client's publish event may arrive slightly after the entry that its message became.
+    A publish that is already acked adds its sequence number to the entry and leaves `state.asks`. A client's
+    publish event may arrive slightly after the entry that its message became.
     """
     entries = [e for e in group.entries.values() if e.asked < e.messages or (e.guess and not e.messages)]
     if not entries:
@@ -87,7 +95,8 @@ def match_publishes(state: State, group: Group) -> None:
 def infer_entries(state: State, group: Group, leader: str, first: int, last: int, event: Snap) -> None:
     """Add inferred entries `first` to `last` that a leader reports but was never seen to send.
 
-    This happens when the leader reaches no follower. Waiting publishes are then matched to them.
+    This happens when the leader reaches no follower. Only the last 51 are added, and the group keeps
+    MAX_ENTRIES. Reused indexes are noted in the story, and waiting publishes are then matched.
     """
     term = int(event.data.get("term") or 0)
     for index in range(max(first, last - 50), last + 1):
@@ -101,7 +110,11 @@ def infer_entries(state: State, group: Group, leader: str, first: int, last: int
 
 
 def handle_pub_ack(state: State, event: Store) -> None:
-    """Apply a stream's reply to a tracked publish: record its sequence number or mark it refused."""
+    """Apply a stream's reply to a tracked publish; ignore replies to others.
+
+    An error marks it refused, with a story line. Otherwise its sequence number goes to its log entry and it
+    leaves `state.asks`; without an entry yet, it stays as "stored". A duplicate is just removed.
+    """
     request = state.asks.get(event.id)
     group = find_stream_group(state, request.subject) if request is not None else None
     if request is None or group is None:
@@ -124,7 +137,10 @@ def handle_pub_ack(state: State, event: Store) -> None:
 
 
 def handle_request_end(state: State, event: End) -> None:
-    """Mark a tracked publish as timed out or refused, with a story line; forget it if it was answered."""
+    """Mark a pending publish as timed out or refused (no responders), with a story line.
+
+    Forget it if it was answered. Untracked and finished publishes are ignored.
+    """
     request = state.asks.get(event.id)
     group = find_stream_group(state, request.subject) if request is not None else None
     if request is None or group is None or request.outcome or event.of != "request":
@@ -145,7 +161,10 @@ def handle_request_end(state: State, event: End) -> None:
 
 
 def mark_overdue_entries(group: Group, event: Event) -> None:
-    """Flag message entries still uncommitted after OVERDUE_AFTER seconds, adding a story line for each."""
+    """Set `late` on message entries uncommitted after OVERDUE_AFTER seconds, adding a story line for each.
+
+    Entries that are in no member's log are skipped.
+    """
     overdue = []
     for entry in reversed(group.entries.values()):
         if entry.done >= 0 and entry.index + LOOKBACK < group.told:

@@ -29,7 +29,11 @@ def ensure_group(state: State, name: str) -> Group | None:
 
 
 def apply_group_report(state: State, event: Snap) -> None:
-    """Set a group's type, stream, consumer and peers from a "group" report, or remove it if gone."""
+    """Create or update a group (type, stream, consumer, peers) from a "group" report, or remove it if gone.
+
+    Changed peers add or remove members, clear a leader that left, and may add story lines. Any other group of
+    the same stream or consumer is deleted.
+    """
     data = event.data
     group = ensure_group(state, str(data.get("group", "")))
     if group is None:
@@ -66,7 +70,11 @@ def _note_peer_changes(group: Group, event: Snap, peers: list[str]) -> None:
 
 
 def apply_raft_report(state: State, event: Snap) -> None:
-    """Update a member's role, term and log, and its group's leader, from that server's raftz report."""
+    """Update a member's role, term, vote and log, and its group's leader, from that server's raftz report.
+
+    Create the group and member if needed, and update the peers and quorum size. A leader's report also adds
+    inferred entries and the followers' acked indexes. A "gone" report only clears the member's role.
+    """
     data, name = event.data, event.place
     group = ensure_group(state, str(data.get("group", "")))
     if group is None or not name:
@@ -101,7 +109,10 @@ def apply_raft_report(state: State, event: Snap) -> None:
 
 
 def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
-    """Apply the role and term that a server reports: set the leader, or open or close its election."""
+    """Apply the role and term that a server reports: set the leader, or open or close its election.
+
+    A new leader, a new election and a deposed leader get story lines.
+    """
     reporter = group.members[event.place]
     if role == "leader":
         set_leader(state, group, event, reporter.name, term)
@@ -155,7 +166,10 @@ def _apply_log(group: Group, event: Snap) -> None:
 
 
 def apply_stream_report(state: State, event: Snap) -> None:
-    """Store a stream's replica count and subjects, or remove the stream and its groups if it is gone."""
+    """Store a stream's replica count, subjects and server, or remove the stream and its groups if it is gone.
+
+    At most MAX_GROUPS streams are kept, with 50 subjects each; further ones are ignored.
+    """
     data = event.data
     name = str(data.get("name", ""))
     if data.get("gone"):

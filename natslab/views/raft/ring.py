@@ -70,11 +70,14 @@ class Ring:
     # --- servers ---------------------------------------------------------------------------------
 
     def draw_servers(self) -> list[Mark]:
-        """Return one mark for each member of the group."""
+        """Return one mark for each member of the group; timer captions reserve space in `placer`."""
         return [self.draw_server(name) for name in self.group.peers]
 
     def draw_server(self, name: str) -> Mark:
-        """Return one member's mark: its circle with term, role ring, election timer, tooltip and actions."""
+        """Return one member's mark: its circle with term, role ring, election timer, tooltip and actions.
+
+        Timer captions reserve space in `placer`.
+        """
         state, group = self.state, self.group
         member = group.members.get(name) or Member(name=name)
         x, y = self.plan.places[name]
@@ -121,7 +124,7 @@ class Ring:
         )
 
     def draw_centre(self, key: str, member: Member, status: str, x: float, y: float, ink: str) -> list[Mark]:
-        """Return the marks inside a server's circle: its term, or a symbol if it is frozen or down."""
+        """Return the marks in a server's circle: its term ("…" if unknown), or a frozen or down symbol."""
         if status == "frozen":
             d = f"M{fmt(x - 5)} {fmt(y - 9)}V{fmt(y + 9)}M{fmt(x + 5)} {fmt(y - 9)}V{fmt(y + 9)}"
             return [path(f"{key}/frozen", d, "edge ink2 none", 3.5)]
@@ -136,7 +139,11 @@ class Ring:
         ]
 
     def draw_timer(self, member: Member, x: float, y: float) -> list[Mark]:
-        """Return the arc of a follower's time since its last append and the election timeout range, or []."""
+        """Return the arc of a follower's time since its last append, and the election timeout range.
+
+        After 3 s of silence the range gets captions, which reserve space in `placer`. Return [] for a leader,
+        a candidate, or a member that is not up or has received no append.
+        """
         if member.heard < 0 or member.role in ("leader", "candidate") or not is_up(self.state, member.name):
             return []
         elapsed = max(0.0, self.state.now - member.heard)
@@ -232,7 +239,7 @@ class Ring:
     # --- name labels -----------------------------------------------------------------------------
 
     def draw_names(self) -> list[Mark]:
-        """Return the name and role labels of all members."""
+        """Return the name and role labels of all members, and reserve their space."""
         marks: list[Mark] = []
         for name in self.group.peers:
             marks += self.draw_name(name)
@@ -284,7 +291,7 @@ class Ring:
     # --- votes -----------------------------------------------------------------------------------
 
     def draw_votes(self) -> list[Mark]:
-        """Return the current candidate's vote tally, one dot per member; [] if no election is running."""
+        """Return a list with one mark, the vote tally with a dot per member; [] if no election runs."""
         election = self.election
         if election is None:
             return []
@@ -315,7 +322,7 @@ class Ring:
         return [self.group_votes(key, election, pen.marks)]
 
     def draw_votes_line(self, election: Election, peers: list[str]) -> list[Mark]:
-        """Return an election's vote tally as a single line under the ring, for narrow pictures."""
+        """Return a list with one mark: the vote tally as a line under the ring, for narrow pictures."""
         y, key, received = self.bottom_y() + 34, f"votes/{election.who}", election.knows(self.state.now)
         text = f"knows {len(received)}, needs {self.group.quorum}"
         head = fit(f"votes for {election.who}", 110, "t12")
@@ -353,7 +360,7 @@ class Ring:
         received: bool,
         max_width: float = 36,
     ) -> list[Mark]:
-        """Return the labelled dot for one member's vote.
+        """Return a list with one mark: the labelled dot for one member's vote.
 
         It is filled if the candidate has the vote, half filled if the request arrived or the reply is in
         flight, crossed by a dash if the vote was refused, and otherwise hollow.

@@ -80,7 +80,10 @@ class Log(msgspec.Struct, omit_defaults=True):
                 self.runs.pop()
 
     def like(self, other: Log, last: int) -> None:
-        """Replace this log with the entries of `other` up to the index `last`."""
+        """Replace this log with the entries of `other` up to the index `last`.
+
+        Runs older than the first that `other` knows are kept.
+        """
         kept = [run for run in other.runs if run[0] <= last]
         if kept and self.runs and kept[0][0] > self.runs[0][0]:
             kept = [run for run in self.runs if run[0] < kept[0][0]] + kept
@@ -318,7 +321,10 @@ def link_key(a: str, b: str) -> str:
 
 
 def find_islands(peers: list[str], broken: set[str]) -> list[list[str]]:
-    """Return the sets of peers that the `broken` links cut off from the largest set, smallest first."""
+    """Return the connected parts of `peers` without the `broken` link keys, smallest first.
+
+    The largest part is left out, so an intact group gives [].
+    """
     parts: list[list[str]] = []
     remaining = list(peers)
     while remaining:
@@ -383,13 +389,17 @@ def match_index(group: Group, name: str, now: float) -> int:
 
 
 def open_election(group: Group) -> Election | None:
-    """Return the election that is in progress, or None."""
+    """Return the newest election if it is not over and its candidate is still a peer, else None."""
     last = group.elections[-1] if group.elections else None
     return last if last is not None and not last.over and last.who in group.peers else None
 
 
 def is_tracked(state: State, group: Group) -> bool:
-    """Return whether a group is tracked in detail: it passes the filter, or is meta, or groups are few."""
+    """Return whether a group is tracked in detail.
+
+    With a view filter: if it matches or its type is still unknown. Without one: if it is the meta group or
+    there are at most MAX_DETAILED groups.
+    """
     if not state.of:
         return group.type == "meta" or len(state.groups) <= MAX_DETAILED
     return not group.type or matches_filter(state.of, group)

@@ -19,7 +19,8 @@ def add_line(
 ) -> None:
     """Insert a line into the group's story in time order, and add a stop for it.
 
-    Lines can arrive out of order, because a client's event may be recorded after later server events.
+    Only the newest MAX_LINES are kept. Lines can arrive out of order, because a client's event may be
+    recorded after later server events.
     """
     group.lines += 1
     line = Line(
@@ -48,7 +49,10 @@ def previous_line(group: Group, event: Event, kind: str) -> Line | None:
 
 
 def merge_line(group: Group, event: Event, kind: str, args: Sequence[str], text: str) -> None:
-    """Replace the text and arguments of the preceding story line if it is of this `kind`, else add one."""
+    """Replace the text and arguments of the preceding story line if it is of this `kind`, else add one.
+
+    A merged line's time range extends to the event; if it is the newest line, its stop moves there too.
+    """
     last = previous_line(group, event, kind)
     if last is None:
         add_line(group, event, text, kind, args)
@@ -166,7 +170,10 @@ def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
 
 
 def stops(state: State) -> list[tuple[int, bool]]:
-    """Return the story's stepping points as sorted (event number, is a turning point) pairs."""
+    """Return the story's stepping points as sorted (event number, is a turning point) pairs.
+
+    They are those of the group shown as a ring, or else of all groups.
+    """
     shown = analysis.focused_group(state)
     groups = list(state.groups.values()) if shown is None else [shown]
     turns: dict[int, bool] = {}
@@ -189,7 +196,10 @@ def format_range(first: int, last: int) -> str:
 
 
 def note_drop(group: Group, event: Event, name: str, first: int, last: int, term: int) -> None:
-    """Add a story line for entries that server `name` dropped; adjacent drops share one line."""
+    """Add a story line for entries that server `name` dropped; adjacent drops share one line.
+
+    Indexes among them that have two terms are added to `group.twice`, which rewords earlier lines.
+    """
     mark_reused_indexes(group, first, last)
     line = previous_line(group, event, "drop")
     if line is not None and line.of[:2] == [name, str(last + 1)] and line.term == term:

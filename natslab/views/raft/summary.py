@@ -201,7 +201,7 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
 
 
 def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | None:
-    """Return the headline and note if the last leader is gone and none has replaced it, else None."""
+    """Return the headline and note if a replicated group had a leader but has none now, else None."""
     if leader_of(state, group) is not None or not group.leader or len(group.peers) < 2:
         return None
     former = group.leader
@@ -231,7 +231,7 @@ def _describe_unreached(names: list[str]) -> str:
 
 
 def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summary | None:
-    """Return the headline and note if the leader cannot reach a quorum, else None."""
+    """Return the headline and note if the leader of a replicated group cannot reach a quorum, else None."""
     leader = leader_of(state, group)
     if leader is None or len(group.peers) < 2:
         return None
@@ -310,7 +310,7 @@ def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
 
 
 def _describe_healthy(state: State, group: Group) -> Summary:
-    """Return the headline and note for a group without problems: its leader and its fault tolerance."""
+    """Return the headline and note for a healthy group: its leader, if known, and its fault tolerance."""
     leader = leader_of(state, group)
     title, total = format_group(group), len(group.peers)
     if total == 1:
@@ -525,7 +525,10 @@ def format_vote(ok: bool | None, asked: float) -> str:
 
 
 def format_role(state: State, group: Group, member: Member) -> str:
-    """Return a member's role or its server's state as a short label, e.g. "says leader, old term"."""
+    """Return a member's role or its server's state as a short label, e.g. "says leader, old term".
+
+    An unknown role gives "not heard of".
+    """
     status = state.servers.get(member.name, "up")
     if status == "frozen":
         return "leader, frozen" if member.role == "leader" else "frozen"

@@ -69,11 +69,15 @@ class Wires:
     # --- wires -----------------------------------------------------------------------------------
 
     def draw_links(self) -> list[Mark]:
-        """Return one link mark for each pair of members."""
+        """Return one link mark for each pair of members, and reserve the links' space."""
         return [self.draw_link(a, b) for a, b in itertools.combinations(self.group.peers, 2)]
 
     def draw_link(self, a: str, b: str) -> Mark:
-        """Return the mark of the link between two members: solid, split at a wall, faint or dotted."""
+        """Return the mark of the link between two members, and reserve its space.
+
+        It is solid, split at a wall, faint (a server is not up), dotted (not connected), or two arrows during
+        a vote.
+        """
         state = self.state
         key, link = f"link/{link_key(a, b)}", find_wire(state, a, b)
         wall = self.wall_by_link.get(link_key(a, b))
@@ -185,7 +189,7 @@ class Wires:
         return Wall(key, wires, part, arc_path(x, y, r, turn - 0.24, turn + 0.24), crossings)
 
     def draw_walls(self) -> list[Mark]:
-        """Return the marks of all walls, with their lost-message crosses and their ages."""
+        """Return the marks of all walls, with lost-message crosses and ages, and reserve their space."""
         marks: list[Mark] = []
         for wall in self.walls:
             marks += self.draw_wall(wall)
@@ -195,7 +199,7 @@ class Wires:
         return marks
 
     def draw_wall(self, wall: Wall) -> list[Mark]:
-        """Return a wall's line with its Heal action, and reserve its space."""
+        """Return a list with one mark, a wall's line with its Heal action, and reserve its space."""
         for p, q in itertools.pairwise(wall.points):
             self.reserve_line((p, q))
         held = all(w.state == "held" for w in wall.wires)
@@ -225,7 +229,10 @@ class Wires:
             self.placer.reserve(x - 2, y - 2, x + 2, y + 2)
 
     def draw_losses(self, wall: Wall) -> list[Mark]:
-        """Return a cross and a count in front of `wall` for each direction in which messages were lost."""
+        """Return a cross in front of `wall` for each direction that lost messages, and its count if it fits.
+
+        Reserve their space.
+        """
         marks: list[Mark] = []
         for link in wall.wires:
             for a, b in ((link.a, link.b), (link.b, link.a)):
@@ -258,7 +265,10 @@ class Wires:
         return marks
 
     def draw_wall_label(self, wall: Wall) -> list[Mark]:
-        """Return the label "cut" or "held" with the wall's age, at one of its ends; [] if nothing fits."""
+        """Return the labels "cut" or "held" and the wall's age, at one of its ends; [] if nothing fits.
+
+        Reserve their space.
+        """
         held = all(w.state == "held" for w in wall.wires)
         status = "held" if held else "cut"
         age = self.state.now - max(w.since for w in wall.wires)
@@ -301,7 +311,10 @@ class Wires:
         return sorted(newest.values(), key=lambda m: m.n)
 
     def draw_labels(self) -> list[Mark]:
-        """Return the labels beside the links: their delays and, for up to five peers, the vote messages."""
+        """Return the labels beside the links: their delays and, for up to five peers, the vote messages.
+
+        Reserve their space, and omit those that do not fit.
+        """
         marks: list[Mark] = []
         for a, b in itertools.combinations(self.group.peers, 2):
             link = find_wire(self.state, a, b)
@@ -321,7 +334,10 @@ class Wires:
         return marks
 
     def place_beside(self, key: str, text: str, classes: str, p: Point, q: Point) -> list[Mark]:
-        """Return a label beside the middle of the line p–q, preferably on its left; [] if nothing fits."""
+        """Return a list with a label beside the middle of the line p–q, preferably on its left.
+
+        Reserve its space; return [] if nothing fits.
+        """
         (x, y), length = midpoint(p, q), math.dist(p, q) or 1.0
         nx, ny = (q[1] - p[1]) / length, -(q[0] - p[0]) / length
         spots: list[Spot] = []

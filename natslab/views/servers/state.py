@@ -31,7 +31,7 @@ class State(ViewState, kw_only=True):
         return sorted(sorted(self.series, key=urgency_key)[:MAX_SERVERS], key=natural_key)
 
     def answers(self, name: str) -> bool:
-        """Return whether a server is up, so that its newest reading is current."""
+        """Return whether a server is up, so that its newest reading is current; unknown ones count as up."""
         return self.servers.get(name, "up") == "up"
 
     def points(self, name: str, field: str) -> list[tuple[float, float]]:

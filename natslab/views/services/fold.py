@@ -71,7 +71,8 @@ def _instances_on(state: State, client: str) -> list[Instance]:
 def _ensure_instance(state: State, service: str, id: str, client: str) -> Instance:
     """Return the instance with this id, creating it if needed, and link it to `client` if one is given.
 
-    Creating one also evicts the oldest ended instances.
+    Linking adds it to `state.on`, names it after the client and qualifies its service by account. Creating
+    one also evicts the oldest ended instances.
     """
     if id not in state.instances:
         for old in [key for key, instance in state.instances.items() if instance.gone][:-MAX_ENDED]:
@@ -86,7 +87,10 @@ def _ensure_instance(state: State, service: str, id: str, client: str) -> Instan
 
 
 def _apply_stats(state: State, event: Snap) -> None:
-    """Update instances from $SRV.STATS replies; if all were asked, mark those missing as "silent"."""
+    """Create or update instances and their endpoints from $SRV.STATS replies, skipping malformed ones.
+
+    If all were asked, running instances that did not reply become "silent"; a reply clears that again.
+    """
     replied = set()
     for raw in event.data.get("instances") or []:
         try:
@@ -110,7 +114,10 @@ def _apply_stats(state: State, event: Snap) -> None:
 
 
 def _handle_message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
-    """Count a request that arrived at an endpoint, or match a published reply to its request."""
+    """Count a request that arrived at an endpoint, or match a published reply to its request.
+
+    A request with a reply subject waits in `endpoint.open`. An aggregated publish event clears all of those.
+    """
     if isinstance(event, Many):
         if event.way == "pub":
             endpoint.open.clear()  # their replies may be among the messages that were only counted
@@ -128,7 +135,10 @@ def _handle_message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
 
 
 def _record_reply(endpoint: Endpoint, event: Pub) -> None:
-    """Record a reply's latency and any error on its endpoint, and clear the oldest matching request."""
+    """Count a reply on its endpoint, record its latency and any error, and clear the oldest request.
+
+    Only the newest MAX_ANSWERS latencies are kept.
+    """
     arrived, *pending = endpoint.open.pop(event.subject)
     if pending:
         endpoint.open[event.subject] = pending

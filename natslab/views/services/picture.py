@@ -142,7 +142,10 @@ def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
 
 
 def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: float, y: float) -> None:
-    """Draw the version of `instances` with a bracket, and its share of requests if versions differ."""
+    """Draw the version of `instances`, with a bracket if several, and its request share if versions differ.
+
+    Draw nothing if the version is unknown.
+    """
     version, key, height = instances[0].version, f"version/{px(y)}", ROW * len(instances)
     if not version:
         return
@@ -160,7 +163,7 @@ def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: fl
 
 
 def _draw_instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
-    """Return an instance's name label with its state, and a Kill or stats action if it is running."""
+    """Return a group with an instance's name and state, and a Kill or stats action if it is running."""
     pen = Pen(f"{instance.key}@{band}" if band else instance.key)
     pen.add(port(f"{pen.key}/port", 45, 0, not instance.gone, 5))
     if instance.gone:

@@ -45,7 +45,10 @@ def _format_running(instances: list[Instance]) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline with the numbers of instances, requests and errors, and a note on anomalies."""
+    """Return a headline with the numbers of instances, requests and errors, and a note on anomalies.
+
+    Without services, say so and give a hint.
+    """
     services = select_services(state)
     if not services:
         nothing = "No such service was seen." if state.of else "No service was seen."

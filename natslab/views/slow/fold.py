@@ -67,9 +67,10 @@ def _ensure_lane(state: State, new: Lane, reporter: str = "") -> Lane:
 
 
 def _add_sample(state: State, lane: Lane, new: Sample) -> None:
-    """Append a sample to a lane and update its peak, unless nothing changed.
+    """Append a sample to a lane and update its peak, unless nothing changed; keep MAX_SAMPLES.
 
-    After a quiet period, first insert an inferred sample at the old level.
+    After a quiet period in a lab, first insert an inferred sample at the old level, discarding earlier ones
+    if the lane was always empty.
     """
     if lane.samples:
         last, held = lane.samples[-1], new.t - POLL_INTERVALS[lane.where]
@@ -87,7 +88,7 @@ def _add_sample(state: State, lane: Lane, new: Sample) -> None:
 
 
 def _apply_backlog(state: State, event: Snap) -> None:
-    """Update a subscription's lane from its client library's backlog report."""
+    """Create or update a subscription's lane from its client library's backlog report, adding a sample."""
     data = event.data
     key = f"library/{data['name']}"
     lane = _ensure_lane(
@@ -100,9 +101,10 @@ def _apply_backlog(state: State, event: Snap) -> None:
 
 
 def _apply_connections(state: State, event: Snap) -> None:
-    """Update the lanes of backlogged or slow connections from a "connz" or "slow" report.
+    """Create or update the lanes of backlogged or slow connections from a "connz" or "slow" report.
 
-    A connz report also ends the lanes of connections that it no longer lists.
+    A connz report also ends the lanes of connections that it no longer lists, and records those without a
+    lane in `state.empty`.
     """
     server = f"server/{event.place}.{state.starts.get(event.place, 0)}"
     rows = {f"{server}.{row.get('cid')}": row for row in event.data.get("connections") or []}
@@ -118,7 +120,11 @@ def _apply_connections(state: State, event: Snap) -> None:
 
 
 def _update_connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: bool) -> None:
-    """Update one connection's lane from its connz row; `slow` means it was closed as a slow consumer."""
+    """Create or update one connection's lane from its connz row, adding a sample.
+
+    `slow` means it was closed as a slow consumer: set `cut` and discard later samples. A lane that is already
+    cut is left unchanged.
+    """
     reader = row.get("client") or row.get("name") or f"cid {row.get('cid')}"
     subs = row.get("subscriptions")  # the server's raw report has only a count here
     subjects = [sub["subject"] for sub in subs] if isinstance(subs, list) else []
@@ -143,7 +149,10 @@ def _end_other_lanes(state: State, server: str, keys: set[str]) -> None:
 
 
 def _apply_consumer_report(state: State, event: Snap) -> None:
-    """Update a consumer's lane from its report, creating it once messages are pending, or remove it."""
+    """Update a consumer's lane from its report, creating it once messages are pending, or remove it.
+
+    A consumer with no lane and nothing pending is only noted in `state.empty`.
+    """
     data = event.data
     key = f"consumer/{data['stream']}/{data['name']}"
     if data.get("gone"):

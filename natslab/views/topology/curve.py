@@ -102,7 +102,10 @@ class Elbow:
         return 1 - t if self.flip else t
 
     def path(self, t0: float = 0.0, t1: float = 1.0) -> str:
-        """Return the SVG path of the line between the fractions `t0` and `t1` of its length."""
+        """Return the SVG path of the line between the fractions `t0` and `t1` of its length.
+
+        The fractions honour `flip`, but the path always runs from `a` towards `d`.
+        """
         if self.flip:
             t0, t1 = 1 - t1, 1 - t0
         turn = self.width / max(1.0, self.width + self.height)

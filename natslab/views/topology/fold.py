@@ -62,7 +62,11 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_server(state: State, event: Server) -> None:
-    """Add or update a server; drop its reports once it stops, and its clients once it is removed."""
+    """Add or update a server in `state.nodes`; ignore new ones above MAX_SERVERS.
+
+    Unless it is live or frozen, drop its reports. A removed server stays in `nodes`, but loses its clients
+    and unmanaged links.
+    """
     node = state.nodes.get(event.name)
     if node is None:
         if event.state == "removed" or len(state.nodes) >= MAX_SERVERS:
@@ -89,7 +93,11 @@ def _handle_server(state: State, event: Server) -> None:
 
 
 def _handle_link(state: State, event: Link) -> None:
-    """Add, update or remove a managed link; when it becomes blocked, save the leaf's stream sequences."""
+    """Add, update or remove a managed link; when it becomes blocked, save the leaf's stream sequences.
+
+    They are cleared when it reopens. A new link replaces one in the opposite direction and takes over its
+    reports; above MAX_WIRES it is ignored.
+    """
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
@@ -113,7 +121,10 @@ def _handle_link(state: State, event: Link) -> None:
 
 
 def _handle_connection(state: State, event: Conn) -> None:
-    """Add, update or remove a client from a connection event, ignoring the lab's internal accounts."""
+    """Add or update a client from a connection event; remove a closed one, but only flag a lost one.
+
+    In a lab, ignore the internal accounts and new clients above MAX_CLIENTS.
+    """
     if event.account in INTERNAL_ACCOUNTS and not state.foreign:
         return
     client = state.clients.get(event.client)
@@ -132,7 +143,10 @@ def _handle_connection(state: State, event: Conn) -> None:
 
 
 def _ensure_meta(state: State, server: str) -> Meta:
-    """Return the meta group of a server's JetStream domain, creating it if needed."""
+    """Return the meta group of a server's JetStream domain, creating it if needed.
+
+    For an unknown server use the first known domain, or else "".
+    """
     node = state.nodes.get(server)
     domain = node.domain if node is not None else next(iter(state.meta), "")
     return state.meta.setdefault(domain, Meta())
@@ -148,7 +162,7 @@ def _handle_leader(state: State, event: Leader) -> None:
 
 
 def _handle_store(state: State, event: Store) -> None:
-    """Update the last sequence of a server's stream from a stored message.
+    """Raise the last sequence of a server's stream in `state.kept`; ignore errors and clients' publish acks.
 
     A message stored before a link was blocked may be reported afterwards; it then raises the link's baseline.
     """
@@ -242,7 +256,10 @@ def _apply_connz(state: State, event: Snap) -> None:
 
 
 def _apply_link_report(state: State, event: Snap) -> None:
-    """Update links, their counters and leafnode subjects from a routez, gatewayz or leafz report."""
+    """Add or update links, their counters and leafnode subjects from a routez, gatewayz or leafz report.
+
+    Store the listed peers in `state.reports`, and mark the server's other links of that type as not reported.
+    """
     kind, server = LINK_TYPES[event.what], event.place
     by_peer: dict[str, list[dict[str, Any]]] = {}
     for link in event.data.get("links") or []:
@@ -275,7 +292,10 @@ def _apply_link_report(state: State, event: Snap) -> None:
 
 
 def _add_sample(wire: Wire, meter: str, sample: Sample) -> None:
-    """Append a counter sample to a link, discarding older ones if the source changed or was reset."""
+    """Append a counter sample to a link, keeping MAX_SAMPLES, and set `wire.meter` to its source.
+
+    Discard the older samples if the source changed or a counter or the time went backwards.
+    """
     last = wire.samples[-1] if wire.samples else sample
     # A new connection restarts its counters at zero.
     if meter != wire.meter or sample.ab < last.ab or sample.ba < last.ba or sample.t < last.t:
@@ -285,7 +305,10 @@ def _add_sample(wire: Wire, meter: str, sample: Sample) -> None:
 
 
 def _apply_accountz(state: State, data: dict[str, Any]) -> None:
-    """Store an account's imports from an accountz report, ignoring the lab's internal accounts."""
+    """Replace an account's imports from an accountz report, adding the account if it is new.
+
+    Ignore the lab's internal accounts, and new ones above MAX_ACCOUNTS.
+    """
     name = str(data.get("account_name", ""))
     if (
         not name
@@ -310,7 +333,10 @@ def _apply_accountz(state: State, data: dict[str, Any]) -> None:
 
 
 def _handle_hop(state: State, event: Hop) -> None:
-    """Record a traced message's hop (from a client, between servers, to a client) in `state.steps`."""
+    """Record a traced message's hop (from a client, between servers, to a client) in `state.steps`.
+
+    Track in `state.depths` how many hops it took to reach each server. Failed and other hops are ignored.
+    """
     key = f"{event.id} {event.place}"
     if event.step == "in" and event.via == "client":
         state.depths[key] = 1

@@ -30,7 +30,7 @@ def draw_gateways(topo: Seen, walls: Walls) -> list[Mark]:
 
 
 def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent: bool) -> Mark:
-    """Return the gateway mark for two clusters; add a wall if they are adjacent and fully blocked."""
+    """Return the gateway mark for two clusters; add a wall to `walls` if adjacent and fully blocked."""
     key = f"gw/{a.group.name}>{b.group.name}"
     rates = total_rates(topo, *wires)
     connected, blocked = sum(w.there for w in wires), [w for w in wires if w.blocked]
@@ -70,7 +70,10 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
 
 
 def _format_status(wires: list[Wire]) -> str:
-    """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections"."""
+    """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections".
+
+    If all are blocked, it gives the connection count too, or "no connection".
+    """
     blocked = [w for w in wires if w.blocked]
     if blocked and len(blocked) < len(wires):
         return f"{len(blocked)} of {len(wires)} {blocked_state(blocked)}"
@@ -122,7 +125,7 @@ def _draw_adjacent(
 def _draw_distant(
     key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str
 ) -> list[Mark]:
-    """Return one labelled curve that joins two non-adjacent panels below those between them."""
+    """Return two marks, a curve and its label, that join non-adjacent panels below those between them."""
     y = a.bottom
     curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
     text = blocked_state(wires) if all(w.blocked for w in wires) else _format_status(wires)

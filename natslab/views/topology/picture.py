@@ -102,7 +102,10 @@ def _draw_row_labels(topo: Seen) -> list[Mark]:
 
 
 def _draw_footer(topo: Seen, links: list[Mark]) -> list[Text]:
-    """Return the captions under the panels, which explain rates and subjects and name omitted groups."""
+    """Return the captions under the panels, which explain rates and subjects and name omitted groups.
+
+    If none applies, return [], or one empty label that reserves the line when there are no row labels.
+    """
     marks: list[Text] = []
     y = topo.plan.bottom + 16
     has_rates = any(m.key.endswith(("/rate", "/rate0", "/rate1")) for m in walk(links))
@@ -213,7 +216,7 @@ def _build_legend(topo: Seen) -> list[Legend]:
 
 
 def _build_controls(topo: Seen) -> list[Action]:
-    """Return the buttons that apply to the lab now: add a server, heal all, restart a down server."""
+    """Return the buttons that apply to the lab now: add a server, heal all, restart up to two servers."""
     actions = []
     if any(g.cluster and not g.leaf for g in topo.groups) and any(w.laid for w in topo.wires):
         actions.append(Action("natslab add", "Add a server"))

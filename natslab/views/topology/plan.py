@@ -96,7 +96,7 @@ class Plan(msgspec.Struct):
         return x0, x1
 
     def radius(self, name: str) -> float:
-        """Return the radius of a server's circle."""
+        """Return the radius of a server's circle: R if it is alone in its panel, else the shared `r`."""
         box = self.box(name)
         return R if box is not None and len(box.nodes) == 1 else self.r
 
@@ -170,7 +170,10 @@ def _assign_leaf_sides(leafs: list[Box], core: list[Box], wires: list[Wire]) -> 
 
 
 def _nodes_to_draw(state: State, group: Group) -> list[Node]:
-    """Return a group's servers to draw, including removed ones that hold a place before the last one."""
+    """Return up to MAX_SERVERS of a group's servers to draw.
+
+    Removed servers that sort before the last one are included, so that the others keep their places.
+    """
     alive = group.nodes[:MAX_SERVERS]
     if not group.cluster or not alive:
         return alive
@@ -218,7 +221,10 @@ def _min_width(
 
 
 def sag_depth(count: int, distance: int) -> float:
-    """Return how many px a link sags between servers `distance` places apart, in a cluster of `count`."""
+    """Return how many px a link sags between servers `distance` places apart, in a cluster of `count`.
+
+    A link between neighbours is straight: 0.
+    """
     if distance < 2:
         return 0.0
     return 52.0 + 32 * (distance - 2) if count <= MAX_LABELLED else 46.0 + 16 * (distance - 2)

@@ -15,9 +15,9 @@ HEIGHT, GAP, SKEW, MAX_PLANES = 54.0, 14.0, 20.0, 6
 
 
 def draw_planes(topo: Seen, top: float) -> tuple[list[Mark], float]:
-    """Return one plane per account with its clients and imports, and the y below them.
+    """Return the marks of one plane per account, with its clients and imports, and the y below them.
 
-    With fewer than two accounts, return ([], top).
+    Accounts beyond MAX_PLANES get only a label. With fewer than two accounts, return ([], top).
     """
     names = account_names(topo.state)
     if not names:

@@ -38,7 +38,10 @@ def draw_panel(topo: Seen, box: Box) -> Mark:
 
 
 def draw_server(topo: Seen, box: Box, node: Node) -> Mark:
-    """Return a server's mark: its named circle, leader badge, state symbol, tooltip and actions."""
+    """Return a server's mark: its named circle, leader badge, state symbol, tooltip and actions.
+
+    A removed server is only a named outline with a tooltip.
+    """
     x, y = topo.plan.places[node.name]
     r, pen, name = topo.plan.radius(node.name), Pen(f"srv/{node.name}"), local_name(box.group, node.name)
     if node.state == "removed":
@@ -140,7 +143,10 @@ def server_actions(topo: Seen, node: Node) -> list[Action]:
 
 
 def draw_clients(topo: Seen, box: Box, node: Node) -> list[Mark]:
-    """Return the marks of a server's clients above it: names if they fit, else dots with a count."""
+    """Return the marks of a server's clients above it: names if they fit, else dots with a count.
+
+    The few clients of a lone server fan out in a row. Return [] without clients or for a removed server.
+    """
     members = topo.clients(node.name)
     if not members or node.state == "removed":
         return []

@@ -30,7 +30,10 @@ class Group(msgspec.Struct):
 
 
 def filter_topology(state: State) -> tuple[list[Node], list[Wire]]:
-    """Return the sorted servers and links that pass `state.of`; a named server brings its neighbours."""
+    """Return the sorted servers and links that pass `state.of`; a named server brings its neighbours.
+
+    Removed servers and their links are left out.
+    """
     nodes = {name: node for name, node in state.nodes.items() if node.state != "removed"}
     wires = [w for w in state.wires.values() if w.a in nodes and w.b in nodes]
     if state.of:
@@ -61,7 +64,10 @@ def group_nodes(nodes: list[Node], wires: list[Wire]) -> list[Group]:
 
 
 def _cluster_name(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
-    """Return a server's configured cluster, or the one it reports if it has no route into the former."""
+    """Return a server's configured cluster, or the one it reports if it has no route into the former.
+
+    Return "" if no cluster is configured.
+    """
     if not node.cluster or node.says in ("", node.cluster):
         return node.cluster
     others = {n.name for n in nodes if n.cluster == node.cluster and n.says != node.says}

@@ -179,7 +179,7 @@ class State(ViewState, kw_only=True):
 
     @property
     def connected(self) -> dict[str, list[str]]:
-        """For each server, the sorted labels of the clients that are connected to it."""
+        """For each server, the sorted labels of its clients, excluding lost ones; [] if it has none."""
         by_server: dict[str, list[str]] = {
             name: [] for name, node in self.nodes.items() if node.state != "removed"
         }

@@ -188,7 +188,7 @@ def _describe_strays(topo: Seen) -> Iterator[Summary]:
 
 
 def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
-    """Yield a headline and note for clusters with blocked gateways, adding those links to `covered`."""
+    """Yield a headline and note per cluster or pair with blocked gateways; add the links to `covered`."""
     core = [g for g in topo.groups if not g.leaf]
     for a in core if len(core) > 2 else []:
         others = [b for b in core if b is not a]

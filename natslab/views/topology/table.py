@@ -24,7 +24,10 @@ from natslab.views.topology.visible import (
 
 
 def table(state: State) -> Table:
-    """Return a table with a row per server, gateway bundle, link and account, and a totals row."""
+    """Return a table with a row per server, gateway bundle, link and account, and a totals row.
+
+    Without visible servers it is empty, or has one row saying that the filter matches nothing.
+    """
     result = Table(columns=["what", "kind", "state", "clients", "per second", "note"], rows=[], keys=[])
     topo = build_topology(state)
 

@@ -100,7 +100,10 @@ class Walls:
                 self._add_partition_walls(box)
 
     def _add_partition_walls(self, box: Box) -> None:
-        """Add a wall between adjacent servers of a cluster that are in different partitions."""
+        """Append to `marks` a wall between adjacent servers of a cluster that are in different partitions.
+
+        Record its x in `stops` for the blocked links that cross it, and in `gates` for the open ones.
+        """
         parts = partitions_of(box.group, self.topo.wires)
         if len(parts) < 2:
             return
@@ -133,7 +136,10 @@ class Walls:
         return max(1, round(abs(a - b) / self.plan.pitch))
 
     def ensure_wall(self, wire: Wire, curve: Curve | Elbow) -> None:
-        """Add a wall across a blocked link unless it has one: between two panels, or else a short one."""
+        """Append to `marks` a wall across a blocked link unless it has one, and record its x in `stops`.
+
+        The wall stands between two panels, or else is a short one whose age label goes to `labels`.
+        """
         if wire.key in self.stops:
             return
         box_a, box_b = self.plan.box(wire.a), self.plan.box(wire.b)

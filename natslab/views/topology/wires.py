@@ -116,7 +116,7 @@ def _split_at_walls(
 
 
 def _draw_rate(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
-    """Return a label with a link's delay or messages per second; [] if it is idle or does not fit."""
+    """Return a list with the label of a link's delay or messages per second; [] if idle or too wide."""
     text = ""
     if rates is not None and sum(rates) >= 0.5:
         text = format_int(round(sum(rates)))
@@ -149,7 +149,10 @@ def _draw_rate(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> li
 
 
 def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
-    """Return the subjects under a leafnode link, and the count of messages stored while it is blocked."""
+    """Return the marks for a leafnode link's subjects and for messages stored while it is blocked.
+
+    Return [] unless it joins a drawn leafnode panel to a hub panel.
+    """
     box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
     if box_a is None or box_b is None or box_a is box_b or box_a.group.leaf == box_b.group.leaf:
         return []

@@ -117,7 +117,11 @@ class State(ViewState):
     logins: dict[str, User] = {}  # the newest last
 
     def branches(self) -> list[Branch]:
-        """Return (account, user rows) pairs that pass the filter; signed accounts on the server first."""
+        """Return (account, user rows) pairs that pass the filter; signed accounts on the server first.
+
+        Users known only from a login are included. Without a filter, the lab's internal accounts appear only
+        if they have users.
+        """
         by_id: dict[str, Branch] = {a.id: (a, []) for a in self.trust.accounts}
         listed = {u.id for u in self.trust.users}
         for user in [*self.trust.users, *(u for u in self.logins.values() if u.id not in listed)]:

@@ -77,7 +77,10 @@ def start(of: tuple[str, ...]) -> State:
 
 
 def fold(state: State, event: Event) -> None:
-    """Update `state` in place with one tape event, adding a tapped frame to its connection's capture."""
+    """Update `state` in place with one tape event, adding a tapped frame to its connection's capture.
+
+    Only INFO or a TLS handshake starts a capture; the newest MAX_CAPTURES are kept. PING and PONG get no row.
+    """
     fold_common(state, event)
     if not isinstance(event, Snap) or event.what != "frame":
         return

@@ -17,7 +17,10 @@ def describe_readable(capture: Capture) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline and note for the shown connection that exposed the most, the newest on ties."""
+    """Return the headline and note for the shown connection that exposed the most, the newest on ties.
+
+    Without captures, or for an attached NATS, say why there is none.
+    """
     if state.foreign:
         return "Only clients of a lab can be tapped.", ""
     if not state.shown:
