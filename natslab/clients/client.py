@@ -737,12 +737,12 @@ class Client(LabConnection):
         """
         return await js_publish.store(self, subject, payload, headers, timeout)
 
-    def tell_stored(self, request: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
-        """Report or count that a stream acknowledged the publish `request`, whose payload had `size` bytes.
+    def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
+        """Report or count that a stream acknowledged the publish `ask`, whose payload had `size` bytes.
 
         It is counted if the publish itself was only counted.
         """
-        published, stream = request.report, self.hub.stream_label(ack.domain, ack.stream)
+        published, stream = ask.report, self.hub.stream_label(ack.domain, ack.stream)
         if published is not None:
             self.hub.add_report(
                 js_publish.make_stored_report(published, stream, ack.seq, duplicate=ack.duplicate)
@@ -752,12 +752,12 @@ class Client(LabConnection):
         else:
             self._store_meter.add(stream, subject, ack.seq, size)
 
-    def tell_refused(self, request: PendingRequest, stream: str, code: int, error: str) -> None:
-        """Report or count that a stream refused the publish `request`, with the server's code and text.
+    def tell_refused(self, ask: PendingRequest, stream: str, code: int, error: str) -> None:
+        """Report or count that a stream refused the publish `ask`, with the server's code and text.
 
         It is counted if the publish itself was only counted.
         """
-        published = request.report
+        published = ask.report
         if published is not None:
             self.hub.add_report(js_publish.make_stored_report(published, stream, 0, code=code, error=error))
         else:

@@ -195,11 +195,9 @@ def test_start_passes_every_option_on(tmp_path):
         )  # fmt: skip
 
 
-def test_an_invalid_option_starts_nothing():
+def test_an_unknown_option_starts_nothing():
     with pytest.raises(TypeError, match="tsl"):
         Lab.up(tsl=True)
-    with pytest.raises(LabError, match="max_payload"):
-        Lab.up(max_payload=0)
     assert DEFAULT_SESSION.lab is None
 
 

@@ -87,8 +87,6 @@ class Topology:
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
         object.__setattr__(self, "origins", endpoints.validate_origins(self.origins))
         object.__setattr__(self, "websocket", self.websocket or bool(self.origins))
-        if self.max_payload < 1:
-            raise LabError(f"max_payload cannot be {self.max_payload}.", "Give 1 or more bytes.")
         if self.mqtt and self.auth in ("nkeys", "jwt"):
             raise LabError(
                 f"An MQTT client cannot sign a nonce, as the users of --auth {self.auth} do.",
