@@ -42,6 +42,7 @@ def load_command(group: Group, name: str) -> None:
     """Import the module that declares the command `name`, which adds it to `group`.
 
     With an empty name, load all commands of the group and put them in help order. Unknown names are ignored.
+    For the `js` group, always load all. Does nothing if the group is fully loaded or `name` is a flag.
     """
     with _load_lock:  # another thread may be loading the same group
         if group in _loaded_groups or name.startswith("-"):
@@ -61,7 +62,10 @@ def load_command(group: Group, name: str) -> None:
 
 
 def declaring_modules(group: Group, name: str = "") -> list[str]:
-    """Return the modules that declare this command or alias of `group`; without a name, all of them."""
+    """Return the dotted names of the modules that declare this command or alias of `group`.
+
+    Without a name, return all of the group's modules. Nothing is imported.
+    """
     modules = _read_index().get(group.path, {})
     return [
         f"{__package__}.{module}" for module, names in modules.items() if not name or name in names.split()
@@ -104,7 +108,7 @@ def _sort_commands(group: Group) -> None:
     }
 
     def sort_key(name: str) -> tuple[bool, bool, str]:
-        """Return a key that puts commands before subgroups, and the group's own module before others."""
+        """Return the key (is a subgroup, is declared outside the group's module, module or subgroup name)."""
         return name not in files, files.get(name) != group.module, files.get(name, name)
 
     first = _LISTED_FIRST.get(group, ())

@@ -69,7 +69,10 @@ def _page_lines() -> Iterator[str]:
 
 
 def _index_lines(tree: Group) -> Iterator[str]:
-    """Yield one Markdown list item of links for the tree's own commands, and one for each subgroup."""
+    """Yield one Markdown list item of links for the tree's own commands, and one for each subgroup.
+
+    An empty line follows them.
+    """
     rows: dict[str, list[str]] = {}
     for path, _ in sorted(tree.walk()):
         group_path = " ".join((tree.name or "", *path[:-1]))
@@ -104,7 +107,10 @@ def _command_lines(command: Verb, ctx: click.Context) -> Iterator[str]:
 
 
 def _flag_lines(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
-    """Yield a Markdown table of the flags in `params`, then a line that lists the unsupported ones."""
+    """Yield a Markdown table of the flags in `params`, then a line that lists the unsupported ones.
+
+    The flags that every command has (--help, --quiet, --json) are skipped, and an empty part is omitted.
+    """
     rows, unsupported = flag_help_rows(ctx, params)
     rows = [(names, text) for names, text in rows if names not in _GLOBAL_FLAGS]
     if rows:

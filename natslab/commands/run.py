@@ -79,7 +79,9 @@ class Command:
         """Run the command and return its result, with the collected notes, warnings and trace added.
 
         Returns the help or the `--explain` result instead if that was requested. Checks the guard of an
-        attached NATS, records the run on the tape, and converts exceptions to NatslabError.
+        attached NATS, records the run on the tape, and converts exceptions to NatslabError. A failure is
+        recorded a second time, as failed. The result's `--json` and `--quiet` modes are set, and skipped
+        input sets its exit status to 1.
         """
         parsed = self._parsed
         if parsed.verb is None:
@@ -153,7 +155,10 @@ class Command:
 
 
 def _terminal_form(line: str) -> str:
-    """Return a command as typed in a terminal: without `%`, and starting with `nats` or `natslab`."""
+    """Return a command as typed in a terminal: without `%`, and starting with `nats` or `natslab`.
+
+    A leading `js` is replaced by `nats`.
+    """
     line = line.strip().lstrip("%")
     first, _, rest = line.partition(" ")
     if first == "js":

@@ -100,7 +100,8 @@ async def fetch(context: Context, **flags: Any) -> Measured:
 async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any]) -> Measured:
     """Run the consume or fetch benchmark `run` on a consumer, and return the result with its ack counts.
 
-    The default consumer is created for the run, and deleted afterwards.
+    The default consumer is created for the run, and deleted afterwards. Purges the stream first with --purge,
+    and reruns with nats-py for --nats-py. Raises ClientError if nothing was read.
     """
     stream, consumer = check_name(flags["stream"], "stream"), check_name(flags["consumer"], "consumer")
     acks = flags["acks"]
@@ -143,7 +144,11 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
 async def _temporary_consumer(
     api: Api, stream: str, name: str, acks: str, pending: int, flags: dict[str, Any]
 ) -> AsyncIterator[None]:
-    """Create a consumer that starts at the stream's first message, and delete it on exit."""
+    """Create a consumer that starts at the stream's first message, and delete it on exit.
+
+    `acks` is its ack policy, and `pending` its max_ack_pending. With the default name it is durable, and a
+    leftover one is deleted first. Errors on deleting are ignored.
+    """
     pauses = int(flags["batch"] * flags["sleep"] * 1e9)  # ns that a client sleeps per batch
     config: dict[str, Any] = {
         "name": name,
@@ -178,7 +183,8 @@ def _read_result(
 ) -> Measured:
     """Return the Measured of a reading benchmark, with `suffix` after its summary.
 
-    Raises ClientError if no message was read.
+    Raises ClientError if no message was read. Creating it records the run on the tape and writes any --csv
+    file.
     """
     if not any(meter.count for meter in meters):
         raise ClientError(

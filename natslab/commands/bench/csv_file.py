@@ -46,7 +46,10 @@ def write_csv(path: Path, meters: list[Meter]) -> None:
 
 
 def _latency_stats(meter: Meter) -> list[float]:
-    """Return a meter's min, mean, max, percentiles and standard deviation in microseconds; zeros if none."""
+    """Return a meter's min, mean, max, percentiles and standard deviation in microseconds; zeros if none.
+
+    The list is min, mean, max, p50, p90, p99, p99.9 and standard deviation.
+    """
     if not meter.waits:
         return [0.0] * len(_LATENCY_COLUMNS)
     count = sum(meter.waits.values())

@@ -127,7 +127,10 @@ def _draw_throughput(pen: Pen, run: Measured, y: float) -> float:
 
 
 def rate_series(meter: Meter) -> tuple[list[float], int]:
-    """Return the message rate per second for each bar, and how many tenths of a second a bar covers."""
+    """Return the message rate per second for each bar, and how many tenths of a second a bar covers.
+
+    Returns (rates, tenths), with at most 110 bars. The meter must have at least one sample.
+    """
     counts = [
         (meter.series.get(window, 0), WINDOW)
         for window in range(meter.began // WINDOW, max(meter.series) + 1)
@@ -197,7 +200,10 @@ def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
 
 
 def _draw_notes(pen: Pen, run: Measured, y: float) -> float:
-    """Draw the receivers' results and the run's notes, one per line, and return the y below them."""
+    """Draw the receivers' results and the run's notes, one per line, and return the y below them.
+
+    With nothing to draw, return `y` - 12.
+    """
     lines = [line for receiver in run.heard for line in receiver.text().splitlines()]
     for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
         pen.label(f"more/{i}", _LEFT, y + 18 * i, _space_thousands(line), "t12 ink2", max_width=852)

@@ -32,7 +32,10 @@ class Receiving(Handle):
         self._run = Run(self._on_progress)
 
     async def go(self) -> None:
-        """Start the worker processes and register the job; on return the server has every subscription."""
+        """Start the worker processes and register the job; on return the server has every subscription.
+
+        A background task then waits for the result. If starting fails, the workers are killed.
+        """
         try:
             await self._job.start(self._run)
         except BaseException:
@@ -51,7 +54,10 @@ class Receiving(Handle):
         self._changed.set()
 
     async def _await_result(self) -> None:
-        """Wait for the workers, store their Measured in `result`, and end the job; on failure, as broken."""
+        """Wait for the workers, store their Measured in `result`, and end the job; on failure, as broken.
+
+        Also sets `count`. A failure after the job was stopped is ignored.
+        """
         try:
             meters = await self._run.results()
             fields = {"benchmark": self.kind, "subject": self.subject}

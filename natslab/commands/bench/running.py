@@ -74,7 +74,10 @@ class BenchServer:
 
 
 def _first_reachable(addresses: list[Address], timeout: float) -> Address:
-    """Return the first server that accepts a TCP connection; the last one is not probed."""
+    """Return the first server that accepts a TCP connection; the last one is not probed.
+
+    So the last is returned if no other accepts. Raises ClientError if the first is a WebSocket address.
+    """
     if addresses[0].websocket:
         raise ClientError("bench does not connect over WebSocket.", "Use a nats:// or tls:// address.")
     for address in addresses[:-1]:
@@ -137,7 +140,11 @@ class BenchJob:
         }
 
     def _split_messages(self, shared: bool) -> list[dict[str, Any]]:
-        """Return each client's share: its "first" message, its "msgs" count and, if shared, its "phase"."""
+        """Return each client's share: its "first" message, its "msgs" count and, if shared, its "phase".
+
+        "phase" is the client's turn at a fixed rate, as a fraction up to 1. Unless shared, each gets all
+        messages.
+        """
         if not shared:
             return [{"first": 0, "msgs": self.msgs}] * self.clients
         ends = [i * self.msgs // self.clients for i in range(self.clients + 1)]
@@ -164,7 +171,8 @@ class BenchJob:
     async def measure(self) -> tuple[list[Meter], int | None]:
         """Run the benchmark, and return each client's meter and the lab server's count of their messages.
 
-        That count is None if it is unavailable, as for an external server.
+        Starts the worker processes, shows progress, and kills them at the end; meanwhile the lab pauses its
+        reading of stored messages. That count is None if it is unavailable, as for an external server.
         """
         run = Run(self._show_progress)
         try:

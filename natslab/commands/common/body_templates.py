@@ -114,7 +114,7 @@ def _parse_length(digits: str) -> int:
 
 
 def _requested_length(name: str, arguments: str) -> int:
-    """Return the maximum length of a `Random`, or the sum of the field widths of a `printf`."""
+    """Return the maximum length of a `Random`, or the sum of the field widths of a `printf`; else 0."""
     if name == "Random":
         return max(map(_parse_length, arguments.split()))
     widths = (spec.strip("%-")[:-1] for spec in _FORMAT_SPEC.findall(arguments))

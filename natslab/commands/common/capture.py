@@ -175,7 +175,10 @@ class AuditArchive:
         return content
 
     def _read_or_skip(self, name: str) -> dict[str, Any] | None:
-        """Return the JSON object in the member `name`, or record it as damaged and return None."""
+        """Return the JSON object in the member `name`, or record it as damaged and return None.
+
+        A member that is already recorded as damaged is not read again.
+        """
         if name not in self._damaged:
             try:
                 content = self._read(name)
@@ -192,7 +195,10 @@ class AuditArchive:
         return (self._read_or_skip(_METADATA) or {}) if _METADATA in self._tags else {}
 
     def iter_artifacts(self, artifact_type: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
-        """Yield (tags, reply) for each file of this artifact type that has the given tags, page by page."""
+        """Yield (tags, reply) for each file of this artifact type that has the given tags, page by page.
+
+        A damaged file is skipped and added to `problems`.
+        """
         wanted = {"artifact_type": artifact_type, **tags}
         for name in sorted(self._tags):
             file_tags = self._tags[name]

@@ -17,7 +17,10 @@ _EXPIRED_OR_REVOKED = re.compile(r"authentication (expired|revoked)", re.IGNOREC
 
 
 def error_text(error: BaseException | str) -> str:
-    """Return an error's message on one line, without the "nats: " prefix, quotes or final period."""
+    """Return an error's message on one line, without the "nats: " prefix, quotes or final period.
+
+    An OSError about a file gives only its reason, and an error without a message its class name.
+    """
     text = str(error) or type(error).__name__
     if isinstance(error, OSError) and error.filename is not None and error.strerror:
         text = error.strerror  # the caller's message names the file

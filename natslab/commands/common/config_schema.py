@@ -236,6 +236,8 @@ def parse_nanoseconds(text: str) -> int | None:
 def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
     """Parse and validate a configuration, and return it in the form the server takes.
 
+    The output of `info --json` is accepted too: its "config" field is used.
+
     Parameters
     ----------
     text: JSON, or one document of safe YAML, from a cell body or a file.
@@ -391,7 +393,11 @@ def check_no_conflict(body: Mapping[str, Any], merged: Mapping[str, Any], schema
 
 
 def _convert_scalar(value: Any, kind: FieldType) -> Any:
-    """Return `value` as the server takes it for the type `kind`, or None if it is not of that type."""
+    """Return `value` as the server takes it for the type `kind`, or None if it is not of that type.
+
+    Durations become nanoseconds, sizes bytes, and times RFC 3339 strings. A bare duration below 1 ms, other
+    than 0 and -1, gives None. Raises CommandError for a lone surrogate.
+    """
     is_int = isinstance(value, int) and not isinstance(value, bool)
     if isinstance(kind, Choice):
         word = value.lower() if isinstance(value, str) else ""

@@ -25,7 +25,8 @@ _FENCE_OR_COMMENT = re.compile(r"\A(?:\s*(?:```\w*|//[^\n]*)\r?\n)+|\n```\s*\Z")
 def parse_document(text: str, noun: str) -> Any:
     """Parse YAML, JSON or a Python dict's repr into dicts, lists, strings, Scalars, bools and None.
 
-    Raises CommandError if the text is none of these; `noun` names what it configures, such as "stream".
+    Raises CommandError if the text is none of these; `noun` names what it configures, such as "stream". Code
+    fences and leading // comments are ignored, and an empty document gives None.
     """
     text = _FENCE_OR_COMMENT.sub(lambda match: "\n" * match[0].count("\n"), text.removeprefix("\ufeff"))
     if _PYTHON_DICT_START.match(text):

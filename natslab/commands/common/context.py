@@ -187,7 +187,10 @@ class Context:
         return str(self.common["token"]) if has_callout and self.path != "natslab attach" else ""
 
     def lab_login(self, server: str | None = None) -> dict[str, Any]:
-        """Return the connection options for the lab, as the command's user or token ("app" by default)."""
+        """Return the connection options for the lab, as the command's user or token ("app" by default).
+
+        `server` names the lab server to connect to.
+        """
         login = self.lab.fleet.login(self.lab_user or "app", server)
         return login | {"user": None, "password": None, "token": self.lab_token} if self.lab_token else login
 
@@ -236,7 +239,8 @@ class Context:
     def resolve_target(self) -> None:
         """Merge the flags of --context and the attached NATS into `common`, and resolve --on to a name.
 
-        Raises CommandError for flags that conflict with the target.
+        Sets `attached` if the command targets the attached NATS. Raises CommandError for flags that conflict
+        with the target.
         """
         if self.common.get("context") and not self.common.get("no_context"):
             self.common |= stored_context.load_flags(str(self.common["context"]), self.common)
@@ -255,7 +259,8 @@ class Context:
     def _use_attached(self, attached: Attached) -> None:
         """Target the attached NATS: add its address and credentials to `common`, unless flags override them.
 
-        Raises LabError if it has been detached, and CommandError for --on.
+        Sets `attached`, and records whether its login and connection can be reused. Raises LabError if it has
+        been detached, and CommandError for --on.
         """
         if attached.tape.over:
             raise LabError(f"{attached.name} is no longer attached.", "Attach it again: %natslab attach")
@@ -283,7 +288,7 @@ class Context:
         """Yield an observer's connection to the attached NATS, leaving it open afterwards.
 
         A timeout is replaced by any error the server sent meanwhile, because a refusal looks like silence.
-        Raises ClientError if the client is disconnected.
+        Raises ClientError if the client is disconnected. Also sets `connected_server`.
         """
         if not client.is_connected:
             raise ClientError(
@@ -315,7 +320,8 @@ class Context:
 
         It is the lab's shared client of that name, the attached NATS's connection, or, if the flags require
         one, a new connection that is closed on exit. `named=False` ignores --as, for a command in which that
-        flag names the job that it starts.
+        flag names the job that it starts. Sets `connected_server`, and notifies `on_connect` unless the
+        connection is the attached NATS's. Raises ServerError if the lab's servers are down.
         """
         if default == "you":
             default = self.lab_user or default
@@ -384,7 +390,11 @@ class Context:
         return client
 
     async def _connect(self, name: str, **options: Any) -> BaseClient:
-        """Open and return a new connection to the command's target; `options` are passed to the client."""
+        """Open and return a new connection to the command's target; `options` are passed to the client.
+
+        With the attached NATS's credentials, the client checks each publish against that login's permissions.
+        Raises ServerError if the lab's servers are down.
+        """
         if self.common.get("inbox_prefix"):
             options["inbox_prefix"] = _check_inbox_prefix(self.common["inbox_prefix"])
         if self.is_external:
@@ -406,6 +416,7 @@ class Context:
         """Yield a system account connection: the lab's, the attached NATS's, or a new one from the flags.
 
         A new one is closed on exit. Raises ClientError if the NATS was attached without the system account.
+        The lab's connection also sets `connected_server`, and a new one is passed to `on_connect`.
         """
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
@@ -477,7 +488,10 @@ class Context:
         return None
 
     def addresses(self) -> list[Address]:
-        """Return the servers that --server names, or else those of the lab. Raises NatslabError."""
+        """Return the addresses that --server names, or else those of the lab's servers (with --on, one).
+
+        Raises NatslabError for an invalid URL, or if the lab's servers are down.
+        """
         if urls := self.common.get("server_url"):
             if any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._lab_server_at(urls):
                 urls = without_credentials(urls)  # lab.url contains the default user, whoever connects
@@ -519,12 +533,19 @@ class Context:
         return result
 
     def credentials(self) -> Credentials:
-        """Read the credentials that the flags name; those in a URL are not included. Raises NatslabError."""
+        """Read the credentials that the flags name; those in a URL are not included. Raises NatslabError.
+
+        Warns about each credential flag that is not used.
+        """
         in_url = bool(self.common.get("server_url")) and all(address.userinfo for address in self.addresses())
         return login_files.from_flags(self.common, in_url)
 
     def tls_options(self) -> dict[str, Any]:
-        """Return nats-py's TLS options from the flags; {} without TLS. The lab's files are its defaults."""
+        """Return nats-py's TLS options from the flags; {} without TLS. The lab's files are its defaults.
+
+        The keys are "tls" (an SSLContext) and "tls_handshake_first". Raises NatslabError for an unusable
+        file.
+        """
         flags = self.common
         ca, cert, key = (locations.file_path(flags[f], f) if flags.get(f) else None for f in _TLS_FILES)
         options: dict[str, Any] = {}

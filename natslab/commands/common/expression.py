@@ -224,7 +224,10 @@ class _Parser:
         return operand
 
     def parse_field(self, owner: Evaluator) -> Evaluator:
-        """Consume the name after a dot, and return an evaluator for that field of `owner`."""
+        """Consume the name after a dot, and return an evaluator for that field of `owner`.
+
+        Raises ValueError if no name follows.
+        """
         if not self.tokens or self.tokens[-1][0] != "name":
             raise ValueError("a dot must be followed by the name of a field")
         name = self.tokens.pop()[1]
@@ -314,7 +317,10 @@ def _compile_binary(op: str, left: Evaluator, right: Evaluator) -> Evaluator:
         return lambda scope: bool(left(scope)) or bool(right(scope))
 
     def evaluate(scope: Scope) -> Any:
-        """Evaluate both operands and return the operator's result; a missing value counts as empty."""
+        """Evaluate both operands and return the operator's result; a missing value counts as empty.
+
+        Long strings, long lists and ranges are charged to the scope's budget, which may raise ValueError.
+        """
         a, b = left(scope), right(scope)
         # Operators copy or search texts and lists, which predicates can make large.
         scope[_BUDGET].spend(sum(len(side) for side in (a, b) if isinstance(side, (str, list))) // 100)

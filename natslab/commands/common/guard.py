@@ -30,7 +30,10 @@ _SEND_REQUESTS = ("schema request", "server check request")
 
 
 def is_write(command: Verb, context: Context) -> bool:
-    """Return whether the command publishes, takes other clients' messages, or changes stored state."""
+    """Return whether the command publishes, takes other clients' messages, or changes stored state.
+
+    Always False with --dry-run.
+    """
     path = context.path.partition(" ")[2]
     if context.values.get("dry_run"):
         return False
@@ -61,7 +64,10 @@ def _subscribes(context: Context) -> bool:
 
 
 async def _interference_reason(context: Context, attached: Attached) -> str:
-    """Return why this subscription or temporary consumer could take messages from a stream, or ""."""
+    """Return why this subscription or temporary consumer could take messages from a stream, or "".
+
+    Polls the attached NATS for fresh reports, unless the command names no subject or stream.
+    """
     from natslab.sources.survey import interference
 
     values = context.values
@@ -78,7 +84,7 @@ async def _interference_reason(context: Context, attached: Attached) -> str:
 async def _fetch_reports(
     context: Context, attached: Attached, *, all_domains: bool
 ) -> tuple[PollResult, str | None]:
-    """Return fresh reports that cover the command's account, and that account if it is known.
+    """Poll the attached NATS and return (reports that cover the command's account, that account or None).
 
     With `all_domains` they have the consumers of every JetStream domain that the account reaches.
     """
@@ -125,7 +131,8 @@ def _host_ports(urls: str) -> set[str]:
 async def _reaches_attached(context: Context, attached: Attached) -> bool:
     """Return whether --server or --context leads to a server of the attached NATS, by any address.
 
-    If the address is not a known one, this connects to it briefly to identify the server.
+    If the address is not a known one, this connects to it briefly to identify the server, and requests the
+    ids of the attached NATS's servers.
     """
     from natslab.sources.diagnosis.servers import find_absent_servers
 
@@ -159,7 +166,11 @@ async def _reaches_attached(context: Context, attached: Attached) -> bool:
 
 
 def guard_attached(command: Verb, context: Context) -> None:
-    """Raise CommandError for a command without -f that could change the attached NATS."""
+    """Raise CommandError for a command without -f that could change the attached NATS.
+
+    That includes subscriptions that would add traffic or take messages from a stream. To decide, it may
+    connect to the server and poll the attached NATS.
+    """
     attached = context.attached or context.session.attached
     if attached is None or context.values.get("force") or context.common.get("force"):
         return

@@ -114,7 +114,10 @@ class Info(Result):
         return self.facts
 
     def terminal(self) -> str:
-        """Return the text for a terminal, with the creation time added to the title if it is known."""
+        """Return the text for a terminal, with the creation time added to the title if it is known.
+
+        Without a title or creation time, this is the repr.
+        """
         date = str(self.facts.get("created") or "")[:19].replace("T", " ")
         if not (date and self.title):
             return repr(self)

@@ -229,7 +229,10 @@ def consumer_config_pairs(config: JsonObject) -> Pairs:
 
 
 def consumer_state_pairs(info: Any) -> Pairs:
-    """Return (label, value) pairs for the progress in a ConsumerInfo, without time-dependent values."""
+    """Return (label, value) pairs for the progress in a ConsumerInfo, without time-dependent values.
+
+    The ack floor and outstanding acks are omitted for the ack policy "none".
+    """
     config = info.config
     pending = f"{info.num_ack_pending:,}"
     if config.max_ack_pending > 0:

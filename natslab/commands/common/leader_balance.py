@@ -76,6 +76,8 @@ async def balance_leaders(
 ) -> Balanced:
     """Step leaders down until they are balanced across their servers, and return what was moved.
 
+    Groups with one replica, and moves that ended at another server, are reported in the result's notes.
+
     Parameters
     ----------
     noun: "stream" or "consumer".

@@ -73,7 +73,8 @@ Probe = Callable[[float], Awaitable[Leadership]]
 async def fetch_cluster_info(api: Api, subject: str, wait: float) -> dict[str, Any]:
     """Request the info at `subject` (STREAM.INFO.S, CONSUMER.INFO.S.C) and return its `cluster` field.
 
-    Returns {} if there is no reply within `wait` seconds, which means that there is no leader.
+    Returns {} if the field is missing or there is no leader: the server reports that, or does not reply
+    within `wait` seconds. Other JetStream errors are raised.
     """
     try:
         info = await api.call(subject, timeout=min(wait, api.timeout))
@@ -172,7 +173,8 @@ async def transfer_leadership(
 def _check_transferable(raft: Leadership, name: str, preferred: str | None, replicas_hint: str) -> None:
     """Raise CommandError if the group has one replica, or has none on the `preferred` server.
 
-    The server would accept such a step-down without effect, or refuse it with an unclear message.
+    The server would accept such a step-down without effect, or refuse it with an unclear message. `name` is
+    the group's name in the message.
     """
     if len(raft.peers) < 2:
         raise CommandError(

@@ -35,7 +35,10 @@ def file_path(location: Path | str, flag: str) -> Path:
 
 
 def stored_path(path: Path) -> str:
-    """Return the path for a context: absolute, unless it begins with a variable such as $HOME."""
+    """Return the path for a context: absolute, unless it begins with a variable such as $HOME.
+
+    A file that is really named like a variable, such as $SYS.creds, is made absolute too.
+    """
     return str(path if _VARIABLE.match(str(path)) and not os.path.isfile(path) else path.absolute())
 
 
@@ -69,7 +72,11 @@ def read_file(path: Path) -> str:
 
 
 def read(location: Path | str, flag: str) -> str:
-    """Return the text at a location. Raises ClientError, which names `flag`."""
+    """Return the text at a location. Raises ClientError, which names `flag`.
+
+    The location is a file, an environment variable (env://), embedded base64 (data:) or a user's credentials
+    in an nsc store (nsc://). op:// is refused.
+    """
     scheme, text = scheme_of(location), str(location)
     if scheme == "env":
         name = text.partition("://")[2]
@@ -99,6 +106,9 @@ def read(location: Path | str, flag: str) -> str:
 
 
 def read_secret(value: object, flag: str) -> str:
-    """Return a password, token, JWT or seed that is given literally or as a URI. Raises ClientError."""
+    """Return a password, token, JWT or seed that is given literally or as a URI. Raises ClientError.
+
+    None gives "". Text read from a URI loses its trailing newlines.
+    """
     text = str(value or "")
     return read(text, flag).rstrip("\r\n") if scheme_of(text) else text

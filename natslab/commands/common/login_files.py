@@ -66,7 +66,11 @@ def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
 
 
 def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
-    """Return the "user", "password" and "token" that the flags provide, reading any given as a URI."""
+    """Return the "user", "password" and "token" that the flags provide, reading any given as a URI.
+
+    Keys without a value are omitted. A user without a password becomes the token, unless it comes from a
+    context.
+    """
     fields = {}
     if flags.get("user") and (flags.get("password") or flags.get(LITERAL_USER)):
         fields = {
@@ -80,7 +84,10 @@ def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _read_keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
-    """Return the "jwt" and "seed" that --creds, --nkey or --jwt (`kind`) provides. Raises ClientError."""
+    """Return the "jwt" and "seed" that --creds, --nkey or --jwt (`kind`) provides. Raises ClientError.
+
+    --nkey gives only "seed", and --jwt without --seed only "jwt".
+    """
     if kind == "jwt":
         token = parse_creds(locations.read_secret(flags["jwt"], "jwt"))[0]
         if not token:

@@ -13,7 +13,10 @@ INBOX = "_INBOX.…"
 
 
 def publish_lines(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload: bytes) -> list[str]:
-    """Return the PUB or HPUB protocol lines for a message: control line, any headers, then payload."""
+    """Return the PUB or HPUB protocol lines for a message: control line, any headers, then payload.
+
+    The headers are preceded by "NATS/1.0" and followed by an empty line. No line has a line ending.
+    """
     reply = f" {reply}" if reply else ""
     body = one_line(payload)
     if not headers:

@@ -52,7 +52,10 @@ async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[
 
 
 def explain_no_leader(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
-    """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`."""
+    """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`.
+
+    Blocks while it requests the meta group's peers from a server.
+    """
     origin = best_connected(fleet)
     unreachable = unreachable_from(fleet, origin)
     clustered = [name for members in fleet.topology.clusters.values() for name in members]
@@ -115,7 +118,10 @@ def describe_unreachable(missing: Iterable[str], unreachable: Mapping[str, str])
 
 
 def recovery_commands(missing: Iterable[str], unreachable: Mapping[str, str]) -> list[str]:
-    """Return the `%natslab` commands (restart, thaw, heal) that bring servers back, without duplicates."""
+    """Return the `%natslab` commands (restart, thaw, heal) that bring servers back, without duplicates.
+
+    A server that is missing for another reason gives `%natslab status`.
+    """
     commands = []
     for name in missing:
         command = {"down": f"%natslab restart {name}", "frozen": f"%natslab thaw {name}"}.get(

@@ -128,7 +128,10 @@ class Verb(click.Command):
         )
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the command's own flags, but not the common ones, and its example to `formatter`."""
+        """Write the command's own flags, but not the common ones, and its example to `formatter`.
+
+        A pointer to `%nats --help` stands for the common flags.
+        """
         _write_flags(formatter, ctx, [p for p in self.params if p.name not in self.root_flags])
         if self.common:
             formatter.write_paragraph()
@@ -238,7 +241,11 @@ class Group(click.Command):
         """
 
         def declare(run: F) -> F:
-            """Register `run` as a command, with the group's and the common flags, and return it."""
+            """Register `run` as a command, with the group's and the common flags, and return it.
+
+            Also adds --quiet, and --json in a group with the common flags, and makes choices
+            case-insensitive.
+            """
             params: list[click.Parameter] = list(reversed(getattr(run, "__click_params__", [])))
             params += self._make_group_flags()
             shared = [*(common_flags() if self.has_common_flags else []), *self.shared()]
@@ -396,7 +403,8 @@ def parse_command(
     """Parse a command line and return what it means, without running it. Raises CommandError.
 
     With `python`, each `{=expr}` is evaluated with `names`, by default the notebook's variables. `has_body`
-    says that a cell body follows, in which case `stream NAME` means `stream add NAME`.
+    says that a cell body follows, in which case `stream NAME` means `stream add NAME`. For `--help`, or a
+    group without a command, the result has the help text and no `verb`. A trailing `;` sets --quiet.
     """
     line, quiet = shell.strip_semicolon(_PROMPT.sub("", line))
     for prefix in ("%%", "%"):

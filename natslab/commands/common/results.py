@@ -183,7 +183,10 @@ class Result:
         return None
 
     def show(self, *, as_json: bool = False, quiet: bool = False) -> None:
-        """Choose how the result is displayed: as JSON, or if `quiet` only its warnings. Prints nothing."""
+        """Choose how the result is displayed: as JSON, or if `quiet` only its warnings. Prints nothing.
+
+        `quiet` installs an `_ipython_display_` on this instance.
+        """
         self._show_json = as_json
         self.quiet = quiet
         if quiet:
@@ -459,7 +462,7 @@ class Reply(Result):
         return "\n".join([*(one_line(f"{k}: {v}") for k, v in message.headers.items()), "", body])
 
     def json(self) -> Any:
-        """Return a dict with "subject" and "replies", each with the seconds it "took"."""
+        """Return a dict with "subject" and "replies": each reply's `facts()`, plus the seconds it "took"."""
         return {
             "subject": self.subject,
             "replies": [

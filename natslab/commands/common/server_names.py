@@ -97,7 +97,8 @@ def resolve_server(spec: str, lab: Lab | None = None) -> ServerRef:
 def _resolve_server(spec: str, lab: Lab) -> ServerRef:
     """Return the lab server for a name or role; for `follower(…)` a running one is preferred.
 
-    Raises CommandError for an invalid role, and NobodyLeads if the role is vacant.
+    Raises CommandError for an invalid role or a group without followers, and NobodyLeads if the role is
+    vacant.
     """
     if spec in lab.fleet.servers or not is_role(spec):
         return ServerRef(lab.server(spec), spec)
@@ -123,7 +124,7 @@ def _resolve_server(spec: str, lab: Lab) -> ServerRef:
 def pick_server(spec: str | None, states: tuple[str, ...] = ()) -> ServerRef:
     """Return the server that `spec` refers to; if it is None, the only server, or the only one in `states`.
 
-    Raises CommandError if that is ambiguous.
+    Uses the current lab. Raises CommandError if several servers qualify, or none.
     """
     lab = current_lab()
     if spec is not None:

@@ -33,7 +33,8 @@ _SHELL_OPERATOR = re.compile(r"\||\|\||&|&&|;|\d?>>?|<<?|\d?>&\d|\d?>>?[\w./~-]+
 def split(line: str) -> list[str]:
     """Split a command line into words, removing quotes. A word that starts with `#` begins a comment.
 
-    Raises CommandError for an unclosed quote or a trailing backslash.
+    Raises CommandError for an unclosed quote or a trailing backslash. After `natslab proves`, the rest of the
+    line is one word, verbatim.
     """
     if (claim := proves_claim(line)) is not None:
         return ["natslab", "proves", claim]
@@ -187,7 +188,7 @@ def find_shell_operator(words: list[str]) -> str:
 
 
 def shell_operator_hint(operator: str) -> str:
-    """Return a hint that a magic has no shell, and what to do instead of this operator."""
+    """Return a hint that a magic has no shell; for a redirection, also how to write to a file."""
     if ">" in operator:
         return "There is no shell behind the magic. Into a file: x = %nats …, and write str(x) there."
     return "There is no shell behind the magic: no pipes, redirections or &&; one command a line."
@@ -215,7 +216,10 @@ def interpolate(word: str, names: Mapping[str, Any] | None = None) -> str:
 
 
 def find_expressions(line: str) -> list[str]:
-    """Return the Python source of each `{=expr}` in a command line."""
+    """Return the Python source of each `{=expr}` in a command line.
+
+    Raises CommandError for an invalid expression.
+    """
     return _split_expressions(line)[1]
 
 
@@ -223,7 +227,7 @@ def attribute_owners(line: str, attribute: str) -> Iterator[Any]:
     """Yield each object whose `attribute` a `{=expr}` in the line reads.
 
     For "state" and `{=routing.state.last}`, that is the value of `routing`. Only plain names and `….view(…)`
-    calls are evaluated again, because they have no side effects.
+    calls are evaluated again, because they have no side effects. One whose evaluation fails is skipped.
     """
     for code in find_expressions(line):
         for node in ast.walk(ast.parse(code, mode="eval")):
@@ -240,7 +244,10 @@ def attribute_owners(line: str, attribute: str) -> Iterator[Any]:
 
 
 def _split_expressions(word: str) -> tuple[list[str], list[str]]:
-    """Split a word into (literal texts, `{=expr}` sources); there is one more literal than expressions."""
+    """Split a word into (literal texts, `{=expr}` sources); there is one more literal than expressions.
+
+    Raises CommandError for an invalid expression.
+    """
     literals, expressions = [], []
     while (start := word.find("{=")) >= 0:
         code, end = _parse_expression(word, start + 2)

@@ -60,7 +60,7 @@ def path_of(name: str) -> Path:
 
 
 def list_names() -> list[str]:
-    """Return the names of all stored contexts, sorted."""
+    """Return the names of all stored contexts, sorted. Empty files are skipped."""
     return sorted(
         p.stem for p in (_config_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size
     )
@@ -110,7 +110,8 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
 def save(name: str, fields: dict[str, Any]) -> Path:
     """Write a context, readable only by its owner, and return its path. Raises CommandError.
 
-    The field that marks it as a lab's is dropped.
+    The field that marks it as a lab's is dropped. The file gets empty values for the CLI's fields that are
+    missing.
     """
     # A context that the user has edited is theirs, and outlives the lab.
     _write_files(
@@ -161,7 +162,7 @@ def _read_selection(file: str) -> str:
 def _write_files(files: Mapping[Path, str]) -> None:
     """Write each text to its path, readable only by the owner. Raises CommandError.
 
-    All files are written in full before the first one replaces its old version.
+    All files are written in full before the first one replaces its old version. Missing folders are created.
     """
     try:
         with contextlib.ExitStack() as pending:
@@ -240,7 +241,10 @@ def load_flags(name: str, given: Mapping[str, Any], *, environment: bool = True)
 
 
 def _is_default_server(urls: str) -> bool:
-    """Return whether the environment's credentials apply to `urls`: NATS_URL is unset or names them all."""
+    """Return whether the environment's credentials apply to `urls`: NATS_URL is unset or names them all.
+
+    Returns False if a URL cannot be parsed.
+    """
     if not (default := os.environ.get("NATS_URL")):
         return True
     try:
@@ -253,7 +257,11 @@ def _is_default_server(urls: str) -> bool:
 
 
 def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:
-    """Return the credentials and TLS files that a context leaves to the CLI's environment variables."""
+    """Return {flag: value} from the CLI's environment variables for a context's login and TLS files.
+
+    Only the context's own login method is read (any, if it has no credentials), and TLS files only if it uses
+    TLS. Unset variables are omitted. Flags that `stored` has may be included; the caller overrides them.
+    """
     kinds = [kind for kind in LOGIN_FLAGS if stored.keys() & {*kind}]
     wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGIN_FLAGS) for flag in kind]
     if "user" in stored and (os.environ.get("NATS_USER") or stored["user"]) != stored["user"]:

@@ -23,7 +23,8 @@ _LINK_REPORTS = {"route": ("routez", "routes", "remote_name"), "leafnode": ("lea
 async def wait_for_interest(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
     """Wait up to a second until the servers that `origin` reaches know of its interest in `subjects`.
 
-    Gateways are skipped, because they forward everything until told that there is no interest.
+    Polls their monitoring endpoints, and returns silently on timeout. Gateways are skipped, because they
+    forward everything until told that there is no interest.
     """
     if not fleet.links or origin not in fleet.servers:
         return
@@ -52,7 +53,7 @@ async def wait_for_interest(fleet: Fleet, origin: str, subjects: Iterable[str]) 
 async def _wait_on_link(fleet: Fleet, link_type: str, sender: str, receiver: str, wanted: set[str]) -> bool:
     """Poll `receiver` until it lists all `wanted` subjects on its link to `sender`, and return True.
 
-    Returns False if its monitoring request fails.
+    Returns False if its monitoring request fails. It has no timeout of its own.
     """
     endpoint, rows_key, name_key = _LINK_REPORTS[link_type]
     while True:

@@ -64,7 +64,11 @@ def unreachable_servers(context: Context) -> dict[str, str]:
 
 
 async def explain_failure(context: Context, error: NatslabError) -> NatslabError | None:
-    """Return a clearer error if `error` was caused by missing lab servers or a full disk; else None."""
+    """Return a clearer error if `error` was caused by missing lab servers or a full disk; else None.
+
+    A JetStream domain that is unknown, an election and a failed placement are explained too. Queries the
+    lab's monitoring endpoints; always None for an external target.
+    """
     try:
         if not context.is_external and (full := _disk_full_error(context, error)) is not None:
             return full
@@ -101,6 +105,7 @@ async def staleness_note(context: Context) -> str:
     """Return a note that a JetStream result may be stale because its server has no quorum; else "".
 
     A server notices its isolation only after some seconds, and even then answers direct gets (measured).
+    Always "" outside a lab of several servers. May query the lab's monitoring endpoints.
     """
     try:
         if (
@@ -162,7 +167,8 @@ def _domain_error(context: Context, error: NatslabError) -> NatslabError | None:
 async def _unavailable_error(context: Context, error: NatslabError) -> NatslabError | None:
     """Return an error that blames a frozen server, a lost quorum or an election; None if none applies.
 
-    Queries the lab's monitoring endpoints to find the cause.
+    Queries the lab's monitoring endpoints to find the cause. Any other timeout is blamed on the unreachable
+    servers, if there are some.
     """
     lab_states = lab_server_states(context)
     origin = origin_server(context)
@@ -218,7 +224,10 @@ async def _unavailable_error(context: Context, error: NatslabError) -> NatslabEr
 def _describe_election(
     context: Context, group: StreamGroup, missing: Sequence[str], unreachable: Mapping[str, str]
 ) -> tuple[str, str] | None:
-    """Return (message, hint) if the stream has no leader, or had none during the request; else None."""
+    """Return (message, hint) if the stream has no leader, or had none during the request; else None.
+
+    An unreachable leader counts as none. The message names the first of the `missing` replicas.
+    """
     cause = f", {missing[0]} being {unreachable[missing[0]]}" if missing else ""
     if not group.leader or group.leader in unreachable:
         return (
@@ -240,7 +249,10 @@ async def _has_no_meta_leader(context: Context, origin: str) -> bool:
 
 
 async def _fetch_meta_peers(context: Context) -> set[str]:
-    """Return the meta group's servers as its leader reports them; empty if no leader is reachable."""
+    """Query the servers and return the meta group's members, as its leader reports them.
+
+    Returns an empty set if no leader is reachable.
+    """
     unreachable = unreachable_servers(context)
     for name in lab_server_states(context):
         if name in unreachable:
@@ -349,7 +361,10 @@ _UNMATCHED_TAGS = re.compile(r"tags not matched (\[.*\])")
 
 
 async def _placement_error(context: Context, error: JetStreamError) -> JetStreamError | None:
-    """Return a "no suitable peers" error restated with the lab's servers, clusters and tags; else None."""
+    """Return a "no suitable peers" error restated with the lab's servers, clusters and tags; else None.
+
+    Queries the lab's servers for the meta group's peers.
+    """
     if "no suitable peers" not in error.description:
         return None
     lab_states = lab_server_states(context)

@@ -27,7 +27,8 @@ _SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded"  # nats-py closes the con
 async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     """Await `work` and return its result, unless the server denies one of its connections something.
 
-    Then `work` is cancelled, and a ClientError explains the permissions violation.
+    Then `work` is cancelled, and a ClientError explains the permissions violation. Also raises a ClientError
+    for an exceeded subscription limit, and extends a Timeout's message if the responder was denied its reply.
     """
     task = asyncio.ensure_future(work)
     refusals: list[tuple[BaseClient, str]] = []
@@ -41,7 +42,7 @@ async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, A
             stack.callback(asyncio.get_running_loop().call_later(0.1, task.cancel).cancel)
 
     def watch(client: BaseClient) -> None:
-        """Add a connection to those that the command used, and listen for its refusals."""
+        """Append a connection to `used`, and listen for its refusals until the command ends."""
         used.append(client)
         stack.callback(client.refused.add(on_refused))
 
@@ -92,7 +93,8 @@ def _blame_responder(error: Timeout, used: list[BaseClient]) -> None:
 async def _violation_error(context: Context, client: BaseClient, text: str) -> ClientError:
     """Return a ClientError that explains the server's violation `text` from the user's permissions.
 
-    Also records the violation in the lab, and closes the client if its inbox subscription was denied.
+    Requests those permissions from the server if they are unknown. Also records the violation in the lab, and
+    closes the client if its inbox subscription was denied.
     """
     from natslab.sources.permissions.users import User, client_user
     from natslab.sources.permissions.violations import explain

@@ -99,7 +99,10 @@ class Outgoing:
                 yield from (shell_words.encode_payload(template.render(n)) for n in range(1, count + 1))
 
     def messages(self, count: int) -> Iterator[tuple[str, bytes, Headers]]:
-        """Yield (subject, payload, headers) `count` times for each payload, with the templates rendered."""
+        """Yield (subject, payload, headers) `count` times for each payload, with the templates rendered.
+
+        Raises NatslabError if a rendered subject is invalid.
+        """
         for template in self._bodies:
             for n in range(1, count + 1):
                 subject = self._subject.render(n)

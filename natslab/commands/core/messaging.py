@@ -158,7 +158,10 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
 
 
 def _check_queue_group(group: str) -> None:
-    """Raise CommandError if a queue group's name has spaces or control characters, or is too long."""
+    """Raise CommandError if a queue group's name has spaces or control characters, or is too long.
+
+    An empty name is accepted.
+    """
     if group and (not group.isprintable() or " " in group or len(group) > 200):
         raise CommandError(f"{one_line(group, 60)!r} cannot be a queue group.", "Use a word without blanks.")
 
@@ -270,8 +273,9 @@ async def request_replies(
     """Send one request, and yield (reply, seconds since the request) for each reply.
 
     Stops after `replies` replies (0 = no limit), at the command's timeout, or, if `replies` is set, after
-    `gap` seconds without another. With `until_empty` it runs until an empty reply or the timeout. Raises if
-    there are no responders.
+    `gap` seconds without another. With `until_empty` it runs until an empty reply or the timeout. The empty
+    reply is not yielded. Raises if there are no responders, or if the first reply is the empty one. A timeout
+    raises only when exactly one reply is expected; otherwise the iteration just ends.
     """
     started = time.monotonic()
     if replies == 1 and not until_empty:
@@ -560,7 +564,7 @@ async def _measure_rtt(client: Client, timeout: float) -> float:
 
 
 def _events_wire(context: Context) -> list[str]:
-    """Return the SUB lines that `events` would send, for `--explain`."""
+    """Return the SUB lines for the advisories and metrics that `events` selects, for `--explain`."""
     values = context.values
     subjects = []
     if values["srv_advisory"]:

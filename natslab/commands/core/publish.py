@@ -196,7 +196,8 @@ async def _publish_core(
 ) -> int:
     """Publish the `total` messages without acks, and return the sum of their payload sizes in bytes.
 
-    `sleep` is the pause between messages, in seconds. The client is not flushed.
+    `sleep` is the pause between messages, in seconds. The client is not flushed. Above 2,000 messages, a lab
+    client sends them in bulk if there is no pause and only the payload varies.
     """
     size = 0
     headers = outgoing.constant_headers
@@ -279,7 +280,8 @@ async def _publish_batch(
 async def _no_interest_notes(context: Context, client: Client, sent: Published) -> list[str]:
     """Return, in a list, a note if an interest stream acked the message but has no consumer for it; else [].
 
-    Requests the stream's info and consumers, in a lab only.
+    Requests the stream's info and consumers, in a lab only. Returns [] if that fails, or if the stream
+    transforms subjects.
     """
     if context.is_external:  # an external user may not be allowed to request stream info
         return []
@@ -304,6 +306,7 @@ def _make_trace_callback(context: Context) -> ExchangeCallback | None:
     """Return a callback that appends each publish's subject and reply to the trace; None without --trace."""
 
     def record(subject: str, _payload: bytes, reply: bytes) -> None:
+        """Append the publish's subject and its reply to the context's trace."""
         context.trace.extend([f">>> {subject}", f"<<< {one_line(reply)}"])
 
     return record if context.tracing else None

@@ -64,7 +64,8 @@ class Schedule:
 def _parse_rule(name: str, text: str) -> tuple[str, str]:
     """Return the Nats-Schedule header's value and a description, for the timing flag `name` and its value.
 
-    Raises CommandError if the value is invalid.
+    Raises CommandError if the value is invalid. --schedule-after becomes an "@at" rule for that long from
+    now.
     """
     flag = "--" + name.replace("_", "-")
     if name == "schedule_cron":

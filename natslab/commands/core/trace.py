@@ -29,7 +29,9 @@ async def trace_message(
     """Publish one message with tracing, and return its path as the servers report it.
 
     Without `deliver` it is only routed, and neither delivered nor stored. Raises Timeout if no server
-    reports, and ClientError if the publish is refused or the server is older than 2.11.
+    reports, and ClientError if the publish is refused or the server is older than 2.11. Subscribes
+    temporarily for the reports, resets the lab's publish rates, and adds the reports to an attached NATS's
+    traces. If only some servers report in time, the result has a note.
     """
     headers = dict(headers)
     version = str(client._server_info.get("version", ""))

@@ -57,7 +57,10 @@ class Traffic(Rate):
         self._previous = time.monotonic(), Counter[str]()
 
     def _sample(self) -> Rows:
-        """Return a table of each kind's totals and its rate since the last call; start a new interval."""
+        """Return a table of each kind's totals and its rate since the last call; start a new interval.
+
+        Rates are per second, over an interval of at least one second.
+        """
         (since, before), kinds = self._previous, self.heard.kinds
         self._previous = time.monotonic(), kinds.copy()
         rates = {kind: (n - before[kind]) / max(1.0, time.monotonic() - since) for kind, n in kinds.items()}

@@ -40,7 +40,8 @@ class Events(Handle):
         """Subscribe to the events that the flags select, wait for the servers, and register the job.
 
         With --stream, read stored events instead. Raises CommandError if the flags conflict or select
-        nothing.
+        nothing. Sets `name`. In a lab it reuses natslab's own connections where it can; otherwise it opens
+        one. If subscribing fails, the job is ended.
         """
         context, flags = self._context, self._flags
         prefix = (context.js_event_prefix or "$JS.EVENT").rstrip(".")
@@ -89,11 +90,15 @@ class Events(Handle):
         self.register()
 
     async def _read_stream(self, stream: str, ago: float | None) -> None:
-        """Start reading the events stored in `stream`, from `ago` seconds ago or, if None, from the first."""
+        """Start reading the events stored in `stream`, from `ago` seconds ago or, if None, from the first.
+
+        Opens the job's connection and registers the job.
+        """
         start = StartPosition("all" if ago is None else "by_start_time")
         start.options = {} if ago is None else start_time_option(ago)
 
         async def make_reader(_api: Api) -> Reader:
+            """Return an OrderedReader for the stream from the start position."""
             return OrderedReader(self._context, stream, start)
 
         await self.read(make_reader)
@@ -108,10 +113,12 @@ class Events(Handle):
     ) -> None:
         """Subscribe `client` to `subjects` and wait for the server; `rename` maps each event's subject.
 
-        Raises NatslabError if the server refuses.
+        Raises NatslabError if the server refuses. The subscriptions are added to `_event_subs`, and their
+        events are stored in the job.
         """
 
         async def on_event(msg: Msg) -> None:
+            """Pass the event, with its subject renamed, to the job, which stores it if it matches."""
             await self._accept(Message(rename(msg.subject), msg.data, pattern=msg.subject))
 
         before = client.last_error

@@ -64,7 +64,9 @@ class Program:
     ) -> tuple[int, bytes]:
         """Run the program for a message, and return its exit code and its output, including stderr.
 
-        Raises CommandError if it cannot be started, or takes longer than `limit` seconds.
+        Raises CommandError if it cannot be started, or takes longer than `limit` seconds. The process gets
+        `stdin`, and the message in NATS_REQUEST_SUBJECT and NATS_REQUEST_BODY. Only the first MiB of output
+        is returned.
         """
         arguments = self.render_argv(subject, request)
         env = {

@@ -51,7 +51,10 @@ class _Jobs:
 
 
 def running_jobs(session: Session) -> dict[int, Handle]:
-    """Return the running jobs of the session's target, by job number."""
+    """Return the live dict of the session's running jobs, by job number.
+
+    They are those of its target, or without a target those that connect with --server.
+    """
     try:
         return session.target().jobs
     except LabError:
@@ -59,7 +62,10 @@ def running_jobs(session: Session) -> dict[int, Handle]:
 
 
 def next_name(session: Session, kind: str) -> str:
-    """Return the next unused client name in the session's lab: sub1, sub2, ..."""
+    """Advance the lab's counter for `kind`, and return the next unused client name: sub1, sub2, ...
+
+    Without a lab, the number is always 1.
+    """
     try:
         lab = session.require_lab()
     except LabError:
@@ -73,7 +79,10 @@ def next_name(session: Session, kind: str) -> str:
 
 
 def _timeout_hint(session: Session) -> str:
-    """Return the hint for a wait that ended before the messages arrived."""
+    """Return the hint for a wait that ended before the messages arrived.
+
+    It names a cut or held link of the lab, if there is one.
+    """
     try:
         links = session.require_lab().fleet.links.values()
     except LabError:
@@ -257,7 +266,10 @@ class Handle(Result):
             )
 
     async def until_quiet(self, timeout: float) -> None:
-        """Wait until no message has arrived for `timeout` seconds, then end the job, as `sub --wait` does."""
+        """Wait until no message has arrived for `timeout` seconds, then end the job, as `sub --wait` does.
+
+        Returns early if the job ends for another reason.
+        """
         self._last_received = time.monotonic()
         while not self.ended and (remaining := self._last_received + timeout - time.monotonic()) > 0:
             self._changed.clear()
@@ -272,7 +284,8 @@ class Handle(Result):
 
         A job with a limit gets `wait` seconds to end, or Timeout is raised. Any other is ended once it has
         been idle that long. `to_end` marks a job that ends by itself, and is the timeout if `wait` is None.
-        In a terminal the wait runs in the background while messages are printed.
+        In a terminal the wait runs in the background while messages are printed. If the wait fails or is
+        interrupted, the job is ended.
         """
         timeout = to_end if wait is None else wait
         if timeout is None:
@@ -319,7 +332,9 @@ class Handle(Result):
     async def finish(self, why: str) -> None:
         """End the job with `why` as the reason: unsubscribe, close its connection and unregister it.
 
-        Call it on natslab's loop. A second call only waits for the first to complete.
+        Call it on natslab's loop. A second call only waits for the first to complete. Sets `ended` and
+        `dropped`, calls `_on_end`, and wakes all waiters. Errors on unsubscribing are ignored, and each step
+        waits at most a second.
         """
         if self.why:
             await self._closed.wait()
@@ -354,7 +369,8 @@ class Handle(Result):
         """Connect, subscribe to `subjects`, wait until the servers have the subscriptions, and register.
 
         Without subjects it subscribes to a new inbox. `default` names the connection unless --as does. On
-        failure the connection is closed.
+        failure the connection is closed. Sets `name` and `subject`. Raises NatslabError if the server
+        refuses.
         """
         context = self._context
         client = await self._connect(default)
@@ -377,7 +393,10 @@ class Handle(Result):
         self.register()
 
     async def _subscribe(self, client: Client, subjects: Sequence[str], queue_group: str) -> None:
-        """Subscribe `client` to each subject, and have the server enforce `limit` if it can."""
+        """Subscribe `client` to each subject, and have the server enforce `limit` if it can.
+
+        The subscriptions are appended to `_subscriptions`.
+        """
         for subject in subjects:
             limits = _PIPE_BUFFER_LIMITS if self._streaming else {}
             sub = await client.subscribe(
@@ -391,7 +410,7 @@ class Handle(Result):
         """Connect, start the stream Reader that `make` creates, and register the job.
 
         The job ends with the reader. `default` names the connection unless --as does. On failure the
-        connection is closed.
+        connection is closed. Sets `name` and `subject`, and adds the reader's notes to the job's.
         """
         client = await self._connect(default)
         try:
@@ -415,7 +434,11 @@ class Handle(Result):
         reader.start_reading(self._accept, on_end)
 
     async def _connect(self, default: str) -> Client:
-        """Open and return the job's connection, and set `name`: --as, else `default`, else "sub1" etc."""
+        """Open and return the job's connection, and set `name`: --as, else `default`, else "sub1" etc.
+
+        Stores the connection in `_client`. If the server later closes it with a refusal, the job ends as
+        broken.
+        """
 
         async def on_closed() -> None:
             """End the job as broken if the server closed its connection with a refusal."""
@@ -431,7 +454,10 @@ class Handle(Result):
         return client
 
     def _reconnect_options(self) -> dict[str, Any]:
-        """Return the options that make an external client reconnect forever; a lab's client needs none."""
+        """Return the options that make an external client reconnect forever; {} for a lab's client.
+
+        Their callbacks show a note when the connection is lost and when it is back.
+        """
         if not self._context.is_external:
             return {}
 
@@ -441,6 +467,7 @@ class Handle(Result):
                 frontend.show_note("The connection was lost; what is published meanwhile is not heard.")
 
         async def on_reconnected() -> None:
+            """Notify the user that the connection is back."""
             frontend.show_note("Connected again.")
 
         return {
@@ -504,7 +531,10 @@ class Handle(Result):
             self._finish_soon()
 
     def _store(self, message: Message) -> None:
-        """Append and count a message, and wake waiters; pause receiving if a terminal is too far behind."""
+        """Append and count a message, and wake waiters; pause receiving if a terminal is too far behind.
+
+        Also restarts the idle timer of --wait.
+        """
         self._messages.append(message)
         self.count += 1
         self._last_received = time.monotonic()
@@ -520,7 +550,10 @@ class Handle(Result):
     # Display
 
     def text(self) -> str:
-        """Return the job's description and message count, followed by its newest 20 messages."""
+        """Return the job's description and message count, followed by its newest 20 messages.
+
+        A job that failed also gives the reason.
+        """
         newest = self.messages[-MAX_SHOWN:]
         lines = [self._caption() + (f"; it ended: {one_line(self.why)}" if self.broken else "")]
         if self.count > len(newest):
@@ -584,7 +617,10 @@ class Worker:
         self._calls.put(None)
 
     def _run_calls(self) -> None:
-        """Run queued calls until `stop`, passing each result or exception to its future on natslab's loop."""
+        """Run queued calls until `stop`, passing each result or exception to its future on natslab's loop.
+
+        They run in the session that created the worker.
+        """
         while (call := self._calls.get()) is not None:
             try:
                 with self._session.activate():
@@ -657,7 +693,11 @@ class Replies(Handle):
             return error_reply
 
     async def _on_message(self, message: Message) -> None:
-        """Publish the reply to a request, record both, and schedule the job's end at its limit."""
+        """Publish the reply to a request, record both, and schedule the job's end at its limit.
+
+        Nothing is sent if the request has no reply subject or the responder gives None. A failed publish is
+        added to `errors`.
+        """
         reply = await self._build_reply(message)
         if reply is not None and message.reply and self._client is not None:
             payload, headers = reply

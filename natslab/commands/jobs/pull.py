@@ -126,7 +126,8 @@ class Pull:
 
         Stops when the batch is complete, the server ends the request, or `callback` returns True. `sub` is an
         inbox subscription to reuse; otherwise a temporary one is created. Status 503 means that there is no
-        such consumer. Raises Timeout if the server sends nothing at all.
+        such consumer. Raises Timeout if the server sends nothing at all. A timeout after some messages
+        returns an empty outcome with status 0.
         """
         client = api.client
         temporary = None
@@ -185,7 +186,9 @@ class Pull:
     ) -> PullOutcome:
         """Send one pull request, pass each message to `callback`, and return the outcome.
 
-        `wire` receives the trace lines. Raises nats-py's TimeoutError if nothing arrives.
+        Stops at a full batch or when `callback` returns True (status 200), at a status other than a
+        heartbeat, or on a timeout after some messages (status 0). `wire` receives the trace lines. Raises
+        nats-py's TimeoutError if nothing arrives.
         """
         request = json.dumps(body)
         wire(f">>> {subject}")
@@ -219,7 +222,8 @@ class Pull:
 def _pop_pending(sub: Any) -> Msg | None:
     """Remove and return the next message in the subscription's queue, or None if it is empty.
 
-    This avoids the task and the timer that nats-py creates for each `next_msg`.
+    It also updates the subscription's pending size. This avoids the task and the timer that nats-py creates
+    for each `next_msg`.
     """
     if sub._pending_queue.empty():
         return None
@@ -240,7 +244,8 @@ def status_of(msg: Msg) -> tuple[int, str]:
 async def send_ack(message: StreamMessage, body: bytes, timeout: float) -> bool:
     """Send `body` (an ack, nak or the like) for a message, and return whether the server confirmed in time.
 
-    Raises ClientError if the client that received the message is closed.
+    Raises ClientError if the client that received the message is closed. Also False if there are no
+    responders. `message.answer` is not changed.
     """
     client = message.client
     if client is None or client.is_closed:

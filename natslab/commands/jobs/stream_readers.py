@@ -99,7 +99,10 @@ class Reader:
         self._on_end: EndCallback | None = None
 
     async def prepare(self, client: Client) -> None:
-        """Set up the reader on this connection, without delivering yet. Subclasses may raise NatslabError."""
+        """Set `api` to a JetStream API client over this connection, without delivering yet.
+
+        Subclasses may raise NatslabError.
+        """
         self.api = self.context.make_api(client)
 
     def start_reading(self, on_message: MessageCallback, on_end: EndCallback) -> None:
@@ -118,7 +121,10 @@ class Reader:
         await self._clean_up()
 
     async def _read_and_report(self) -> None:
-        """Read to the end, then call the end callback with the reason. An error also sets `broken`."""
+        """Read to the end, then call the end callback with the reason. An error also sets `broken`.
+
+        Errors of natslab and nats-py are not raised; they become the reason.
+        """
         reason = "there is nothing more to read"
         try:
             reason = await self._read()
@@ -181,7 +187,10 @@ class PullReader(Reader):
         self.done = self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0
 
     async def _read(self) -> str:
-        """Deliver batches until the end, the limit or the consumer's deletion; return the reason."""
+        """Deliver batches until the end, the limit or the consumer's deletion; return the reason.
+
+        Subscribes to a temporary inbox for the replies.
+        """
         client = self.api.client
         inbox = client.new_inbox()
         sub = await client.subscribe(inbox)
@@ -207,7 +216,10 @@ class PullReader(Reader):
             return PullOutcome()
 
     async def _handle_message(self, message: StreamMessage) -> bool:
-        """Deliver a message if it is from this consumer, and return whether reading is done."""
+        """Deliver a message if it is from this consumer, and return whether reading is done.
+
+        With `at_end`, a message with nothing pending sets `done`.
+        """
         if message.consumer == self.consumer:
             await self._deliver(message)
             self.done = self.done or (self.at_end and message.pending == 0)
@@ -216,7 +228,8 @@ class PullReader(Reader):
     async def _handle_outcome(self, outcome: PullOutcome) -> str | None:
         """Return the reason to stop reading after this pull outcome, or None to continue.
 
-        Pauses after an unexpected status. Raises ClientError if the consumer rejected the request.
+        If the consumer seems to be gone, `_handle_missing` checks that. Pauses after an unexpected status.
+        Raises ClientError if the consumer rejected the request.
         """
         if outcome.status in (200, 404, 408):
             return None
@@ -257,13 +270,20 @@ class OrderedReader(PullReader):
         self._omit_threshold = False  # the stream's limit forbids our inactive_threshold
 
     async def prepare(self, client: Client) -> None:
-        """Create the reader's consumer, and set `done` if `at_end` is set and nothing is pending."""
+        """Create the reader's consumer, and set `done` if `at_end` is set and nothing is pending.
+
+        Also sets `api`. Raises JetStreamError if the stream does not exist.
+        """
         self.api = self.context.make_api(client)
         created = await self._create_consumer()
         self.done = self.at_end and created["num_pending"] == 0
 
     async def _create_consumer(self) -> dict[str, Any]:
-        """Create an ephemeral consumer that resumes after the last message, use it, and return its info."""
+        """Create an ephemeral consumer that resumes after the last message, use it, and return its info.
+
+        Sets `consumer`, and resets the expected sequence and the gap flag. Retries without an inactive
+        threshold if the stream forbids it. Raises JetStreamError.
+        """
         config: dict[str, Any] = {
             **self._start.config(),
             "ack_policy": "none",
@@ -291,7 +311,8 @@ class OrderedReader(PullReader):
     async def _handle_message(self, message: StreamMessage) -> bool:
         """Deliver a message if it is the next in sequence, and return whether to stop this fetch.
 
-        A gap is recorded and stops the fetch; a message from an earlier consumer is ignored.
+        A gap is recorded and stops the fetch; a message from an earlier consumer is ignored. A delivered
+        message advances the expected and the last sequence, and may set `done`.
         """
         if message.consumer != self.consumer:
             return False  # from the previous consumer
@@ -309,7 +330,11 @@ class OrderedReader(PullReader):
         return await super()._handle_outcome(outcome)
 
     async def _handle_missing(self) -> str | None:
-        """Try to recreate the consumer and return None, or the reason to stop if the stream was deleted."""
+        """Try to recreate the consumer and return None, or the reason to stop if the stream was deleted.
+
+        A deleted stream sets `broken`; a new consumer updates `done`. If the server is unreachable, pause
+        briefly and return None.
+        """
         try:
             created = await self._create_consumer()
         except JetStreamError as e:
@@ -346,7 +371,8 @@ class PushReader(Reader):
     async def prepare(self, client: Client) -> None:
         """Look up the consumer and subscribe to its deliver subject.
 
-        Raises CommandError if the requested queue group is not the consumer's.
+        Raises CommandError if the requested queue group is not the consumer's. With `at_end`, a consumer with
+        nothing pending is done at once.
         """
         await super().prepare(client)
         details = await fetch_consumer_info(self.api, self.stream, self.consumer)
@@ -365,7 +391,10 @@ class PushReader(Reader):
         self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._handle_push)
 
     async def _handle_push(self, msg: Msg) -> None:
-        """Deliver a pushed message or reply to flow control; with `at_end`, finish after the last message."""
+        """Deliver a pushed message or reply to flow control; with `at_end`, finish after the last message.
+
+        Waits until reading has started. Other status messages are ignored.
+        """
         await self._started.wait()
         message = parse_delivery(msg, self.api.client)
         if message is None:
@@ -379,7 +408,11 @@ class PushReader(Reader):
             self._done.set()
 
     async def _read(self) -> str:
-        """Deliver messages until the end or the deletion of the consumer or stream; return the reason."""
+        """Deliver messages until the end or the deletion of the consumer or stream; return the reason.
+
+        It releases the subscription's callback, and requests the consumer's info twice a second. A deletion
+        sets `broken`.
+        """
         self._started.set()
         while not self._done.is_set():
             try:
@@ -442,7 +475,10 @@ class DirectReader(Reader):
             self._position = {"seq": options["opt_start_seq"]}
 
     async def _read(self) -> str:
-        """Poll and deliver messages until the end or until the stream is deleted, and return the reason."""
+        """Poll and deliver messages until the end or until the stream is deleted, and return the reason.
+
+        A deletion sets `broken`; other errors are raised.
+        """
         try:
             return await self._poll()
         except ClientError:
@@ -454,7 +490,11 @@ class DirectReader(Reader):
             raise
 
     async def _poll(self) -> str:
-        """Deliver the stored messages; then return AT_END if the start position says so, or poll forever."""
+        """Deliver the stored messages; then return AT_END if the start position says so, or poll forever.
+
+        Advances `_position` with each message. For "last_per_subject", each subject's last message comes
+        first.
+        """
         subjects = self._start.subjects or (">",)
         if self._start.policy == "last_per_subject" and self._last_seq:
             lasts = [

@@ -58,7 +58,10 @@ class Subscribed(Handle):
             prefix = bytes(client._inbox_prefix).decode()
 
             async def on_reply(msg: Msg) -> None:
-                """Store a reply under its request's number, or buffer it if --translate delays that."""
+                """Store a reply under its request's number, or buffer it if --translate delays that.
+
+                A matched request is removed from the open ones. Only the newest 1,000 replies are buffered.
+                """
                 reply = Message(msg.subject, msg.data, dict(msg.headers or {}), at=time.time())
                 number = self._open_requests.pop(msg.subject, None)
                 if number is not None:
@@ -71,7 +74,11 @@ class Subscribed(Handle):
             await client.subscribe(f"{prefix}.>", cb=on_reply)
 
     async def _on_message(self, message: Message) -> None:
-        """Ack, translate, pair and dump a message as the flags say, then store it; skip ignored subjects."""
+        """Ack, translate, pair and dump a message as the flags say, then store it; skip ignored subjects.
+
+        Translation replaces `message.data`. Failures to translate or dump are added to `errors`. Schedules
+        the job's end at its limit.
+        """
         ignored = self._flags["ignore_subject"]
         if ignored and any(_matches(message.subject, s) for s in ignored):
             return

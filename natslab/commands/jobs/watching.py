@@ -41,7 +41,7 @@ class Watching(Handle):
     async def go(self) -> Watching:
         """Fetch the first report, register the job, keep refreshing in the background, and return the job.
 
-        Raises NatslabError if the first fetch fails.
+        Raises NatslabError if the first fetch fails. With a limit of 1, the job ends at once instead.
         """
         await self._refresh()
         self.register()

@@ -86,7 +86,10 @@ class Diagnosis(Report):
         return bundle
 
     def _footer(self) -> list[str]:
-        """Return the advice for each finding and, if there is no problem, what was and was not checked."""
+        """Return the advice for each finding and, if there is no problem, what was and was not checked.
+
+        Returns a list of lines; [] if no NATS was examined.
+        """
         if self.overview is None:
             return []
         advice = [
@@ -102,7 +105,10 @@ class Diagnosis(Report):
         ]
 
     def terminal(self) -> str:
-        """Return the headline, a paragraph with the evidence for each finding, and what was checked."""
+        """Return the headline, a paragraph with the evidence for each finding, and what was checked.
+
+        If no NATS was examined, return the repr.
+        """
         if self.overview is None:
             return repr(self)
         lines = [
@@ -164,7 +170,8 @@ def doctor(
 def _add_target_flags(line: str, attached: Attached, system: str | None) -> str:
     """Return a finding's follow-up command with the flags that direct it to this external NATS.
 
-    Without them it would go to the lab or the selected context.
+    Without them it would go to the lab or the selected context. `%natslab sample` becomes `%natslab doctor …
+    --sample`.
     """
     observer, name = attached.survey.observers[-1], attached.flags.get("context")
     if line.startswith("%nats server") and len(attached.survey.observers) > 1:
@@ -194,7 +201,7 @@ def _watch_with_progress(survey: Survey, wait: float) -> Overview:
 
 
 async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]) -> Overview:
-    """Poll for `wait` seconds, then until pending findings are confirmed or cleared; return the overview.
+    """Poll for `wait` seconds, and once more when pending findings are due; return the overview.
 
     With `wait` 0 it polls once. `on_progress` is called with what it is waiting for.
     """
@@ -252,7 +259,11 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
 
 
 def _take_sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
-    """Sample the target's traffic on `subjects` for up to `count` messages or `seconds`, and return it."""
+    """Sample the target's traffic on `subjects` for up to `count` messages or `seconds`, and return it.
+
+    Blocks, and subscribes meanwhile: in a lab on a temporary connection. The survey keeps the sample for its
+    findings.
+    """
     if (attached := context.session.remote) is not None:
         return attached.sample(*subjects, count=count, seconds=seconds)
     survey = context.lab.survey

@@ -80,8 +80,9 @@ async def _acknowledge(
 ) -> Text:
     """Send the ack, nak, wpi or term in `body` for a held message, and return a Text about its effect.
 
-    The message is no longer held afterwards, except after wpi. Raises CommandError if it is not held, and
-    ClientError if its client, consumer or delivery is gone.
+    The message is no longer held afterwards, except after wpi. A wpi restarts its `at` time. With ack policy
+    "all", an ack or term also releases the consumer's earlier held messages. Raises CommandError if it is not
+    held, and ClientError if its client, consumer or delivery is gone.
     """
     lab = context.lab
     message = lab.held.get((stream, consumer, seq))

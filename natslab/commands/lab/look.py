@@ -91,7 +91,10 @@ def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool)
 
 
 def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
-    """Return the view `name` of the session's lab, NATS or recording. Raises CommandError without a name."""
+    """Open and return the view `name` of the session's lab, NATS or recording, with these filters.
+
+    Raises CommandError if the name is None or unknown.
+    """
     if name is None:
         raise CommandError(
             "Which view?", f"{available_hint(views.list_views(), 99)} For example: %natslab view routing"

@@ -20,7 +20,9 @@ _MAX_LABS = 50  # simultaneous labs of one user
 async def write_context(lab: Lab) -> None:
     """Write the lab's context under the first free name: natslab, natslab-2, and so on.
 
-    The file is removed with the lab. Failures, such as a read-only home folder, are ignored.
+    The file is removed with the lab. Failures, such as a read-only home folder, are ignored. A context left
+    by a dead lab is removed and its name reused. A listener keeps the file's user current when the lab's
+    accounts change.
     """
     login = lab.login
     fields = {
@@ -45,7 +47,11 @@ async def write_context(lab: Lab) -> None:
 
 
 def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
-    """Rewrite the context when a configuration has taken the name of the lab's user, or has freed it."""
+    """If the name of the lab's user has changed, update `fields` and rewrite the context at `path`.
+
+    That happens when a configuration takes the name or frees it. Does nothing if the file is gone, and
+    ignores write errors.
+    """
     user = lab.login.get("user", "")
     if user != fields["user"] and path.exists():
         fields["user"] = user
@@ -54,7 +60,10 @@ def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
 
 
 def _is_stale(name: str) -> bool:
-    """Return whether a context belongs to a lab whose folder is gone, for example after a reboot."""
+    """Return whether a context belongs to a lab whose folder is gone, for example after a reboot.
+
+    False for a context that is missing or unreadable.
+    """
     with contextlib.suppress(CommandError):
         folder = stored_context.load(name).get(stored_context.LAB_FIELD)
         return isinstance(folder, str) and not os.path.isdir(folder)

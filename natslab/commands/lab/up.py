@@ -168,7 +168,10 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
 
 
 def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dict[str, Any]:
-    """Validate --port and --max-payload, and return all flags as keyword arguments for `Lab.up`."""
+    """Validate --port and --max-payload, and return all flags as keyword arguments for `Lab.up`.
+
+    "max_payload" is omitted if it is None. Raises CommandError for a value out of range.
+    """
     if port is not None and not 1 <= port <= 65535:
         raise CommandError(f"{port} is not a port.", "Choose one from 1024 to 65535, or leave out --port.")
     if max_payload is not None:

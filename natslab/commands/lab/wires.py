@@ -194,10 +194,10 @@ def _change_links(
     change: Callable[[Link], Coroutine[Any, Any, None]],
     excluded: tuple[str, ...],
 ) -> LinkChange:
-    """Apply `change` to the links between two servers or clusters, or to all of `isolate`; return them.
+    """Apply `change` to the links between two servers or clusters, or to all of `isolate`.
 
-    `excluded` lists the link states that it does not apply to. Raises CommandError unless exactly one of the
-    two forms is given.
+    Returns a LinkChange with the changed links. `excluded` lists the link states that it does not apply to.
+    Raises CommandError unless exactly one of the two forms is given.
     """
     lab = current_lab()
     if isolate is not None and servers:

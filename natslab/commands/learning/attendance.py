@@ -30,7 +30,8 @@ class Attendance:
 def current_member() -> Teacher | Learner | None:
     """Return this session's member of the class whose ticket is in the working folder, or None.
 
-    A member that is not connected yet starts connecting in the background.
+    A member that is not connected yet starts connecting in the background. The member is stored in the
+    session; one whose class is over or whose ticket is no longer valid is replaced or dropped.
     """
     attendance = current_session().state(Attendance)
     with attendance.lock:
@@ -47,14 +48,18 @@ def current_member() -> Teacher | Learner | None:
 def resume() -> Teacher | Learner | None:
     """Return the session's member of its class, or None.
 
-    It rejoins from a stored ticket only in a notebook that a user has open, never in a test run.
+    It rejoins from a stored ticket only in a notebook that a user has open, never in a test run. A member
+    that rejoins starts connecting in the background.
     """
     joined = current_session().state(Attendance).member is not None
     return current_member() if joined or os.environ.get("JPY_SESSION_NAME") else None
 
 
 def enter(new_ticket: Ticket) -> Teacher | Learner:
-    """Open or join a class, and return the member. Raises NatslabError, and then changes nothing."""
+    """Open or join a class, and return the member. Raises NatslabError, and then changes nothing.
+
+    Blocks until it is connected, and makes it the session's member.
+    """
     attendance = current_session().state(Attendance)
     with attendance.lock:
         member = _create_member(

@@ -45,7 +45,11 @@ class BetCard(Card):
         self._poll: Poll | None = None
 
     def poll(self) -> Poll | None:
-        """Return the bet's Poll in the live class, creating it if the session has joined one; else None."""
+        """Return the bet's Poll in the live class, creating it if the session has joined one; else None.
+
+        The Poll is kept on the card, and returned even after the class was left. Creating it sends a
+        learner's existing vote. May rejoin the class from a stored ticket.
+        """
         with self._session.activate() as session:
             is_open = session.state(BetCards).get(self.bet.id) is self  # a recall is private
             member = attendance.resume() if is_open else None
@@ -56,7 +60,10 @@ class BetCard(Card):
         return self._poll
 
     def say(self, what: str) -> None:
-        """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll."""
+        """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll.
+
+        An action, which begins with a tab, only goes to the poll.
+        """
         if self.answer is None and not what.startswith("\t"):
             self.bet.choose(what)
         if poll := self.poll():
@@ -78,7 +85,10 @@ class BetCard(Card):
         }
 
     def html(self, live: bool) -> str:
-        """Return the card's HTML; a teacher's live card also has the votes of the class."""
+        """Return the card's HTML; a teacher's live card also has the votes of the class.
+
+        Does not create the poll.
+        """
         return self.without_votes(live) + (self._poll.html() if self._poll and live else "")
 
     def without_votes(self, live: bool) -> str:
@@ -152,7 +162,10 @@ class AnswerCard(Card):
         self.opened = False  # whether the picture is expanded
 
     def say(self, what: str) -> None:
-        """Handle the picture button: show the evidence in an open view, or else toggle it on the card."""
+        """Handle the picture button: show the evidence in an open view, or else toggle it on the card.
+
+        Sets `opened`; an open picture is closed. Other choices are ignored.
+        """
         if what == _PICTURE_ACTION and self.seen_in is not None:
             self.opened = not self.opened and not self.seen_in.show()
 
@@ -207,7 +220,7 @@ def predict(context: Context, name: str) -> BetCard:
 
 
 def _describe_position(name: str) -> str:
-    """Return "N of M in this lesson" for a bet; "" if no lesson is running, as in a test."""
+    """Return "N of M in this lesson" for a bet; "" if no lesson is running or it lacks that bet."""
     names = [item.id for item in editions.find_exercises(current_author_edition()) if item.kind == "bet"]
     return f"{names.index(name) + 1} of {len(names)} in this lesson" if name in names else ""
 

@@ -63,7 +63,10 @@ class Card(Result):
         return self.html(True)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        """Return the MIME bundle (widget, live HTML, static HTML and text) and its metadata."""
+        """Return the MIME bundle (widget, live HTML, static HTML and text) and its metadata.
+
+        Returns them as a tuple, and creates the widget if necessary.
+        """
         from natslab.playback.card import MIME
 
         bundle = self.widget()._repr_mimebundle_()

@@ -48,7 +48,10 @@ class ClassCard(Card):
         return {"role": "teacher" if isinstance(self.member, Teacher) else "learner"}
 
     def html(self, live: bool) -> str:
-        """Return the teacher's or the learner's card as HTML; only the fixed description unless `live`."""
+        """Return the teacher's or the learner's card as HTML; only the fixed description unless `live`.
+
+        Once the class is over, the live card is only a heading.
+        """
         if not live:
             return f"<p>{self.text()}</p>"
         if self.member.over:
@@ -73,7 +76,10 @@ class ClassCard(Card):
         )
 
     def _learner_html(self, learner: Learner) -> str:
-        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture."""
+        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture.
+
+        The drawn picture is cached until the scene changes.
+        """
         state = self.text() if learner.connected else "Waiting for the teacher. Your votes are sent later."
         pushed = f"<p>The teacher pushed <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         if (scene := learner.scene) != self._drawn[0]:
@@ -88,7 +94,10 @@ class ClassCard(Card):
         return super().widget()
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        """Return the card's MIME bundle without the live HTML, so that names and the code are not saved."""
+        """Return the card's MIME bundle without the live HTML, so that names and the code are not saved.
+
+        Returns a (bundle, metadata) tuple, and creates the widget if necessary.
+        """
         from natslab.playback.card import MIME
 
         bundle = super()._repr_mimebundle_(include, exclude)
@@ -123,6 +132,7 @@ class Poll:
     """A bet in a live class: a learner's card sends the vote, and the teacher's card counts the votes."""
 
     def __init__(self, member: Teacher | Learner, bet: Bet, card: Card) -> None:
+        """Redraw a teacher's card on each tick of the class, or send a learner's vote if there is one."""
         self.member, self.bet = member, bet
         self.opened = False  # visible bars would sway those who have not voted yet
         if isinstance(member, Teacher):
@@ -138,7 +148,10 @@ class Poll:
             self.member.vote(self.bet)
 
     def html(self) -> str:
-        """Return the HTML below a teacher's bet: the vote count, and bars if opened; "" for a learner."""
+        """Return the HTML below a teacher's bet: the vote count, and bars if opened; "" for a learner.
+
+        Also "" once the class is over.
+        """
         if not isinstance(self.member, Teacher) or self.member.over:
             return ""
         tally = self.member.roster.tally(self.bet)

@@ -115,7 +115,8 @@ def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
 def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
     """Return the scene of a lab's view at the tape's cursor, or None without a lab.
 
-    The view of an attached NATS is never shared.
+    The view of an attached NATS is never shared. The view is opened if necessary, and the scene's `now` is 0,
+    so that equal pictures compare equal.
     """
     if lab is None:
         return None
@@ -191,7 +192,10 @@ def close(context: Context) -> Text:
 
 
 def _require_teacher() -> Teacher:
-    """Return the session's Teacher. Raises LabError if no class is open or the user is a learner."""
+    """Return the session's Teacher. Raises LabError if no class is open or the user is a learner.
+
+    May rejoin the class from the ticket in the working folder.
+    """
     member = attendance.current_member()
     if member is None:
         raise LabError("No class is open.", "Open one: %natslab class open")

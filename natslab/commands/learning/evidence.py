@@ -38,7 +38,10 @@ class Evidence:
         return best
 
     def show(self) -> bool:
-        """Move an open live view to that moment and select the mark; return False if no such view is open."""
+        """Move an open live view to that moment and select the mark; return False if no such view is open.
+
+        Returns True if one was moved: its own view, or an unfiltered one of the same kind.
+        """
         tape = self.view.player.tape
         views = [self.view]
         with contextlib.suppress(LabError):
@@ -59,7 +62,8 @@ def find_evidence(line: str) -> Evidence | None:
     """Return the Evidence for what a command's `{=expr}` reads: a view's state, or a job's messages.
 
     Examples are `{=routing.state.last}` and `{=late.count}`. Returns None for anything else, because only
-    what is on the tape has a picture.
+    what is on the tape has a picture. For a job it opens the lab's routing view, and returns None if that has
+    no mark for it.
     """
     for view in shell_words.attribute_owners(line, "state"):
         if isinstance(view, View):

@@ -38,7 +38,11 @@ def start_run(cell: str) -> Future[list[str]]:
 
 
 async def _run_in_child(cell: str) -> list[str]:
-    """Run a cell in a supervised child process and return its values; remove its temporary folder after."""
+    """Run a cell in a supervised child process and return its values; remove its temporary folder after.
+
+    The values are those of its last line, as strings. Cancellation kills the child. Raises OSError if the
+    cell failed or timed out, and so wrote none.
+    """
     manager = supervisor()
     ended = asyncio.Event()
 
@@ -65,7 +69,10 @@ async def _run_in_child(cell: str) -> list[str]:
 
 
 def main(folder: str) -> None:
-    """Run the file "cell" in `folder`, and write its values to "seen" as JSON; the child's entry point."""
+    """Run the file "cell" in `folder`, and write its values to "seen" as JSON; the child's entry point.
+
+    The process is killed after 20 seconds.
+    """
     from IPython.core.interactiveshell import InteractiveShell
     from traitlets.config import Config
 

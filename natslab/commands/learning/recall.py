@@ -67,7 +67,8 @@ class RecallQuestion(BetCard):
     def settle(self) -> str:
         """Wait up to 3 seconds for the run, set `answer`, and record any prediction in the progress file.
 
-        Returns a message if the progress cannot be saved, else "".
+        If the run fails or is late, it is cancelled, `late` is set, and the original question takes this
+        one's place. Returns a message if the progress cannot be saved, else "".
         """
         values = self.note.values
         if self.run is not None:
@@ -90,6 +91,7 @@ class RecallCard(Card):
     """The card that asks up to three recall questions in turn; `at` is the index of the current one."""
 
     def __init__(self, questions: list[RecallQuestion]) -> None:
+        """Create the card, and start the first question's background run."""
         super().__init__()
         self.questions = questions
         self.at = 0
@@ -106,7 +108,8 @@ class RecallCard(Card):
     def say(self, what: str) -> None:
         """Handle a click: make a choice, settle the current question, go to the next one, or skip the rest.
 
-        Settling a question also starts the run of the next.
+        Settling a question also starts the run of the next. A choice settles a single-choice or number
+        question at once. Skipping cancels the remaining runs.
         """
         question = self.questions[self.at] if self.at < len(self.questions) else None
         if what == _SKIP:
@@ -124,7 +127,10 @@ class RecallCard(Card):
                     following.begin()
 
     def html(self, live: bool) -> str:
-        """Return the HTML of the current question with its buttons; only the summary line unless `live`."""
+        """Return the HTML of the current question with its buttons; only the summary line unless `live`.
+
+        After the last question it is a closing sentence.
+        """
         if not live:
             return f"<p>{html.escape(self.text())}</p>"
         if self.at >= len(self.questions):

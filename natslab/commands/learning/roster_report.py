@@ -16,7 +16,10 @@ _BAR_WIDTH = 20  # characters for all votes
 
 
 def format_report(roster: Roster) -> str:
-    """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets."""
+    """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets.
+
+    If nobody has begun, it is one sentence that says so.
+    """
     if not roster.begun and roster.unread:
         return f"The readable files of {pluralize(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:

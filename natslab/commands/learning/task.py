@@ -162,7 +162,10 @@ def check(context: Context, name: str) -> TaskCard:
 
 
 def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:
-    """Run the task's asserts and return the verdict, retrying a "not yet" for up to 3 seconds."""
+    """Run the task's asserts and return the verdict, retrying a "not yet" for up to 3 seconds.
+
+    Before each try it waits for the target's messages in transit. Without a target it tries once.
+    """
     deadline = time.monotonic() + _SETTLE_TIMEOUT
     while True:
         try:
