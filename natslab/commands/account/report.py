@@ -29,8 +29,9 @@ class _AccountServers(Servers):
     """Sends monitoring requests about the caller's own account, on `$SYS.REQ.ACCOUNT.PING`."""
 
     async def request_raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
-        """Request a monitoring endpoint such as CONNZ from all servers and return the replies, errors
-        included.
+        """Request a monitoring endpoint such as CONNZ from all servers, on the command's own connection.
+
+        Returns the replies, errors included, sorted by server name. Raises Timeout if there is none.
         """
         context = self.context
         expected = (

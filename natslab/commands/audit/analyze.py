@@ -38,7 +38,7 @@ class Analysis(Result):
         return iter(self.facts["checks"])
 
     def text(self) -> str:
-        """Return each check's outcome with its first findings, then the totals per outcome."""
+        """Return each check's outcome with its first findings, then the totals; Markdown with `markdown`."""
         lines = ["# NATS Audit Report", ""] if self.markdown else []
         for result in self.facts["checks"]:
             check, examples = result["check"], result["examples"].get("examples") or []

@@ -237,7 +237,7 @@ def _check_stream_limits(archive: AuditArchive, limits: Mapping[str, float]) -> 
 
 
 def _empty_health(command: Any) -> tuple[Health, dict[str, Any]]:
-    """Return an empty Health and the flags of a `nats server check` command function, all set to None."""
+    """Return (an empty Health, a dict with None for each flag of the `nats server check` `command`)."""
     flags = {p.name: None for p in getattr(command, "__click_params__", [])}
     return Health("", "", {**flags, "format": "text", "namespace": "", "outfile": None}), flags
 

@@ -113,8 +113,9 @@ def edit(context: Context, account: str | None, operator: str | None, **flags: A
 def _apply_flags(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None:
     """Write the limit flags named in `given`, and the expiry, traffic and tags, into the account's claims.
 
-    The account is not saved. Enabling JetStream without storage limits grants 1 GiB each of disk and memory.
-    Raises CommandError if the JetStream tier is unknown or ambiguous.
+    The account is not saved. Enabling JetStream without storage limits grants 1 GiB each of disk and memory;
+    disabling it removes its limits, and while it is off the --js-* limits are ignored. An expiry of 0 removes
+    the expiry. Raises CommandError if the JetStream tier is unknown or ambiguous.
     """
     changes = {
         field: flags[name]
@@ -170,8 +171,8 @@ def _require_tier(account: Account, tier: str) -> None:
 def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     """Return the mutable dict in the account's claims that holds the JetStream limits of `tier`.
 
-    A missing tier is created. With an empty `tier`, return the only tier or the untiered limits; raises
-    CommandError if there are several tiers.
+    A missing tier or "limits" section is added to the claims. With an empty `tier`, return the only tier or
+    the whole untiered "limits" section; raises CommandError if there are several tiers.
     """
     limits: dict[str, Any] = account.section("limits", {})
     tiers = _get_tiers(account)

@@ -111,6 +111,7 @@ class ClaimsInfo(Facts):
     def __init__(
         self, holder: Entity | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
     ) -> None:
+        """Store the result; the Keys section has the subject and issuer of any `holder`, then `keys`."""
         super().__init__(sections, data)
         self.heading = title
         self._keys = [*([("Subject", holder.subject), ("Issuer", holder.issuer())] if holder else []), *keys]
@@ -135,11 +136,12 @@ class KeyedRows(Rows):
     def __init__(
         self, title: str, columns: list[str], rows: list[list[str]], keys: list[str], data: Any, empty: str
     ):
+        """Store the table; `keys` has one public key per row, and `empty` is the text without rows."""
         super().__init__(title, columns, rows, data, empty)
         self._keys = keys
 
     def terminal(self) -> str:
-        """Return the text for a terminal, with Key as the second column."""
+        """Return the title and table with Key as the second column; the usual text if empty or JSON."""
         if not self.rows or self.shown_as_json:
             return repr(self)
         rows = [[row[0], key, *row[1:]] for row, key in zip(self.rows, self._keys, strict=True)]
@@ -183,7 +185,7 @@ def permission_pairs(perms: dict[str, Any]) -> Pairs:
 def permission_sections(perms: dict[str, Any], account: Account) -> dict[str, Pairs]:
     """Return the limits and permissions of a user or role of `account`, as (label, value) pairs by heading.
 
-    If `perms` has no permissions, the account's default permissions are shown.
+    If `perms` has no permissions, the account's default permissions are shown, or else "everything".
     """
     # As in the server, the defaults apply only where there is no permission at all.
     defaults = (

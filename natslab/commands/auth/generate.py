@@ -62,7 +62,10 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
 
 
 def trust_lines(operator: Operator, folder: Path) -> list[str]:
-    """Return the server config lines that trust `operator` and run a full resolver stored in `folder`."""
+    """Return the server config lines that trust `operator`, preload its accounts and run a resolver.
+
+    That is a full resolver stored in `folder`, or a memory resolver if the operator has no system account.
+    """
     accounts = {account.subject: account.token for account in operator.accounts()}
     return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).to_lines(
         folder, "2m"

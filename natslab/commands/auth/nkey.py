@@ -124,7 +124,7 @@ def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | 
 
 
 def _write_or_show(data: bytes, output: Path | None) -> Text:
-    """Write `data` to `output` and return a confirmation; if `output` is None, return the data as text."""
+    """Write `data` to `output` and return a confirmation; for None, return a Text of it decoded as UTF-8."""
     if output is None:
         return Text(data.decode("utf-8", "replace"))
     store.write(output, data)
@@ -142,7 +142,7 @@ def _read_file(path: Path) -> bytes:
 
 
 def _read_text(path: Path) -> str:
-    """Return the contents of a file as text. Raises CommandError if it cannot be read."""
+    """Return the contents of a file as text. Raises CommandError if it is unreadable or not text."""
     try:
         return decode_text(_read_file(path))
     except ValueError:

@@ -83,9 +83,10 @@ def edit(
 
 
 def _set_urls(operator: Operator, service: tuple[str, ...], account_server: str | None) -> None:
-    """Set the given service URLs and account server URL in the operator's claims, without saving.
+    """Set the service URLs and the account server URL in the operator's claims, without saving.
 
-    Raises CommandError for a URL without a scheme.
+    An empty `service` or an `account_server` of None leaves that field unchanged. Raises CommandError for a
+    URL without a scheme.
     """
     for url in (*service, *([account_server] if account_server else [])):
         if "://" not in url:
@@ -219,9 +220,10 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
 
 
 def _backup_entry(holder: Entity) -> dict[str, Any]:
-    """Return the backup entry of an operator, account or user: its name, JWT and seeds.
+    """Return the backup entry of an operator, account or user: "name", "token" (its JWT) and its seeds.
 
-    Emits a warning for each seed that is not on this machine.
+    The seeds are read from disk into "key" and, except for a user, "signingKeys". Emits a warning for each
+    seed that is not on this machine; "key" is then None, or the signing key left out.
     """
     seeds = {}
     for public in (holder.subject, *holder.signing_keys):
@@ -278,7 +280,10 @@ def _jwt_files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
 
 
 def _backup_seeds(parent: dict[str, Any]) -> Iterator[str]:
-    """Yield every seed in a backup entry, including those of its signing keys, accounts and users."""
+    """Yield every seed in a backup entry, including those of its signing keys, accounts and users.
+
+    Missing keys and public keys are skipped; any other key that is not a valid seed raises an error.
+    """
     for entry in (parent.get("key"), *(parent.get("signingKeys") or [])):
         if entry and len(entry["key"]) != 56:  # a public key is a placeholder for an offline seed
             keys.public_key(entry["key"])  # raises unless it is a seed

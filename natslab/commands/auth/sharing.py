@@ -45,9 +45,10 @@ def _local_subject(entry: dict[str, Any]) -> str:
 
 
 def _find_entry(account: Account, part: str, subject: str | None) -> dict[str, Any]:
-    """Return the account's import or export with that subject (the local one for imports) or name.
+    """Return the account's import or export with that subject (the local one for imports), or else name.
 
-    `part` is "imports" or "exports". Raises CommandError unless exactly one entry matches.
+    It is the dict in the claims, not a copy. `part` is "imports" or "exports". Raises CommandError unless
+    exactly one entry matches, so also for None.
     """
     entries = account.nats.get(part) or []
     subject_of = _local_subject if part == "imports" else lambda entry: str(entry["subject"])
@@ -103,7 +104,10 @@ def add_export(
 
 
 def _apply_export_flags(export: dict[str, Any], flags: dict[str, Any]) -> dict[str, Any]:
-    """Update `export` in place from the flags that are set and return it; "" removes a field."""
+    """Set the description, URL, token position and advertise flag of `export` in place, and return it.
+
+    A flag that is "" removes its field; one that is None or False leaves it unchanged.
+    """
     fields = {
         "description": "description", "url": "info_url", "token_position": "account_token_position",
         "advertise": "advertise",

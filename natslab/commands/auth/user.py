@@ -161,8 +161,9 @@ def _check_overwrite(path: Path | None, force: bool) -> None:
 
 
 def _save_user(user: User, credential: Path | None) -> ClaimsInfo:
-    """Save the user, write its credentials file if a path is given, and return the result that shows the
-    user.
+    """Save the user and return the result that shows it.
+
+    Given a `credential` path, also write its credentials file there and add a note on how to use it.
     """
     if credential is None:
         user.save()

@@ -186,7 +186,10 @@ def kv_stream_config(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]
 
 
 def apply_kv(base: Mapping[str, Any], bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a copy of the stream configuration `base` with the key-value bucket's settings applied."""
+    """Return a copy of the stream configuration `base` with the key-value bucket's settings applied.
+
+    A marker TTL also enables `allow_msg_ttl`. A mirror enables `mirror_direct` and removes the subjects.
+    """
     config = _apply_common(base, settings)
     if "history" in settings:
         config["max_msgs_per_subject"] = settings["history"]
@@ -235,7 +238,10 @@ def apply_object(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[s
 
 
 def _apply_common(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a copy of the stream configuration `base` with the settings that both bucket kinds share."""
+    """Return a copy of the stream configuration `base` with the settings that both bucket kinds share.
+
+    `ttl` becomes `max_age` and also the duplicate window, which is 2 minutes if `ttl` is longer or 0.
+    """
     config = dict(base)
     for field in ("description", "max_bytes", "storage", "num_replicas", "placement", "metadata"):
         if field in settings:
@@ -256,7 +262,10 @@ def _kv_stream_name(bucket: str) -> str:
 
 
 def _stream_source(source: Mapping[str, Any], bucket: str) -> dict[str, Any]:
-    """Return the stream source that copies the keys of the bucket named in `source` into `bucket`."""
+    """Return a copy of `source`, with the stream name `KV_…`, that copies that bucket's keys into `bucket`.
+
+    A subject transform between the two buckets is added unless it has a transform or filter already.
+    """
     stream = _kv_stream_name(source["name"])
     result = {**source, "name": stream}
     if not source.get("subject_transforms") and not source.get("filter_subject"):
@@ -325,6 +334,7 @@ class BucketInfo(Info):
     known = _INFO_SCHEMA
 
     def __init__(self, kind: str, bucket: str, stream: dict[str, Any], heading: str = "") -> None:
+        """Derive the status from the info of the bucket's `stream`; `kind` is "k" (key-value) or "o"."""
         state = stream["state"]
         super().__init__(
             {
@@ -391,7 +401,7 @@ async def list_bucket_streams(api: Api, prefix: str) -> list[dict[str, Any]]:
 async def create_bucket(
     api: Api, config: dict[str, Any], kind: str, bucket: str, group: str
 ) -> dict[str, Any]:
-    """Create a bucket's stream and return its stream info. Raises JetStreamError.
+    """Create a bucket's stream, wait briefly for its replicas and return its info. Raises JetStreamError.
 
     `kind` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name in use.
     """
@@ -412,10 +422,9 @@ async def create_bucket(
 async def refuse_data_loss(
     api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any], label: str, force: bool
 ) -> None:
-    """Raise CommandError if changing the stream configuration would delete stored values, unless `force` is
-    set.
+    """Raise CommandError if updating a stream (info `before`) to `wanted` would delete stored values.
 
-    `label` names the bucket in the error.
+    May request its subject counts; does nothing with `force`. `label` names the bucket in the error.
     """
     lost = "" if force else await describe_loss(api, before, wanted)
     if lost:

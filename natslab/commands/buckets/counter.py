@@ -136,7 +136,11 @@ def _check_counter_subject(subject: str) -> None:
 
 
 async def _fetch_last(context: Context, subject: str, stream: str | None) -> tuple[str, StoredMessage]:
-    """Return the stream name and the last message of a counter. Raises ClientError if there is no message."""
+    """Fetch a counter's last message on the command's connection, and return (stream name, message).
+
+    A `stream` of None is looked up by the subject. Raises CommandError for an invalid subject, and
+    ClientError if there is no counter stream or no message.
+    """
     _check_counter_subject(subject)
     async with context.jetstream() as api:
         config = await _find_counter_stream(api, subject, stream)
@@ -235,9 +239,9 @@ async def decrement(context: Context, subject: str, value: str) -> Count:
 
 
 async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
-    """Publish the signed increment `amount` to a counter and return its new value.
+    """Publish the signed increment `amount` on the command's connection; return the new value as a Count.
 
-    Raises ClientError if the stream does not allow counters.
+    Raises CommandError for an invalid subject, and ClientError if the stream does not allow counters.
     """
     _check_counter_subject(subject)
     async with context.jetstream() as api:

@@ -369,10 +369,10 @@ async def _apply_to_keys(
     pattern: str,
     force: bool,
 ) -> Text:
-    """Call `operation` (delete or purge) on each key in concurrent batches, and return a summary.
+    """Call `operation` (delete or purge) on each key in concurrent batches; return a Text that counts them.
 
-    `verb` and its past participle `done` word the messages. Raises CommandError if there are keys and `force`
-    is false.
+    `verb` and its past participle `done` word the messages. Raises CommandError, before any call, if there
+    are keys and `force` is false.
     """
     amount = pluralize(len(keys), "key")
     require_force(

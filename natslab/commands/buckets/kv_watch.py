@@ -35,7 +35,10 @@ class Watch(Handle):
         return list(self._entries)
 
     async def follow(self, policy: str, revision: int = 0) -> None:
-        """Start watching in the background, from `revision` or, if that is 0, by deliver `policy`."""
+        """Open a connection, register the job and start reading the keys with an ordered consumer.
+
+        Reading runs in the background, from `revision` or, if that is 0, by deliver `policy`.
+        """
         start = StartPosition("by_start_sequence" if revision else policy, (self._prefix + self._key,))
         if revision:
             start.options["opt_start_seq"] = revision
@@ -46,7 +49,10 @@ class Watch(Handle):
         await self.read(make_reader)
 
     async def _on_message(self, message: Message) -> None:
-        """Record a delivered message as an entry; markers are skipped unless deletes are watched."""
+        """Append a message to the entries, store and count it, and schedule the job's end at its limit.
+
+        Delete and purge markers are ignored entirely unless deletes are watched.
+        """
         assert isinstance(message, StreamMessage)
         entry = Entry(
             self.bucket,
@@ -77,12 +83,12 @@ class Watch(Handle):
         return [f"{entry.operation} {entry.key}", detail]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Return the column names and the rows of the newest entries."""
+        """Return the column names and a [number, key, value] row for each of the newest 20 entries."""
         _, rows = super().table()
         return ["#", "Key", "Value"], rows
 
     def json(self) -> Any:
-        """Return the handle's status, the bucket's name and all retained entries as a dict."""
+        """Return the handle's status as a dict, with "bucket" and all kept "entries" but no "messages"."""
         status: dict[str, Any] = super().json()
         del status["messages"]
         return {**status, "bucket": self.bucket, "entries": [entry_json(e) for e in self.entries]}

@@ -297,7 +297,7 @@ async def get(
 
 
 async def _resolve_link(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectStore, ObjectInfo]:
-    """Return the store and the info of the object that `link` points to.
+    """Open the store that `link` points to, fetch the linked object's info, and return (store, info).
 
     Raises ClientError for a link to a whole store.
     """
@@ -327,7 +327,11 @@ def _output_path(entry: ObjectInfo, output: Path | None) -> Path:
 
 
 async def _download(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None:
-    """Write the object to `path`, which changes only once the digest has been verified."""
+    """Write the object to `path`, which changes only once the digest has been verified.
+
+    A symlink at `path` is not followed. Raises CommandError if the folder does not exist, and ClientError if
+    writing fails.
+    """
     if not path.parent.is_dir():
         raise CommandError(
             f"There can be no file in {str(path.parent)!r}: there is no such folder.",

@@ -33,7 +33,10 @@ class ObjectWatch(Handle):
         return list(self._entries)
 
     async def follow(self) -> None:
-        """Start watching in the background: first the latest info of each object, then every change."""
+        """Open a connection, register the job and start reading the metadata with an ordered consumer.
+
+        Reading runs in the background: first the latest info of each object, then every change.
+        """
         start = StartPosition("last_per_subject", (f"$O.{self.bucket}.M.>",))
 
         async def make_reader(_api: Api) -> Reader:
@@ -42,7 +45,10 @@ class ObjectWatch(Handle):
         await self.read(make_reader)
 
     async def _on_message(self, message: Message) -> None:
-        """Record a delivered metadata message as an entry; one that cannot be parsed is ignored."""
+        """Append a message to the entries, store and count it, and schedule the job's end at its limit.
+
+        A message that is not valid object metadata is ignored entirely.
+        """
         assert isinstance(message, StreamMessage)
         stored = StoredMessage(
             message.subject, message.seq, message.data, message.headers, stored_at(message)
@@ -59,19 +65,19 @@ class ObjectWatch(Handle):
         return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
     def _format_row(self, _message: Message, number: int) -> list[str]:
-        """Return the cells [operation and name, size] of entry `number`, counted from 1."""
+        """Return the cells ["PUT name", size] or ["DEL name", ""] of entry `number`, counted from 1."""
         entry = self._entries[number - 1 - (self.count - len(self._entries))]
         if entry.deleted:
             return [f"DEL {one_line(entry.name)}", ""]
         return [f"PUT {one_line(entry.name)}", format_object_size(entry)]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Return the column names and the rows of the newest entries."""
+        """Return the column names and a [number, object, size] row for each of the newest 20 entries."""
         _, rows = super().table()
         return ["#", "Object", "Size"], rows
 
     def json(self) -> Any:
-        """Return the handle's status, the store's name and all retained entries as a dict."""
+        """Return the handle's status as a dict, with "bucket" and all kept "entries" but no "messages"."""
         status: dict[str, Any] = super().json()
         del status["messages"]
         return {**status, "bucket": self.bucket, "entries": [e.fields for e in self.entries]}

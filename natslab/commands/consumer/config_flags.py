@@ -153,6 +153,7 @@ def config_options(names: Iterable[str] = tuple(_FLAGS)) -> Callable[[F], F]:
 def apply_flags(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
     """Return a copy of the consumer configuration `base` with the flags that were given applied.
 
+    None, (), "_unset_" and, except for --max-deliver, -1 count as not given. Durations become nanoseconds.
     Raises CommandError for invalid or contradictory flags.
     """
     config = dict(base)
@@ -212,7 +213,10 @@ _DELIVER_POLICIES = {
 
 
 def _apply_deliver(config: dict[str, Any], given: Mapping[str, Any]) -> None:
-    """Set the deliver policy and start position in `config` from --deliver, if given. Raises CommandError."""
+    """Set the deliver policy in `config` from --deliver, if given, and replace or remove its start position.
+
+    A number is a start sequence, and a duration a start time that long ago. Raises CommandError.
+    """
     text = given.get("deliver")
     if text is None:
         return
@@ -340,7 +344,11 @@ IMMUTABLE_FIELDS = frozenset({
 
 
 def with_server_defaults(config: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a copy of a consumer configuration with the defaults that the server would fill in."""
+    """Return a copy of a consumer configuration with the defaults that the server would fill in.
+
+    Fields that are 0, False, "" or None count as unset. With acks, a backoff's first step replaces
+    `ack_wait`.
+    """
     result = {**_SERVER_DEFAULTS, **{k: v for k, v in config.items() if v not in (0, "", None)}}
     if result["ack_policy"] != "none":
         backoff = result.get("backoff")
@@ -352,9 +360,10 @@ def with_server_defaults(config: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
-    """Return a note for each field that the server stored differently than requested.
+    """Return a note for each non-empty requested field that the server stored differently.
 
-    Adds a note about the inactivity timeout if the consumer is ephemeral.
+    Names, `pause_until` and `opt_start_time` are skipped. Adds a note about the inactivity timeout if the
+    consumer is ephemeral.
     """
     notes = []
     for name, (want, have) in diff_configs(requested, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():

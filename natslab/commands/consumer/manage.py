@@ -143,7 +143,8 @@ async def add(
 def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
     """Set the name, durable name and the CLI's default ack policy in `config`, in place, and return it.
 
-    Raises CommandError if the name is invalid, conflicts with `config`, or is missing for a durable.
+    The default is "none" for push and "explicit" for pull. `ephemeral` removes the durable name. Raises
+    CommandError if the name is invalid, conflicts with `config`, or is missing for a durable.
     """
     configured = config.get("name") or config.get("durable_name")
     if name and configured and name != configured:
@@ -178,7 +179,11 @@ def _write_config(config: dict[str, Any], path: Path) -> Text:
 
 
 async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
-    """Create the consumer and return its info, or update it if it exists and return the differences."""
+    """Create the consumer, wait briefly for its replicas and return its info as a Made.
+
+    If it exists, update it instead (which may add to `wanted`) and return a Change. The result has notes on
+    values that the server overrode and on filters that cannot match.
+    """
     name = str(wanted.get("name", ""))
     before = await find_consumer(api, stream, name) if name else None
     if before is not None:
@@ -192,7 +197,11 @@ async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Re
 
 
 async def _request_create(api: Api, stream: str, config: dict[str, Any], action: str) -> dict[str, Any]:
-    """Send CONSUMER.CREATE with `action` "create" or "update", and return the consumer info."""
+    """Send CONSUMER.CREATE with `action` "create" or "update", and return the consumer info.
+
+    The info's config always has the name. Raises JetStreamError, reworded if the stream or consumer is
+    missing.
+    """
     name = config.get("name", "")
     subject = f"CONSUMER.CREATE.{stream}.{name}" if name else f"CONSUMER.CREATE.{stream}"
     try:
@@ -204,9 +213,10 @@ async def _request_create(api: Api, stream: str, config: dict[str, Any], action:
 
 
 async def _update_consumer(api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any]) -> Result:
-    """Update the consumer whose info is `before` to the configuration `wanted`; return the differences.
+    """Update the consumer whose info is `before` to the configuration `wanted`; return a Change.
 
-    An existing pause and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused.
+    It has the differences, and notes on overridden values and filters that cannot match. An existing pause
+    and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused.
     """
     old, name = before["config"], before["name"]
     if "pause_until" not in wanted and old.get("pause_until"):
@@ -262,8 +272,9 @@ def _update_error(
 
 
 async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
-    """Return a list with one warning if a consumer filter can match no subject of the stream, else [].
+    """Fetch the stream's subjects; return a list with one warning if a filter can match none, else [].
 
+    Also [] without a filter, if the request fails, or if the stream has a subject transform or no subjects.
     The server accepts such a consumer silently (measured).
     """
     if not (config.get("filter_subject") or config.get("filter_subjects")):

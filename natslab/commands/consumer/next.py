@@ -90,7 +90,7 @@ class Fetched(Result):
         return b"".join(m.data + b"\n" for m in self.messages) if self.raw and self.messages else None
 
     def text(self) -> str:
-        """Return the heading and a table of the messages, or with --raw only the payloads."""
+        """Return the heading and a table of any messages; with --raw and messages, only the payloads."""
         if self.raw and self.messages:
             return "\n".join(escape_text(m.text) for m in self.messages)
         return "\n\n".join([self._caption(), *([format_table(*self.table())] if self.messages else [])])
@@ -256,7 +256,7 @@ async def next_(
 
 
 def _unacked_messages(result: Fetched) -> list[StreamMessage]:
-    """Return the fetched messages whose ack, nak or term the server has not confirmed."""
+    """Return the fetched messages after the first `result.answered`, whose ack is not confirmed yet."""
     return result.messages[result.answered :]
 
 
@@ -289,12 +289,12 @@ def _batch_size(state: dict[str, Any], count: int) -> int:
 def _make_collector(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[bool]]:
     """Return an async callback that appends each delivered message to `result` and returns False.
 
-    With `hold`, the callback also registers the message as held in the current lab.
+    With `hold`, the callback also sets the message's `answer` to "held" and adds it to the lab's `held`.
     """
     held = current_lab().held if hold else None
 
     async def collect(message: StreamMessage) -> bool:
-        """Append the message to the result, register it as held if requested, and return False."""
+        """Append the message to the result, with `hold` mark and register it as held, and return False."""
         result.messages.append(message)
         if held is not None:
             message.answer = "held"
@@ -322,7 +322,7 @@ def _mark_holding(client: Any, hold: bool) -> Any:
 
 
 async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
-    """Send `say` (ack, nak or term) for each unacknowledged message and record that in `result`.
+    """Send `say` (ack, nak or term) for each unacknowledged message; set its `answer` and `result.answered`.
 
     Other values do nothing. Only the last ack awaits confirmation, as the server handles them in order.
     Raises ClientError if that takes longer than `timeout` seconds.
@@ -346,9 +346,10 @@ async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
 async def _record_ending(
     api: Api, result: Fetched, ending: PullOutcome, group: str | None, wait: float
 ) -> None:
-    """Set `result.status`, and `result.why` if fewer messages arrived than requested.
+    """Set `result.status` to 200 if all requested messages arrived, else to the pull's, and `result.why`.
 
-    Raises an error if the server rejected the pull, or the consumer was deleted before any delivery.
+    May fetch the consumer's info to find the reason, and then change a missing status to 408, in `ending`
+    too. Raises ClientError if the server rejected the pull, or the consumer was deleted before any delivery.
     """
     stream, consumer = result.stream, result.consumer
     result.status = ending.status
@@ -387,7 +388,10 @@ async def _record_ending(
 async def _bad_request_error(
     api: Api, stream: str, consumer: str, group: str | None, description: str
 ) -> NatslabError:
-    """Return the error for a pull rejected with status 400, naming a valid priority group if that was why."""
+    """Fetch the consumer's info and return the error for a pull rejected with status 400.
+
+    If the priority group was the reason, the error names a valid one.
+    """
     state = await fetch_consumer_info(api, stream, consumer)
     groups = state["config"].get("priority_groups") or []
     if "group" in description.lower() and groups:

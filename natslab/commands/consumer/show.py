@@ -178,7 +178,7 @@ def _report_row(details: dict[str, Any], raw: bool) -> list[str]:
 
 
 def _format_peers(cluster: dict[str, Any]) -> str:
-    """Return the sorted server names of a RAFT group, the leader starred; without peers, only its name."""
+    """Return a RAFT group's sorted server names, the leader starred; without peers, the leader or ""."""
     peers = [str(p["name"]) for p in cluster.get("replicas") or []]
     leader = cluster.get("leader", "")
     if not peers:
@@ -225,10 +225,10 @@ async def find(context: Context, stream: str | None, **flags: Any) -> Result:
 async def find_consumers(
     api: Api, stream: str | None, flags: dict[str, Any], all: bool = False
 ) -> tuple[str, list[dict[str, Any]]]:
-    """Return the stream's name and the infos of its consumers that match all the filter flags.
+    """Fetch a stream's consumers; return (stream name, infos of those that match all the filter flags).
 
-    With --invert, those that do not match. Consumers that report no state are left out. Raises CommandError
-    for invalid flags.
+    With --invert, those that do not match. A `stream` of None means the only stream. Consumers that report no
+    state are left out. Raises CommandError for invalid flags.
     """
     if flags["pull"] and flags["push"]:
         raise CommandError("--pull and --push exclude each other.", "Use one of them.")

@@ -77,8 +77,8 @@ async def make_reader(
 ) -> Reader:
     """Return the stream reader that the flags of `sub` select. Raises NatslabError for invalid flags.
 
-    The reader stops requesting after `limit` messages (0: never). May create a durable consumer, and sets
-    `flags["ack"]` to False if there is nothing to acknowledge.
+    The reader stops requesting after `limit` messages (never for 0 or with --ignore-subject). May look up the
+    stream and create a durable consumer, and sets `flags["ack"]` to False if there is nothing to acknowledge.
     """
     reader = await _select_reader(context, subjects, flags, api)
     reader.limit = 0 if flags["ignore_subject"] else limit
@@ -90,7 +90,8 @@ async def _select_reader(
 ) -> Reader:
     """Validate the flags of `sub` and return a durable, direct or ordered reader for the stream.
 
-    Sets `flags["ack"]` to False if there is nothing to acknowledge. Raises CommandError.
+    Without --stream, the stream is looked up by `subjects`. A missing durable consumer is created. Sets
+    `flags["ack"]` to False if there is nothing to acknowledge. Raises CommandError.
     """
     for name, problem in _INCOMPATIBLE_FLAGS.items():
         if flags[name]:
@@ -153,7 +154,8 @@ async def _durable_reader(
 ) -> Reader:
     """Return a push or pull reader for the durable consumer, which is created if it does not exist.
 
-    Sets `flags["ack"]` to False if the consumer takes no acks.
+    The reader's `notes` mention the creation, ignored flags and missing acks. Sets `flags["ack"]` to False if
+    the consumer takes no acks.
     """
     state = await find_consumer(api, stream, durable)
     notes = []
@@ -229,7 +231,10 @@ async def sub(
     handle = Subscribed(context, f"consumer sub {label}".rstrip(), count or 0, flags)
 
     async def open_reader(api: Api) -> Reader:
-        """Look up the consumer and return a push or pull reader for it; turn acks off if it takes none."""
+        """Look up the consumer and return a push or pull reader for it, with the handle's limit.
+
+        Sets `flags["ack"]` to False if it takes no acks. Refuses --deliver-group for a pull consumer.
+        """
         source, name = await pick_consumer(api, stream, consumer, context.all)
         config = (await fetch_consumer_info(api, source, name))["config"]
         if config["ack_policy"] == "none":

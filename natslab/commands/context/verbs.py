@@ -75,10 +75,11 @@ def copy(
 def _save_context(
     context: Context, name: str, settings: dict[str, Any], description: str | None, select: bool, embed: bool
 ) -> Facts:
-    """Merge the command's connection flags into `settings`, save them as context `name` and show it.
+    """Merge the command's connection flags into `settings` in place, and save them as context `name`.
 
-    `select` makes it the selected context; `embed` stores the contents of credential files instead of their
-    paths. Raises CommandError if two kinds of credentials are given.
+    Returns the result that shows it. New credentials clear those of other kinds. `select` makes it the
+    selected context; `embed` stores the contents of credential files instead of their paths. Raises
+    CommandError if two kinds of credentials are given.
     """
     flags = context.common
     given = [kind for kind in stored_context.LOGIN_FLAGS if context.explicit & {*kind}]
@@ -258,7 +259,7 @@ def _probe_context(name: str) -> Context:
 
 
 async def _try_connect(name: str) -> str:
-    """Connect with stored context `name` and return the error message, or "" on success."""
+    """Connect with stored context `name`, disconnect, and return the error message, or "" on success."""
     try:
         async with _probe_context(name).client("natslab"):
             return ""

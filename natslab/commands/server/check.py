@@ -296,7 +296,8 @@ async def check_meta(
 def _check_certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: float | None) -> None:
     """Add a message about the expiry of the server's TLS certificate to `check`.
 
-    `warn` and `crit` are thresholds in seconds before the expiry; nothing is added if neither is set.
+    `warn` and `crit` are thresholds in seconds before the expiry; nothing is added if neither is set. A
+    missing or expired certificate is critical.
     """
     if not (warn or crit):
         return

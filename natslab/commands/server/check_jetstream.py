@@ -90,7 +90,10 @@ def _make_perf(name: str, value: float, help: str, warn: float | None = 0, crit:
 
 
 def _with_metadata(flags: Mapping[str, Any], metadata: Mapping[str, str]) -> dict[str, Any]:
-    """Return a copy of the flags with unset thresholds filled in from `io.nats.monitor.*` metadata."""
+    """Return a copy of the flags with unset thresholds filled in from `io.nats.monitor.*` metadata.
+
+    Only flags that exist and are None, 0 or negative are filled: with seconds for a time, else an int.
+    """
     merged = dict(flags)
     for key, text in metadata.items():
         name = key.removeprefix("io.nats.monitor.").replace("-", "_")
@@ -101,7 +104,11 @@ def _with_metadata(flags: Mapping[str, Any], metadata: Mapping[str, str]) -> dic
 
 
 def _check_replicas(check: Check, cluster: Mapping[str, Any], flags: Mapping[str, Any]) -> None:
-    """Add messages on a stream's leader and its replicas' count, lag and activity to `check`."""
+    """Add messages on a stream's offline replicas to `check`, and on their count, lag and activity.
+
+    The last three need their flags; --peer-expect also adds a "peers" metric. Without a leader, or outside a
+    cluster when several peers are expected, only one critical is added.
+    """
     expect = flags["peer_expect"]
     if not cluster.get("name"):
         if expect and expect > 1:
@@ -139,7 +146,10 @@ def _report_failures(check: Check, failing: Sequence[Any], bad: str, good: str) 
 
 
 def _check_sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, Any]) -> None:
-    """Add messages and metrics on the count, lag and activity of a stream's sources or mirror to `check`."""
+    """Add messages and metrics on the count, lag and activity of a stream's sources or mirror to `check`.
+
+    Each is added only if its threshold flag is set.
+    """
     mirror = [info["mirror"]] if info.get("mirror") else []
     sources = info.get("sources") or []
     minimum, maximum = flags["min_sources"], flags["max_sources"]
@@ -487,7 +497,7 @@ async def check_kv(
 
 
 async def _has_value(api: Api, bucket: str, key: str) -> bool:
-    """Return whether the key's last message in the bucket exists and is not a delete or expiry marker."""
+    """Fetch the key's last message; return whether it exists and is no delete, purge or expiry marker."""
     try:
         response = await api.call(f"STREAM.MSG.GET.KV_{bucket}", {"last_by_subj": f"$KV.{bucket}.{key}"})
     except JetStreamError as e:

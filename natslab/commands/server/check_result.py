@@ -36,7 +36,7 @@ class Perf:
     steady: bool = True  # whether the value is the same on every run
 
     def to_nagios(self) -> str:
-        """Return the metric as Nagios performance data: `name=value`, then `;warn;crit` if either is set."""
+        """Return Nagios performance data: `name=value` with its unit, then `;warn;crit` if either is set."""
         number = f"{self.value:.4f}" if self.unit == "s" else _format_decimal(self.value)
         limits = (
             f";{_format_decimal(self.warn)};{_format_decimal(self.crit)}" if self.warn or self.crit else ""
@@ -127,7 +127,10 @@ class Check(Result):
         }
 
     def done(self) -> Check:
-        """Write the result to --outfile, if given, and return `self`. Raises ServerError if writing fails."""
+        """Write the result to --outfile, if given, add a note saying so, and return `self`.
+
+        Raises ServerError if writing fails.
+        """
         if self._outfile is not None:
             write(self._outfile, self.text() + "\n")
             self.notes.append(f"it was written to {self._outfile}.")

@@ -44,7 +44,7 @@ _META_EXPLANATION = (
 
 
 async def _find_meta_leader(servers: Servers) -> tuple[Leadership, dict[str, Any]]:
-    """Return the meta group's leadership and its leader's RAFTZ report; the highest term wins.
+    """Request RAFTZ; return (the meta group's Leadership, its leader's report). The highest term wins.
 
     Without a leader the report is {}, and the leadership's `cluster` is "" if there is no meta group at all.
     """
@@ -275,7 +275,10 @@ async def balance(
 
 
 def _is_movable(connection: dict[str, Any], kind: tuple[str, ...], idle: float | None) -> bool:
-    """Return whether a connection is not natslab's, is of a kind in `kind`, and was idle `idle` seconds."""
+    """Return whether a connection is not natslab's, is of a kind in `kind`, and has been idle long enough.
+
+    `idle` is the minimum in seconds, or None for no minimum.
+    """
     if str(connection.get("name", "")).startswith(INTERNAL_PREFIX):
         return False
     if str(connection.get("kind") or "Client") not in kind:

@@ -73,7 +73,10 @@ class _Usage:
 
     @classmethod
     def from_reply(cls, reply: ServerReply, account: str | None) -> _Usage:
-        """Return the usage in a JSZ reply: the server's totals, or those of `account` on that server."""
+        """Return the usage in a JSZ reply: the server's totals for an `account` of None, else that account's.
+
+        An account's usage is the sum over its streams on that server; all zero if it has none.
+        """
         jsz = reply.facts
         if account is None:
             return cls(
@@ -212,7 +215,10 @@ def _total_row(columns: Sequence[Column], usages: Sequence[_Usage]) -> list[str]
 
 
 def _meta_table(leader: _Usage, full: bool) -> ReportTable:
-    """Return the table of the meta group's peers, as reported by its leader."""
+    """Return the table of the meta group's servers, as reported by its leader, which is included.
+
+    `full` adds the columns that vary between runs: ID, Active and Lag.
+    """
     meta = leader.meta
     peers = [
         *(meta.get("replicas") or []),

@@ -180,7 +180,10 @@ async def report_gateways(
 
 
 def _gateway_links(reply: ServerReply, names: dict[str, str]) -> Iterator[_Link]:
-    """Yield each inbound and outbound gateway connection in a GATEWAYZ reply; `names` maps IDs to names."""
+    """Yield a _Link per inbound and outbound gateway connection in a GATEWAYZ reply.
+
+    `names` maps server IDs to names; an unknown remote keeps its ID as its name.
+    """
     port = reply.facts.get("port", "")
     inbound = reply.facts.get("inbound_gateways") or {}
     outbound = {name: [gateway] for name, gateway in (reply.facts.get("outbound_gateways") or {}).items()}

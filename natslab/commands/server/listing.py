@@ -34,7 +34,8 @@ _SORT_FIELDS = {
 async def _server_records(context: Context, expect: int = 0) -> list[dict[str, Any]]:
     """Request VARZ and return a summary dict per server, sorted by name, with the full report as "varz".
 
-    A lab server that does not reply gets a dict with only "name" and "state".
+    A lab server that does not reply gets a dict with only "name" and "state"; if none is reachable, nothing
+    is sent. `expect` is the number of replies to wait for (0: all).
     """
     states = lab_server_states(context)
     unreachable = unreachable_servers(context)

@@ -114,7 +114,11 @@ class Mapping:
         )
 
     def _compile_bucket(self, name: str, arguments: list[str]) -> TokenMaker:
-        """Return the function that computes the bucket number for a `partition` or `random` call."""
+        """Return the function that computes the bucket number, as digits, of a `partition` or `random` call.
+
+        `partition` hashes the listed wildcard tokens, or without any the whole subject. Raises CommandError
+        for invalid arguments.
+        """
         buckets = _parse_int(name, arguments[0], end=_INT32) % 2**32 or 1
         if name == "random":
             return lambda _tokens: b"%d" % random.randrange(min(buckets, 2**32 - buckets))

@@ -92,11 +92,12 @@ async def request_all(
     first: float,
     scope: str = "SERVER",
 ) -> list[ServerReply]:
-    """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, sorted by server name.
+    """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, errors included, by server name.
 
     With scope "ACCOUNT", any user may send it, and the servers report on that user's account. Waits up to
     `first` seconds for the first reply, then for `expect` replies (0: until they stop arriving). Raises
-    Timeout if there is none.
+    Timeout if there is none. External servers are asked for large reports in pages, which may add to
+    `context.notes`.
     """
     subject = f"$SYS.REQ.{scope}.PING.{endpoint}"
     if context.is_external and endpoint not in SMALL:
@@ -120,8 +121,9 @@ async def _request_paged(
 ) -> list[ServerReply]:
     """Request a report from external servers in pages and return up to `expect` replies (0: all).
 
-    Paging keeps a large reply from closing a leafnode connection. Notes on omitted data are added to
-    `context.notes`; raises ClientError if everything was omitted.
+    A roll call, and with several clusters VARZ, is requested first. Paging keeps a large reply from closing a
+    leafnode connection. Notes on omitted data are added to `context.notes`; raises ClientError if everything
+    was omitted. The replies have an `rtt` of 0.
     """
 
     async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
@@ -162,7 +164,9 @@ async def _collect_replies(
 ) -> list[ServerReply]:
     """Publish one request and return the replies in order of arrival; [] if none comes in `first` seconds.
 
-    Stops once the servers in `names` have replied, or else after `expect` replies or a gap.
+    Stops once the servers in `names` have replied, or else after `expect` replies or a gap; also, silently,
+    on no responders or at the command's timeout. Undecodable replies are skipped, and account names are
+    translated both ways. With --trace, the exchange is appended to `context.trace`.
     """
     awaited = list(names)  # servers of different clusters may have the same name
     inbox = system.new_inbox()
@@ -264,7 +268,8 @@ class Servers:
     async def request_raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[ServerReply]:
         """Request a monitoring endpoint and return all replies, errors included, sorted by server name.
 
-        Raises ClientError or CommandError if no server replies.
+        Uses the system connection and the server filter; with --archive, nothing is sent and the replies are
+        read from that file. Raises ClientError or CommandError if no server replies.
         """
         context = self.context
         if archive := context.values.get("archive"):
@@ -288,7 +293,8 @@ class Servers:
     ) -> list[ServerReply]:
         """Return the archived replies of an endpoint from the servers that match the filter, by name.
 
-        Problems with the archive are added to the command's; raises CommandError if no reply could be read.
+        For CONNZ, only the connections that match `body` are kept. Problems with the archive are added to
+        `context.problems`; raises CommandError if they leave no reply.
         """
         account = str(body.get("account") or "") if endpoint in ("ACCOUNTZ", "RAFTZ") else ""
         # VARZ contains the data of STATSZ.
@@ -348,7 +354,10 @@ class Servers:
 
 
 def _matches_connz_request(connection: Mapping[str, Any], body: Mapping[str, Any]) -> bool:
-    """Return whether an archived connection passes the filters in the CONNZ request `body`."""
+    """Return whether an archived connection passes the account, user and subject filters of a CONNZ `body`.
+
+    Always False for a request for closed connections, which archives do not contain.
+    """
     subject = body.get("filter_subject")
     subjects = [*(connection.get("subscriptions_list") or [])]
     subjects += [detail["subject"] for detail in connection.get("subscriptions_list_detail") or []]

@@ -90,9 +90,9 @@ async def report_health(
 
 
 async def default_account(servers: Servers, stream: str | None) -> str | None:
-    """Return the account to look for `stream` in: the learner's "A" if a server has it, else "$G".
+    """Request ACCOUNTZ and return the account to look for `stream` in: "A" if a server has it, else "$G".
 
-    Returns None, without a request, if no stream is given.
+    "A" is the learner's account. Returns None, without a request, if no stream is given.
     """
     if not stream:
         return None
@@ -442,6 +442,7 @@ class Usage(Report):
     """A report with one bar per server; `.usage` maps each server's name to its value."""
 
     def __init__(self, title: str, usage: dict[str, float], show: Any) -> None:
+        """Build a row per server, with a bar scaled to the largest value and the text `show(value)`."""
         self.usage = usage
         peak = max(usage.values(), default=0)
         rows = [[name, f"{text_bar(n, peak)} {show(n)}"] for name, n in usage.items()]

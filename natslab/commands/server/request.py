@@ -100,9 +100,10 @@ class Answers(Result):
 async def _request_endpoint(
     context: Context, endpoint: str, body: Mapping[str, Any], flags: Mapping[str, Any], wait: int | None
 ) -> Answers:
-    """Request a monitoring endpoint from the servers that the flags select, and return their replies.
+    """Request a monitoring endpoint from the servers that the flags select; return the successful replies.
 
-    Unset options in `body` are dropped. `wait` is the number of replies to wait for.
+    The result has a note for each lab server that did not reply. Options in `body` that are None, False, 0 or
+    "" are dropped. `wait` is the number of replies to wait for.
     """
     servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
     if flags.get("host"):
@@ -338,7 +339,8 @@ async def send_admin_request(
 ) -> dict[str, Any]:
     """Send `$SYS.REQ.SERVER.<id>.<action>`, such as KICK or RELOAD, and return the parsed response.
 
-    Raises ClientError, which calls the server `name`, if it has no responder or the server refuses.
+    Uses the system connection, and with --trace appends the exchange to `context.trace`. Raises ClientError,
+    which calls the server `name`, if it has no responder or the server refuses.
     """
     subject = f"$SYS.REQ.SERVER.{id}.{action}"
     data = json.dumps(body).encode() if body else b""

@@ -46,7 +46,10 @@ class _ServerMonitor:
         self._previous: tuple[float, Mapping[str, Any]] | None = None
 
     async def poll(self) -> Rows:
-        """Request VARZ and CONNZ, and return a table of the connections, titled with the server's load."""
+        """Request VARZ and CONNZ, and return a table of the connections, titled with the server's load.
+
+        In a lab, natslab's own connections are left out. The counters are kept for the next poll's rates.
+        """
         flags = self._flags
         (server,) = (await self._servers.request("VARZ"))[:1]
         body = {"limit": flags["conns"], "sort": flags["sort"], "subscriptions": flags["subs"]}
@@ -71,7 +74,10 @@ class _ServerMonitor:
         )
 
     def _format_load(self, varz: Mapping[str, Any]) -> str:
-        """Return three lines on CPU, memory and traffic rates, and keep `varz` for the next call's rates."""
+        """Return a three-line text on CPU, memory and traffic rates; the rates are 0 on the first call.
+
+        Keeps `varz` and the time for the next call's rates.
+        """
         now = time.monotonic()
         then, before = self._previous or (now, varz)
         self._previous = now, varz

@@ -218,7 +218,10 @@ class _ApiRequestWatch(Watching):
         self._api_subs: list[Any] = []
 
     async def listen(self) -> _ApiRequestWatch:
-        """Subscribe to `$JS.API.>`, start refreshing the table in the background and return `self`."""
+        """Subscribe to `$JS.API.>`, register the job, refresh its table in the background and return `self`.
+
+        Opens its own connection to an external system; in a lab it uses the shared system client.
+        """
         context = self._context
         client = (
             await context.connect(context.client_name("watch"))
@@ -260,7 +263,7 @@ class _ApiRequestWatch(Watching):
         return Rows("", headings, rows, entries, "No request has come yet")
 
     async def finish(self, why: str) -> None:
-        """Unsubscribe and end the watch; call this on natslab's loop."""
+        """Unsubscribe, end and unregister the watch, and close any own connection; call on natslab's loop."""
         subscriptions, self._api_subs = self._api_subs, []
         for subscription in subscriptions:
             await subscription.unsubscribe()

@@ -43,8 +43,9 @@ async def discover(
 ) -> list[dict[str, Any]]:
     """Send a PING, INFO or STATS request; return up to `most` responses, sorted by name, version and ID.
 
-    Each response gets its round-trip time in seconds as `rtt`. In a watched lab, STATS responses are also
-    appended to the tape. Raises CommandError if no service responds.
+    Each response gets its round-trip time in seconds as `rtt`; replies that are not service responses are
+    skipped. In a watched lab, STATS responses are also appended to the tape, and with --trace all replies to
+    `context.trace`. Raises CommandError if no service responds.
     """
     target = discovery_subject(operation, name, id)
     check_subject(target)

@@ -91,7 +91,10 @@ class Served(Replies):
         self._names = name, endpoint
 
     async def _subscribe(self, client: Client, subjects: Sequence[str], _group: str) -> None:
-        """Start the service on `client` with one endpoint, which listens on the first subject."""
+        """Start the service on `client` with one endpoint, which listens on the first subject.
+
+        Sets `service`, and adds it to the job's subscriptions so that it stops with the job.
+        """
         name, endpoint = self._names
         self.service = await add_service(
             client, name=name, version="1.0.0", description=f"A service of natslab ({name}.{endpoint})"
@@ -100,8 +103,10 @@ class Served(Replies):
         self._subscriptions.append(_Endpoint(self.service, subjects[0]))
 
     async def _handle_request(self, request: Request) -> None:
-        """Compute the reply to a request, record both, and respond. Raises ServiceError if the handler
-        failed.
+        """Compute the reply to a request, record both, and respond unless the reply is None.
+
+        If the handler failed, the error is added to `errors` and ServiceError is raised instead of
+        responding.
         """
         message = Message(request.subject, request.data, dict(request.headers or {}), "", "", time.time())
         error_count = len(self.errors)

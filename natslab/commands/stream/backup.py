@@ -59,7 +59,7 @@ class Backup(Info):
         return f"Stream {self.facts['stream']} was written to {self.facts['folder']}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Return one untitled section with the message, byte and consumer counts.
+        """Return one untitled section with the message and byte counts, and the consumers' if backed up.
 
         The size on disk is left out, because it varies between runs.
         """
@@ -116,9 +116,10 @@ async def backup(
 
 
 async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
-    """Write a snapshot of the stream to the folder `target` and return a summary of it.
+    """Write a snapshot of the stream to the folder `target`, created if needed, and return a summary of it.
 
-    `body` holds the options of the snapshot request. An older backup of the same stream is replaced.
+    `body` holds the options of the snapshot request. An older backup of the same stream is replaced; raises
+    CommandError if `target` holds anything else.
     """
     info = await fetch_stream_info(api, stream)
     _check_target(target, info.name)
@@ -148,9 +149,9 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
 
 
 def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
-    """Return a context manager that yields the folder to write the backup into.
+    """Return a context manager that yields the folder to write into: `target`, if that is a folder already.
 
-    A new folder gets the name `target` only when the backup is complete.
+    Otherwise it yields a temporary folder, which is renamed to `target` on success and removed on failure.
     """
     return contextlib.nullcontext(target) if target.is_dir() else creating_folder(target, 0o700)
 
@@ -255,7 +256,9 @@ async def restore_stream(
 ) -> StreamInfo:
     """Restore the stream backed up in the folder `file` and return its info.
 
-    `changes`, `cluster` and `tag` override its configuration. Raises CommandError if the stream exists.
+    `changes`, `cluster` and `tag` override its configuration; the result has a note if its limits removed
+    messages. Raises CommandError if the stream exists or the backup is broken, and ClientError if the server
+    refuses it.
     """
     meta = read_backup_meta(file)
     config = {**meta["config"], **changes}

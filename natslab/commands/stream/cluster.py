@@ -176,7 +176,10 @@ def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) 
 
 
 def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int, force: bool) -> None:
-    """Raise CommandError if `peer` has no replica, or has the only copy of messages and `force` is unset."""
+    """Raise CommandError if `peer` is None, has no replica, or has the only copy of messages.
+
+    `force` permits the last case.
+    """
     if peer is None:
         raise CommandError("From which server?", available_hint(lead.peers))
     if peer not in lead.peers:

@@ -189,9 +189,9 @@ def apply_flags(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, 
 
 
 def apply_placement(out: dict[str, Any], flags: Mapping[str, Any]) -> None:
-    """Update the placement in the stream configuration `out` from the --cluster and --tag flags.
+    """Update the placement in the stream configuration `out`, in place, from --cluster and --tag or --tags.
 
-    An empty string removes the cluster or the tags.
+    An empty string removes the cluster or the tags; an existing placement that is left empty becomes None.
     """
     placement = dict(out.get("placement") or {})
     if texts := (*flags.get("tag", ()), *flags.get("tags", ())):
@@ -321,7 +321,10 @@ def build_config(stream: str | None, body: str | None, flags: Mapping[str, Any])
 
 
 def check_config(config: Mapping[str, Any]) -> None:
-    """Raise CommandError for a stream configuration that the server would reject with a vaguer message."""
+    """Raise CommandError for a stream configuration that the server would reject with a vaguer message.
+
+    Checks only the subjects, what discard per subject needs, and a duplicate window longer than `max_age`.
+    """
     for subject in config.get("subjects") or []:
         check_subject(subject, wildcards=True)
     if config.get("discard_new_per_subject"):
@@ -344,7 +347,7 @@ def check_config(config: Mapping[str, Any]) -> None:
 
 
 def limit_warnings(config: Mapping[str, Any]) -> list[str]:
-    """Return a warning for each stream limit that a smaller overall limit makes unreachable."""
+    """Return warnings if `max_msg_size` exceeds `max_bytes`, or `max_msgs_per_subject` exceeds `max_msgs`."""
     notes = []
     msg_size, max_bytes = int(config.get("max_msg_size") or -1), int(config.get("max_bytes") or -1)
     if 0 < max_bytes < msg_size:

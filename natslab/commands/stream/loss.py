@@ -32,7 +32,8 @@ async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, 
 async def describe_loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
     """Describe which messages would be deleted by updating a stream (info `before`) to `wanted`.
 
-    Returns a phrase such as "7 of 8 messages (max_msgs 1)", or "" if none would be.
+    Returns a phrase such as "7 of 8 messages (max_msgs 1)", or "" if none would be. Fetches the counts per
+    subject if that limit is lowered.
     """
     config, state = before["config"], before["state"]
     stored = int(state["messages"])

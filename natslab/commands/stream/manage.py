@@ -96,6 +96,7 @@ def _format_json(body: Mapping[str, Any]) -> str:
 async def fetch_stream_info(api: Api, name: str | None, all: bool = False, **options: Any) -> StreamInfo:
     """Fetch the info of stream `name`, or of the only stream if that is None; raise if there is none.
 
+    While it has no leader or a lagging replica, polls for up to 0.5 s and then returns the info as it is.
     `all` is passed to `pick_stream`, and `options` form the body of the request.
     """
     stream = await pick_stream(api, name, all)
@@ -188,9 +189,10 @@ def _has_input(config: Mapping[str, Any]) -> bool:
 
 
 async def _add_creation_notes(api: Api, result: StreamInfo, has_subjects: bool) -> None:
-    """Add notes to a new stream's `result` on likely mistakes.
+    """Add notes and warnings to a new stream's `result` on likely mistakes.
 
-    These are unreachable limits, a subject that defaulted to the stream's name, and missing source streams.
+    These are unreachable limits, a subject that defaulted to the stream's name, and missing source streams,
+    which it looks up on the server.
     """
     config = result.config
     result.warn(*limit_warnings(result.facts["config"]))
@@ -207,8 +209,9 @@ async def _add_creation_notes(api: Api, result: StreamInfo, has_subjects: bool) 
 async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any], force: bool) -> Change:
     """Update the stream whose info is `before` to the configuration `wanted`; return the differences.
 
-    Nothing is sent if nothing would change. Raises CommandError if messages would be deleted and `force` is
-    unset, and JetStreamError, with the requested changes in its hint, if the server refuses.
+    Nothing is sent if nothing would change. If the replica count changes, waits up to 3 s for the replicas.
+    Raises CommandError if messages would be deleted and `force` is unset, and JetStreamError, with the
+    requested changes in its hint, if the server refuses.
     """
     name = wanted["name"]
     requested = diff_configs(before["config"], _with_server_defaults(before["config"], wanted), FIELDS)

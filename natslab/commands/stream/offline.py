@@ -16,8 +16,9 @@ async def delete_if_offline(api: Api, stream: str, error: NatslabError) -> bool:
     """Delete the stream if `error`, from its info request, means it is offline; return whether it was
     deleted.
 
-    The meta leader handles the deletion, but only the stream's leader would reply, so this polls the stream
-    names.
+    Returns False for any other JetStreamError, or if the stream is not listed. The meta leader handles the
+    deletion, but only the stream's leader would reply, so this repeats the request and polls the stream
+    names; it returns False after 25 tries.
     """
     if isinstance(error, JetStreamError) and error.code != _OFFLINE:
         return False

@@ -35,6 +35,7 @@ class StoredMessage(Message):
     __slots__ = ("seq", "stored", "time")
 
     def __init__(self, stored: dict[str, Any]) -> None:
+        """Decode the "message" of a STREAM.MSG.GET response, leaving out the lab's trace header."""
         # The trace header was added by the lab, not by the publisher.
         block, _ = strip_trace(base64.b64decode(stored.get("hdrs") or ""))
         super().__init__(stored["subject"], base64.b64decode(stored.get("data") or ""), _parse_headers(block))
@@ -69,12 +70,15 @@ class Stored(Result):
         self.more = False  # whether further messages match
 
     def raw_bytes(self) -> bytes | None:
-        """Return the exact payloads, each followed by a newline, with --raw; otherwise None."""
+        """Return the exact payloads, each followed by a newline; None without --raw, if empty, or as JSON."""
         exact = self.raw and self.messages and not self.shown_as_json
         return b"".join(m.data + b"\n" for m in self.messages) if exact else None
 
     def text(self) -> str:
-        """Return the sequence, subject, headers and payload of each message, or with --raw only payloads."""
+        """Return the sequence, subject, headers and payload of each message, or with --raw only payloads.
+
+        Without messages, return a sentence saying that none matches.
+        """
         if not self.messages:
             return f"No message of stream {one_line(self.stream)} matches"
         if self.raw:
@@ -113,6 +117,7 @@ class One(Stored):
     """The result of `stream get`: a single message, whose attributes it exposes as its own."""
 
     def __getattr__(self, name: str) -> Any:
+        """Return the message's attribute `name`. Raises AttributeError for a private or unknown name."""
         if name.startswith("_") or "messages" not in self.__dict__:
             raise AttributeError(name)
         return getattr(self.__dict__["messages"][0], name)
@@ -295,7 +300,10 @@ async def get(
 async def _reword_not_found(
     api: Api, stream: str, error: JetStreamError, id: int | None, subject: str | None
 ) -> None:
-    """Rewrite `error` in place to say why the message is missing: not yet stored, removed or no match."""
+    """Fetch the stream's state, and rewrite `error` in place to say why the message is missing.
+
+    The reason is that it is not stored yet or was removed, or that `subject` has no message.
+    """
     state = (await api.call(f"STREAM.INFO.{stream}"))["state"]
     first, last = state["first_seq"], state["last_seq"]
     if subject is not None:

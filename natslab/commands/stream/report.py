@@ -101,7 +101,7 @@ def _format_placement(placement: dict[str, Any]) -> str:
 
 
 def _format_replicas(cluster: dict[str, Any]) -> str:
-    """Return a group's sorted server names, with `*` after the leader and `!` after a stale replica."""
+    """Return a group's sorted server names as text; `*` marks the leader and `!` an offline or stale one."""
     leader = cluster.get("leader", "")
     names = [f"{leader}*"] if leader else []
     for replica in cluster.get("replicas") or []:
@@ -137,7 +137,10 @@ def _replication_rows(info: dict[str, Any]) -> Iterator[list[str]]:
 
 
 def _leader_rows(streams: Iterable[dict[str, Any]]) -> list[list[str]]:
-    """Return a [server, number of streams it leads] row per server, sorted by name."""
+    """Return a [server, number of streams it leads] row per server that leads any, sorted by name.
+
+    An empty leader name counts under "none"; streams without a leader field are skipped.
+    """
     counts: dict[str, int] = {}
     for info in streams:
         if (leader := (info.get("cluster") or {}).get("leader")) is not None:
@@ -263,10 +266,10 @@ async def find_streams(
     api_level: int | None = None,
     unavailable: list[str] | None = None,
 ) -> tuple[list[dict[str, Any]], bool]:
-    """Return (infos of the streams that pass every filter flag, whether any filter was given).
+    """Fetch all streams; return (infos of those that pass every filter flag, whether any filter was given).
 
-    `invert` selects the other streams. The names of leaderless streams are appended to `unavailable`; they
-    are left out if there is a filter.
+    `api_level` is a further filter: the minimum level needed. `invert` selects the other streams. The names
+    of leaderless streams are appended to `unavailable`; they are left out if there is a filter.
     """
     unavailable = [] if unavailable is None else unavailable
     streams = await list_streams(api, None, unavailable)
@@ -288,7 +291,7 @@ async def find_streams(
 
 
 async def _streams_holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set[str]:
-    """Return the names of those streams that currently store a message on `subject`."""
+    """Request each non-empty stream's info; return the names of those that store a message on `subject`."""
     names = [s["config"]["name"] for s in streams if s["state"]["messages"]]
     requests = (api.call(f"STREAM.INFO.{name}", {"subjects_filter": subject}) for name in names)
     return {
