@@ -84,14 +84,20 @@ def __getattr__(name: str) -> Any:
 
 
 def _run_command(line: str, body: str | None = None) -> Any:
-    """Run a command without evaluating `{=expr}`; the way in for layers below `natslab.commands`."""
+    """Parse and run a command without evaluating `{=expr}`, and return its result.
+
+    This is the way in for layers below `natslab.commands`.
+    """
     from natslab.commands import parse
 
     return parse(line, body, python=False).run()
 
 
 def load_ipython_extension(ip: Any) -> None:
-    """Register the magics `%nats`, `%js` and `%natslab`; IPython calls this for `%load_ext natslab`."""
+    """Register the magics `%nats`, `%js` and `%natslab`; IPython calls this for `%load_ext natslab`.
+
+    It also installs the notebook frontend, editor support and hooks; see `magics.register.load`.
+    """
     from natslab.magics import register
 
     register.load(ip)
@@ -105,5 +111,5 @@ def unload_ipython_extension(ip: Any) -> None:
 
 
 def _jupyter_labextension_paths() -> list[dict[str, str]]:
-    """Return where JupyterLab finds the workbench extension in this package."""
+    """Return one entry for JupyterLab: the workbench extension's folder (`src`) and its name (`dest`)."""
     return [{"src": "labextension", "dest": "natslab"}]

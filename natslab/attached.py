@@ -57,6 +57,7 @@ class Attached(Recording):
     """
 
     def __init__(self, name: str, tape: Tape, survey: Survey, flags: Mapping[str, Any]) -> None:
+        """Create the event sources that turn each poll of `survey` into events on `tape`."""
         super().__init__(tape)
         self.session = current_session()
         self.name = name
@@ -85,7 +86,10 @@ class Attached(Recording):
         self.detach()
 
     def detach(self) -> None:
-        """Stop its jobs and polling, and close its connections. Its tape and views stay readable."""
+        """Stop its jobs, metrics and polling, close its connections, and remove it from its session.
+
+        Its tape ends, but the tape and views stay readable.
+        """
         if self.session.attached is self:
             self.session.set_attached(None)
         for job in list(self.jobs.values()):
@@ -106,7 +110,8 @@ class Attached(Recording):
     def refresh(self) -> Overview:
         """Poll all monitoring reports now, and return the overview; after `detach`, return the last one.
 
-        The overview has `findings`, `problems` (findings that are more than notes), `servers` and `counts`.
+        The overview has `findings`, `problems` (findings that are more than notes), `servers` and `counts`. A
+        poll appends its events to the tape.
 
         >>> [finding.sentence for finding in shop.refresh().problems]
         """
@@ -118,7 +123,8 @@ class Attached(Recording):
     def settle(self) -> None:
         """Poll if the reports are older than MAX_REPORT_AGE or than the last command that changed something.
 
-        Does nothing after `detach`, or when called on natslab's loop.
+        Does nothing after `detach`, or when called on natslab's loop. It does not wait for the first poll
+        unless a command has changed something.
         """
         if loop().inside() or self.tape.over:
             return
@@ -131,7 +137,8 @@ class Attached(Recording):
         """Subscribe briefly and return a sample of the messages on `subjects`, or on the prefixes in use.
 
         Stops after `count` messages or `seconds` seconds. Raises ClientError without the credentials of an
-        account that may subscribe there; the system account receives no messages of other accounts.
+        account that may subscribe there; the system account receives no messages of other accounts. It polls
+        before and after, and the sample's findings stay in the overview for ten minutes.
 
         >>> sample = shop.sample("orders.>", count=100, seconds=2)
         """
@@ -146,7 +153,7 @@ class Attached(Recording):
         """Start serving Prometheus metrics and evaluating alerting rules, and return the `Metrics`.
 
         Works like `Lab.metrics`, but `speed` is 1 to 15, by default 1. Raises ClientError without credentials
-        of the system account.
+        of the system account. Later calls return the same object, kept in `served`.
         """
         from natslab.metrics import Metrics
 
@@ -159,10 +166,9 @@ class Attached(Recording):
         loop().post(self.tape.append, Mark(what=what, text=text, ok=ok, t=self.tape.now(), source="lab"))
 
     def view(self, name: str, *of: str) -> View:
-        """Return the view called `name`, limited by the filters in `of`; equal arguments give the same
-        object.
+        """Return the view called `name`, with the filters in `of`; equal arguments give the same object.
 
-        Raises CommandError for an unknown name.
+        The "servers" view also starts the recording of server load. Raises CommandError for an unknown name.
 
         >>> print(shop.view("overview").text())
         """

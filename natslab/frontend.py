@@ -50,7 +50,10 @@ def use(frontend: Frontend | None) -> None:
 
 
 def set_default(frontend: Frontend) -> None:
-    """Set the frontend that applies while none is installed, as in a plain Python program."""
+    """Set the frontend that applies while none is installed, as in a plain Python program.
+
+    If none is installed, it takes effect at once.
+    """
     global _active, _default
     if _active is _default:
         _active = frontend
@@ -68,7 +71,10 @@ def dock(view: Any, side: str) -> bool:
 
 
 def is_interactive() -> bool:
-    """Return whether a user reads the output, rather than a program (nbval, nbclient) that may compare it."""
+    """Return whether a user reads the output, rather than a program (nbval, nbclient) that may compare it.
+
+    True if the frontend has no such callback.
+    """
     return _active.is_interactive is None or _active.is_interactive()
 
 
@@ -90,7 +96,10 @@ def _show_progress(text: str) -> None:
 
 
 def with_progress(items: Collection[T], describe: Callable[[T], str]) -> Iterator[T]:
-    """Yield the items; after PROGRESS_DELAY, show `describe(item)` and its position before each one."""
+    """Yield the items; after PROGRESS_DELAY, show `describe(item)` and its position before each one.
+
+    The message is cleared when the iteration ends.
+    """
     started, shown = time.monotonic(), False
     try:
         for number, item in enumerate(items, 1):
@@ -115,7 +124,10 @@ class Progress:
         self._status = status
 
     def run(self, coro: Coroutine[Any, Any, T]) -> T:
-        """Run `coro` on natslab's loop and return its result, showing the updates meanwhile."""
+        """Run `coro` on natslab's loop and return its result, showing the updates meanwhile.
+
+        The progress message is cleared at the end.
+        """
         try:
             return run(coro, waiting=self._show)
         finally:
@@ -123,7 +135,7 @@ class Progress:
                 _show_progress("")
 
     def _show(self, elapsed: float) -> None:
-        """Show the latest status if it is new and `elapsed` seconds exceed PROGRESS_DELAY."""
+        """Show and remember the latest status if it is new, not "", and `elapsed` exceeds PROGRESS_DELAY."""
         if elapsed > PROGRESS_DELAY and self._status not in ("", self._shown):
             self._shown = self._status
             _show_progress(f"Waiting: {self._status}.")

@@ -69,7 +69,10 @@ _MAX_NAME_LENGTH = 30  # characters of a notebook's name that fit into a view's 
 
 
 def _display_name(name: str) -> str:
-    """Return a lab's name in views: `name`, or for the default "lab" the notebook's name, if known."""
+    """Return a lab's name in views: `name`, or for the default "lab" the notebook's name, if known.
+
+    The notebook's name has no suffix and is cut to _MAX_NAME_LENGTH characters.
+    """
     notebook = Path(os.environ.get("JPY_SESSION_NAME", "")).stem
     return notebook[:_MAX_NAME_LENGTH] if notebook and name == "lab" else name
 
@@ -96,6 +99,7 @@ class Lab:
     """
 
     def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, name: str, watch: bool) -> None:
+        """Create the event sources without starting them; `Lab.up` and `Lab.start` give a running lab."""
         self.name = name
         self.session = current_session()
         self.running = False
@@ -291,7 +295,10 @@ class Lab:
 
     @classmethod
     def _up(cls, topology: Topology, name: str, watch: bool, *, reuse_any: bool = False) -> Lab:
-        """Return the current session's lab if it matches, or start one; either way it becomes the target."""
+        """Return the current session's lab if it matches, or start one; either way it becomes the target.
+
+        With `reuse_any`, any running lab matches. Raises LabError if a different one is running.
+        """
         session = current_session()
         with session.start_lock:
             if (lab := session.lab) is None:
@@ -334,7 +341,10 @@ class Lab:
         return lab
 
     async def _start_sources(self) -> None:
-        """Start the login source and, if the lab is watched, all other event sources."""
+        """Start the login source and, if the lab is watched, start the others and add them to `_sources`.
+
+        The RAFT source starts only in a lab with clusters.
+        """
         await self._logins.start()  # refused logins are explained even with watch=False
         if self._watch:
             clustered = bool(self.fleet.topology.clusters)
@@ -373,7 +383,8 @@ class Lab:
     def down(self) -> None:
         """Stop all servers, clients and jobs, and remove the lab's temporary folders.
 
-        The tape and the views stay readable, but the tape can no longer be saved.
+        The tape and the views stay readable, but the tape can no longer be saved. The lab is removed from its
+        session. A session that `Lab.start` created is closed, which also detaches its attached NATS.
         """
         for view in self.views:
             view._on_lab_down()
@@ -385,6 +396,10 @@ class Lab:
         run(self._close())
 
     def __enter__(self) -> Lab:
+        """Return the lab, and record whether this block will stop it.
+
+        It will if the lab was just started, or if this is the outermost block of a `Lab.start` lab.
+        """
         outermost = not self._stop_on_exit
         self._stop_on_exit.append(self._newly_started or (self._owns_session and outermost))
         self._newly_started = False
@@ -393,6 +408,7 @@ class Lab:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        """Stop the lab, unless `__enter__` found that it must outlive this block."""
         # ExitStack.push calls this without __enter__.
         if not self._stop_on_exit or self._stop_on_exit.pop():
             self.down()
@@ -520,10 +536,10 @@ class Lab:
     def configure(
         self, text: str, server: str | None = None, *, reset: bool = False, force: bool = False
     ) -> configuring.Configured:
-        """Merge nats-server configuration into that of the servers, and reload them or, if needed, restart
-        them.
+        """Merge nats-server configuration into that of the servers, and reload or, if needed, restart them.
 
-        The servers keep listening on loopback only.
+        The servers keep listening on loopback only. After a restart it waits for the lab's clients to
+        reconnect. It then polls the servers, so that the tape shows the change.
 
         Parameters
         ----------
@@ -667,8 +683,8 @@ class Lab:
     def kill_client(self, label: str) -> None:
         """Drop the connection of one of the lab's clients abruptly, as if its program had crashed.
 
-        `label` is the client's name in views. Returns once the server has noticed. Raises CommandError if
-        there is no such client.
+        `label` is the client's name in views. Returns once the server has noticed, or after about a second.
+        Raises CommandError if there is no such client.
         """
         client = self.hub.clients.get(label)
         if client is None:
@@ -678,7 +694,11 @@ class Lab:
         run(self._sever(client))
 
     async def _sever(self, client: Client) -> None:
-        """Drop a client's connection, and wait about a second at most until it leaves the server's connz."""
+        """Drop a client's connection, and wait about a second at most until it leaves the server's connz.
+
+        A client on natslab's loop is dropped only after the lab's clients have flushed. Buffered client
+        events go onto the tape. A timeout is not an error.
+        """
         server_name, cid = client.server, client.client_id
         if client.loop is loop().asyncio:
             # Flush first, or a message that the previous command published may or may not arrive.
@@ -697,7 +717,10 @@ class Lab:
             await asyncio.sleep(0.01)
 
     async def reconnected(self, timeout: float = 3.0) -> None:
-        """Wait at most `timeout` seconds until the lab's clients and its auth callout have reconnected."""
+        """Make the auth callout, if any, serve again, and wait for the lab's clients to reconnect.
+
+        It gives up on the clients silently after `timeout` seconds.
+        """
         if self.fleet.callout:
             await self.fleet.callout.serve()
         await self.hub.wait_reconnected(timeout)
@@ -787,7 +810,8 @@ class Lab:
         """Wait at most `timeout` seconds until the tape has everything that was published so far.
 
         It also waits until the tape agrees with the counters of streams and consumers. Reading a view does
-        this by itself. Does nothing if the lab has stopped, or when called on natslab's loop.
+        this by itself. Does nothing if the lab has stopped, or when called on natslab's loop. Running out of
+        time is not an error.
         """
         if loop().inside() or not self.running:
             return
@@ -799,7 +823,11 @@ class Lab:
         return [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
 
     async def _settle(self, timeout: float) -> None:
-        """Flush the clients, and wait at most about `timeout` seconds until the sources have caught up."""
+        """Flush the clients, and wait at most about `timeout` seconds until the sources have caught up.
+
+        Their buffered events go onto the tape. Once the traces are complete, the clients' rates are reset.
+        Running out of time is not an error.
+        """
         deadline = time.monotonic() + timeout
         await self.hub.sync(timeout, without=self._frozen_servers())
         self._client_source.flush()
@@ -819,24 +847,26 @@ class Lab:
             self._raft.flush()
 
     def refresh(self) -> None:
-        """Poll all servers' monitoring reports onto the tape now; this also happens once a second."""
+        """Poll all servers' monitoring reports onto the tape now; this also happens once a second.
+
+        Does nothing if the lab has stopped or is not watched.
+        """
         if self._watch and self.running:
             run(self._poll())
 
     look = refresh  # the released name
 
     async def _poll(self) -> None:
-        """Poll the link, monitoring, login and RAFT sources once."""
+        """Poll the link, monitoring, login and (if started) RAFT sources once; they append to the tape."""
         await self._link_source.poll()
         raft = [self._raft.poll()] if self._raft in self._sources else []
         await asyncio.gather(self._monitor.poll(), self._logins.poll(), *raft)
 
     def view(self, name: str, *of: str) -> View:
-        """Return the view called `name`, such as "routing", "stream" or "raft"; equal arguments give the same
-        one.
+        """Return the view called `name`, such as "routing" or "raft"; equal arguments give the same object.
 
-        `of` are filters that depend on the view, such as a subject or a stream name. Raises CommandError for
-        an unknown name.
+        `of` are filters that depend on the view, such as a subject or a stream name. The views "overview",
+        "servers" and "trust" also start the polling that they need. Raises CommandError for an unknown name.
 
         >>> lab.run("pub orders.new hello")
         >>> lab.view("routing", "orders.>").state.last.subject
@@ -884,7 +914,10 @@ class Lab:
             return self._survey
 
     def _refresh_overview(self) -> None:
-        """Settle the tape and poll the servers for the overview; not if stopped or on natslab's loop."""
+        """Settle the tape and poll the servers for the overview; not if stopped or on natslab's loop.
+
+        A LabError of the poll is ignored.
+        """
         if self.running and not loop().inside():
             self.settle()
             with contextlib.suppress(LabError):  # no server replies, which the view shows
@@ -921,7 +954,7 @@ class Lab:
     def save(self, path: str | Path) -> Path:
         """Write the tape to the file `path` and return the path; `natslab.open` shows it without a server.
 
-        Raises LabError if the file cannot be written, or the lab has stopped.
+        Raises LabError if the file cannot be written, or the lab has stopped. It settles the tape first.
 
         >>> recording = natslab.open(lab.save("orders.tape"))
         """
@@ -944,7 +977,7 @@ class Lab:
         """Write an HTML page on which views can be replayed without a kernel or network, and return its path.
 
         Each of `views` is a name, or a tuple of a name and filters; by default the views opened so far.
-        Raises LabError if there are none, or if the file cannot be written.
+        Raises LabError if there are none, or if the file cannot be written. It settles the tape first.
 
         >>> page = lab.export("orders.html", ["routing", ("stream", "ORDERS")])
         """

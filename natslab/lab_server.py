@@ -82,7 +82,8 @@ class LabServer:
         """Restart the server through lame duck mode as the version `to`, and return a report of the change.
 
         `to` may be an older version; by default it is the installed one. Without `force`, raises LabError if
-        streams would be lost or go offline, or if another server is unavailable.
+        streams would be lost or go offline, or if another server is unavailable. It returns after waiting for
+        the lab's clients to reconnect.
 
         >>> lab.server("n2").upgrade("2.14")
         """
@@ -108,6 +109,7 @@ class LabServer:
         """Make the server reload its configuration file, after replacing its content with `text` if given.
 
         Raises ServerError with the server's reason if it refuses; the old configuration then stays in effect.
+        After a successful reload the lab polls its servers, so that the tape shows the change.
         """
         self._lab.do(self._server.reload(text))
         self._lab.look()  # a new mapping must be on the tape before the next message

@@ -29,6 +29,7 @@ class Loop:
     """An asyncio loop in a daemon thread, started on first use."""
 
     def __init__(self) -> None:
+        """Create the loop, start its thread, and arrange for `close` to run at exit."""
         self.asyncio = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self.asyncio.run_forever, name="natslab", daemon=True)
         self._thread.start()
@@ -114,12 +115,18 @@ class Loop:
         return task
 
     def post(self, fn: Callable[..., object], *args: Any) -> None:
-        """Schedule the call `fn(*args)` on the loop from any thread, without waiting for it."""
+        """Schedule the call `fn(*args)` on the loop from any thread, without waiting for it.
+
+        Does nothing if the loop is closed.
+        """
         with contextlib.suppress(RuntimeError):  # the loop is closed because the process is exiting
             self.asyncio.call_soon_threadsafe(fn, *args, context=contextvars.Context())
 
     def close(self, budget: float = 2.0) -> None:
-        """Cancel all tasks and stop the loop within `budget` seconds (a kernel has 2.5 s)."""
+        """Cancel all tasks and stop the loop within `budget` seconds (a kernel has 2.5 s).
+
+        Errors are ignored. Does nothing if the thread has ended, or when called on the loop.
+        """
         deadline = time.monotonic() + budget
 
         async def cancel_tasks() -> None:
@@ -151,6 +158,7 @@ class _InterruptGuard:
     """
 
     def __init__(self) -> None:
+        """Install the SIGINT handler, not yet armed."""
         self._received = self._armed = False
         self._previous = signal.signal(signal.SIGINT, self._on_signal)
 

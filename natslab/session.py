@@ -104,12 +104,18 @@ class Session:
         return self.target()
 
     def set_lab(self, lab: Lab | None) -> None:
-        """Store a started lab and make it the target, or forget the lab; notifies the listeners."""
+        """Store a started lab and make it the target, or forget the lab; notifies the listeners.
+
+        Forgetting the lab keeps a selected attached NATS selected.
+        """
         self.lab = lab
         self.select(self.selected if lab is None else None)
 
     def set_attached(self, attached: Attached | None) -> None:
-        """Store an attached NATS and make it the target, or forget it; notifies the listeners."""
+        """Store an attached NATS and make it the target, or forget it; notifies the listeners.
+
+        With None, commands go to the lab again.
+        """
         self.attached = attached
         self.select(attached)
 
@@ -126,7 +132,7 @@ class Session:
         return self._target_listeners.add(callback)
 
     def close(self) -> None:
-        """Detach from the attached NATS and stop the lab."""
+        """Detach from the attached NATS and stop the lab, each if there is one."""
         if self.attached is not None:
             self.attached.detach()
         if self.lab is not None:
@@ -163,6 +169,7 @@ class Session:
         """Return a function that runs a view button's command against `target` (None: the lab)."""
 
         def run_command(line: str) -> object:
+            """Run a command against `target` through the frontend, and return its result."""
             with self.pinned(target):
                 return frontend.run_command(line)
 

@@ -28,6 +28,10 @@ _GETTERS = {"remote": attrgetter("remote"), "chosen": attrgetter("selected")}
 
 
 def __getattr__(name: str) -> Any:
+    """Return the current session's attribute that replaces a former name; else raise AttributeError.
+
+    For `remote` and `chosen` it returns a function that reads the attribute.
+    """
     if name in _GETTERS:
         return lambda: _GETTERS[name](current_session())
     if name in _ATTRIBUTES:

@@ -117,7 +117,10 @@ class MovedModuleFinder:
 
     @staticmethod
     def create_module(spec: importlib.machinery.ModuleSpec) -> ModuleType:
-        """Import and return the module at its current path."""
+        """Import and return the module at its current path.
+
+        Its own spec is saved in `spec.loader_state`, for `exec_module`.
+        """
         module = importlib.import_module(current_path(spec.name))
         spec.loader_state = module.__spec__
         return module
@@ -130,7 +133,7 @@ class MovedModuleFinder:
 
 
 def install() -> None:
-    """Add the finder to `sys.meta_path`."""
+    """Put the finder first in `sys.meta_path`, unless it is in the list already."""
     # First, or Python's own finder would load the submodules of a moved package a second time.
     if MovedModuleFinder not in sys.meta_path:
         sys.meta_path.insert(0, MovedModuleFinder)

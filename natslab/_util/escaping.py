@@ -48,7 +48,10 @@ def shell_word(text: str) -> str:
 
 
 def bash_completion(text: str, open_quote: str = "") -> str:
-    """Escape `text` for insertion into a bash line, where the quote `open_quote` may still be open."""
+    """Escape `text` for insertion into a bash line, where the quote `open_quote` may still be open.
+
+    The closing quote is added only where readline would omit it.
+    """
     if open_quote == "'":
         escaped = text.replace("'", "'\\''")
     elif open_quote == '"':
@@ -65,7 +68,10 @@ def nagios_text(text: str) -> str:
 
 
 def nagios_label(name: str) -> str:
-    """Return `name` as a label of Nagios performance data, which can hold neither `=` nor `'`."""
+    """Return `name` as a label of Nagios performance data, which can hold neither `=` nor `'`.
+
+    Those and `|` become underscores; a name with other special characters is put in single quotes.
+    """
     label = re.sub(r"[='|]", "_", escape_line(name))
     return label if re.fullmatch(r"[\w.-]+", label) else f"'{label}'"
 

@@ -51,7 +51,8 @@ class Batch:
 
         An existing file keeps its permissions and, where allowed, its owner and group; a new one gets `mode`,
         less the umask. A symbolic link is followed unless `follow_link` is false. A device or pipe has no old
-        state and is written directly.
+        state and is written directly. The content goes to a temporary file, which `commit` renames and an
+        exception in the block deletes.
         """
         replace_link = not follow_link and path.is_symlink()
         if _DESCRIPTOR.match(str(path)) or (path.exists() and not path.is_file() and not replace_link):
@@ -91,7 +92,10 @@ class Batch:
         self._staged.append((None, path))
 
     def commit(self) -> None:
-        """Rename all files into place. If a rename fails or is interrupted, undo the earlier ones."""
+        """Rename all files into place, and delete those marked by `remove`.
+
+        If a step fails or is interrupted, it undoes the earlier ones and raises.
+        """
         if len(self._staged) == 1:
             _replace(*self._staged[0])
             return
@@ -124,7 +128,7 @@ class Batch:
 
 @contextlib.contextmanager
 def writing_together() -> Iterator[Batch]:
-    """Write several files, all or none: they are replaced only if the block ends without an exception."""
+    """Yield a `Batch` of files to write, all or none: it is committed only if the block raises nothing."""
     batch = Batch()
     try:
         yield batch
@@ -152,7 +156,10 @@ def write_atomic(path: Path, content: str | bytes, mode: int = 0o666) -> None:
 
 @contextlib.contextmanager
 def creating_folder(path: Path, mode: int = 0o777) -> Iterator[Path]:
-    """Yield a temporary folder that becomes the new folder `path` if the block ends without an exception."""
+    """Yield a temporary folder that becomes the new folder `path` if the block ends without an exception.
+
+    Otherwise it is deleted.
+    """
     temporary = _temporary_name(path)
     try:
         temporary.mkdir(mode)
@@ -166,7 +173,8 @@ def append_line(path: Path, line: str, header: str = "") -> None:
     """Append a line to a text file, or leave the file as it was and raise OSError.
 
     An empty file gets the line `header` first. A last line that was cut off is ended first, so that it does
-    not damage the new one. The file keeps its encoding, and concurrent callers take turns.
+    not damage the new one. The file keeps its encoding, and concurrent callers take turns. A missing file is
+    created.
     """
     with path.open("a+b", buffering=0) as file:
         with contextlib.suppress(OSError):  # some network file systems have no locks
@@ -198,7 +206,7 @@ def _temporary_name(target: Path) -> Path:
 
 
 def _replace(temporary: Path | None, target: Path) -> None:
-    """Rename `temporary` to `target`; if `temporary` is None, delete `target`."""
+    """Rename `temporary` to `target`; if `temporary` is None, delete `target` if it exists."""
     if temporary is None:
         target.unlink(missing_ok=True)
     else:
@@ -213,7 +221,10 @@ def _remove(paths: Iterable[Path | None]) -> None:
 
 
 def read_bytes(path: Path, max_size: int = MAX_FILE_SIZE) -> bytes:
-    """Return the content of a file, pipe or device. Raises OSError, or LimitError beyond `max_size` bytes."""
+    """Return the content of a file, pipe or device. Raises OSError, or LimitError beyond `max_size` bytes.
+
+    For a character device the limit is at most MAX_DEVICE_SIZE.
+    """
     with path.open("rb") as source:
         status = os.fstat(source.fileno())
         if status.st_size > max_size:
@@ -315,7 +326,11 @@ _LONG_NUMBER = re.compile(r"[-+]?[0-9][0-9_:.]{4300}")
 
 
 def _check_yaml_events(events: Iterable[Any]) -> None:
-    """Measure a document from its parser events, without building it, and raise LimitError at a limit."""
+    """Measure a document from its parser events, without building it, and raise LimitError at a limit.
+
+    The limits are on depth, values and characters; an alias inside itself and an overlong base-60 number also
+    raise.
+    """
     import yaml
 
     anchors: dict[str | None, _Extent] = {}

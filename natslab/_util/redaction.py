@@ -22,7 +22,8 @@ _secrets: dict[str, None] = {}
 def register_secret(secret: str) -> str:
     """Register a random token to be redacted from now on, and return it unchanged.
 
-    Only a single word of 16 or more characters is registered; a shorter one could match ordinary text.
+    Only a single word of 16 or more characters is registered; a shorter one could match ordinary text. Only
+    the newest _MAX_SECRETS are kept.
     """
     if _LONG_WORD.fullmatch(secret):
         _secrets[secret] = None
@@ -37,7 +38,10 @@ def redact_registered(text: str) -> str:
 
 
 def _mask_word(word: str) -> str:
-    """Return `word` with the registered secrets in it replaced by MASK."""
+    """Return `word` with the registered secrets in it replaced by MASK.
+
+    A word of only letters and underscores is masked only if it is itself a secret.
+    """
     if not word.replace("_", "").isalpha() or word in _secrets:  # most long words are field names
         for secret in tuple(_secrets):
             word = word.replace(secret, MASK)

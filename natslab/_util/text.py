@@ -34,7 +34,10 @@ def join_names(names: Iterable[str]) -> str:
 
 
 def natural_key(name: str) -> tuple[tuple[int, int, str], ...]:
-    """Return a sort key that orders the numbers in names by value, so that n2 comes before n10."""
+    """Return a sort key that orders the numbers in names by value, so that n2 comes before n10.
+
+    It has a tuple for each part: (0, value, digits) or (1, 0, text).
+    """
     return tuple(
         (0, int(part[:18]), part) if part.isdecimal() and part.isascii() else (1, 0, part)
         for part in re.split(r"(\d+)", name)

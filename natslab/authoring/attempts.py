@@ -42,7 +42,8 @@ class Attempt:
 def attempt_tasks(path: Path, timeout: int = 60) -> list[Attempt]:
     """Run the lesson once, trying each task with its gap, wrong solutions and solution; return the attempts.
 
-    Raises CommandError if a cell fails, or has unpaired or misspelled marks.
+    Raises CommandError if a cell fails, or has unpaired or misspelled marks. Without tasks it runs nothing
+    and returns [].
     """
     notebook = execute.read_notebook(path)
     editions.learner_edition(notebook)

@@ -61,7 +61,7 @@ def store(notebooks: tuple[Path, ...], timeout: int) -> None:
 
 
 def fail_with(problems: list[str]) -> None:
-    """If files had to be skipped, print the sentences about them and exit with 1."""
+    """Print each problem to stderr and exit with 1; do nothing if there are none."""
     for problem in problems:
         click.echo(escape_line(problem), err=True)
     if problems:

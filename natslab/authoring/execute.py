@@ -140,7 +140,10 @@ class _CellProgress(frontend.Progress):
 
 
 async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellProgress, scrub: bool) -> None:
-    """Run the notebook's cells in a new kernel, storing their outputs; with `scrub`, it writes its scenes."""
+    """Run the notebook's cells in a new kernel, storing their outputs; with `scrub`, it writes its scenes.
+
+    It advances `progress` for each code cell. The scenes are written even after a cell has failed.
+    """
     import nbformat
     from nbclient import NotebookClient
 
@@ -179,7 +182,10 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
 
 
 def _set_live_ends(notebook: Any, ends: list[int]) -> None:
-    """Set the last event of each live view's output: where its section ended, or its lab went down."""
+    """Set the last event of each live view's output: where its section ended, or its lab went down.
+
+    In its reference, the index "live" into `ends` is replaced by "to".
+    """
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
             reference = out.get("data", {}).get(html_page.PLACE_MIME, {})
@@ -189,7 +195,10 @@ def _set_live_ends(notebook: Any, ends: list[int]) -> None:
 
 @contextmanager
 def _scenes_file(enabled: bool) -> Iterator[Path]:
-    """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it."""
+    """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it.
+
+    It sets their environment variable for the block, and deletes the file afterwards.
+    """
     before = os.environ.get(html_page.SCENES_VARIABLE)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
         path = Path(folder) / "scenes.json"
@@ -204,7 +213,10 @@ def _scenes_file(enabled: bool) -> Iterator[Path]:
 
 
 def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
-    """Replace each picture output whose scenes are in `elements` with a placeholder; return how many."""
+    """Replace each picture output whose scenes are in `elements` with a placeholder; return how many.
+
+    The other outputs lose their reference to scenes.
+    """
     count = 0
     for cell in notebook.cells:
         for out in cell.get("outputs", []):
@@ -216,12 +228,18 @@ def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
 
 
 def static_page(notebook: Any, title: str, theme: str = "light") -> str:
-    """Return the notebook as a self-contained HTML page, with static images instead of widgets."""
+    """Return the notebook as a self-contained HTML page, with static images instead of widgets.
+
+    Cells with a card are marked in `notebook` to hide their source.
+    """
     return _REMOTE_SCRIPT.sub("", _to_html(notebook, title, theme))
 
 
 def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: str = "light") -> str:
-    """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else."""
+    """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else.
+
+    Cells with a card are marked in `notebook` to hide their source.
+    """
     body = _SCRIPT.sub("", _to_html(notebook, title, theme))
     body = _PLACEHOLDER.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
     head = f"{html_page.security_policy()}<style>{html_page.stylesheet()}</style>"

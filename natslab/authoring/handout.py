@@ -25,7 +25,8 @@ def hand_out(
 
     `only` selects lessons, `add` are the teacher's own notebooks, and `reset` names copies to start over.
     Damaged files in the folder are skipped and described in `problems`. Raises CommandError; for bad input,
-    before anything is written.
+    before anything is written. It also stores the selection and the added notebooks there, and removes
+    untouched copies that are not selected.
     """
     problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():

@@ -17,13 +17,13 @@ _MAX_SOCKET_PATH = 100  # bytes; macOS allows 104, and jupyter_client appends "-
 
 
 def _transport_options() -> dict[str, str]:
-    """Return KernelManager options for one kernel, or none if the temporary folder's path is too long."""
+    """Return KernelManager options with a new random socket path; {} if that path would be too long."""
     path = os.path.join(tempfile.gettempdir(), f"kernel-{secrets.token_hex(8)}")
     return {"transport": "ipc", "ip": path} if len(os.fsencode(path)) <= _MAX_SOCKET_PATH else {}
 
 
 def kernel_config() -> Config:
-    """Return the `config` for one NotebookClient."""
+    """Return the `config` for one NotebookClient, whose kernel then uses Unix sockets if it can."""
     return Config({"KernelManager": _transport_options()})
 
 
@@ -34,6 +34,7 @@ def pytest_configure() -> None:
     initialize = KernelManager.__init__
 
     def initialize_with_sockets(self: KernelManager, *args: Any, **options: Any) -> None:
+        """Call the original `__init__` with the socket options as defaults."""
         initialize(self, *args, **(_transport_options() | options))
 
     KernelManager.__init__ = initialize_with_sockets  # type: ignore[method-assign]

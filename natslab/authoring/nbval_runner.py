@@ -31,7 +31,9 @@ def run_notebook_tests(
 ) -> int:
     """Test the notebooks (by default all lessons) with nbval, print the results, and return the exit code.
 
-    The tasks of lessons that are not shipped are tried too. The options are those of `natslab test`.
+    The tasks of lessons that are not shipped are tried too. The options are those of `natslab test`. It tests
+    copies in a temporary folder, and writes `junit` if given. Raises CommandError if a notebook is missing or
+    two share a name.
     """
     source = shipped()
     chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
@@ -99,8 +101,9 @@ def _test_tasks(lesson: Path, timeout: int) -> int:
 
 
 def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
-    """Print results (name, verdict, fault), write them beside the lesson as JUnit XML; return 1 if any
-    failed.
+    """Print results (name, verdict, fault), and write them beside the lesson as JUnit XML.
+
+    Returns 1 if any has a fault, else 0.
     """
     failures = sum(bool(fault) for _, _, fault in results)
     root = ElementTree.Element("testsuites")

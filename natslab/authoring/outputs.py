@@ -58,7 +58,11 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
 
 
 def run_lesson(path: Path, timeout: int = 60) -> Any:
-    """Run the lesson in a new kernel, and return it with its outputs but without what varies between runs."""
+    """Run the lesson in a new kernel, and return it with its outputs but without what varies between runs.
+
+    It adds the kernel's and nbgrader's metadata. The file is not changed. Raises CommandError if a cell
+    fails.
+    """
     notebook = rules.read_lesson(path)
     run_cells(path.name, notebook, timeout)
     notebook.metadata.update(KERNEL_METADATA)
@@ -79,7 +83,10 @@ def run_lesson(path: Path, timeout: int = 60) -> Any:
 
 
 def store(path: Path, timeout: int) -> None:
-    """Run the lesson and write it back with its outputs. After a CommandError the file is unchanged."""
+    """Run the lesson and write it back with its outputs. After a CommandError the file is unchanged.
+
+    It also raises that if the file was changed during the run.
+    """
     mtime = path.stat().st_mtime_ns if path.is_file() else None
     notebook = run_lesson(path, timeout)
     if not path.is_file() or path.stat().st_mtime_ns != mtime:

@@ -28,6 +28,7 @@ def read_lesson(path: Path) -> Any:
     """Return the author's edition in a file, adding the ids and tags that cells created in Jupyter lack.
 
     Raises CommandError if no learner's edition can be made from it, or if two bets or tasks share a name.
+    Cell ids get the lesson's number as a prefix. The file is not changed.
     """
     notebook = execute.read_notebook(path)
     try:

@@ -17,6 +17,7 @@ class Reader:
     """Requests, counts and acks the messages of a pull consumer."""
 
     def __init__(self, client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
+        """Read the job's settings, and subscribe to the inbox that receives the pulled messages."""
         self._client = client
         self._meter = meter
         self._report = report
@@ -34,7 +35,10 @@ class Reader:
         self.outstanding = 0  # requested, but not received yet
 
     def pull(self, count: int) -> None:
-        """Send any unsent acks, followed by a pull request for `count` more messages."""
+        """Send any unsent acks, followed by a pull request for `count` more messages.
+
+        It adds `count` to `outstanding`.
+        """
         body = json.dumps({"batch": count, "expires": self._expires}).encode()
         self._client.send(
             b"".join([*self._unsent_acks, frame(self._pull_subject, f"{self._inbox}.next", b"", body)])
@@ -43,7 +47,10 @@ class Reader:
         self.outstanding += count
 
     def prefetch(self) -> bool:
-        """Wait for all outstanding messages and queue them for `process`; return whether all arrived."""
+        """Wait for all outstanding messages and queue them for `process`; return whether all arrived.
+
+        It stops at a timeout or a status message, which is queued too.
+        """
         for _ in range(self.outstanding):
             try:
                 self._backlog.append(self._client.read())
@@ -57,7 +64,8 @@ class Reader:
         """Wait for messages, then count and ack all that have arrived; return how many there were.
 
         With pauses or double acks it handles only one, so that each is timed. Raises ReadTimeout if none
-        arrive.
+        arrive. The messages go into the meter and off `outstanding`; a new window calls `report`. Status
+        messages are handled but not counted, so it may return 0.
         """
         count = size = 0
         message: Message | None = self._backlog.popleft() if self._backlog else self._client.read()
@@ -116,8 +124,9 @@ class Reader:
             )
 
     def _ack(self, reply: bytes) -> None:
-        """Ack a message: queued normally, at once with pauses, and awaiting the confirmation with double
-        acks.
+        """Queue a message's ack; with pauses send it at once; with double acks also await the confirmation.
+
+        Messages that arrive during that wait go into the backlog.
         """
         if not self._double_ack:
             send = self._client.send if self._sleep else self._unsent_acks.append
@@ -136,7 +145,10 @@ class Reader:
 
 
 def fetch(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
-    """Run `js fetch`: pull each batch once the previous one is complete, recording into `meter`."""
+    """Run `js fetch`: pull each batch once the previous one is complete, recording into `meter`.
+
+    It stops early, without an error, if the messages stop coming. The last acks are flushed.
+    """
     reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
@@ -154,7 +166,10 @@ def fetch(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter
 
 
 def consume(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
-    """Run `js consume` or `ordered`: pull more while half a batch is outstanding, recording into `meter`."""
+    """Run `js consume` or `ordered`: pull more while half a batch is outstanding, recording into `meter`.
+
+    It stops early, without an error, if the messages stop coming. The last acks are flushed.
+    """
     reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
@@ -167,7 +182,10 @@ def consume(client: RawClient, job: dict[str, Any], meter: Meter, report: Report
 
 
 def get_batches(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
-    """Run `js get batch`: read batches by direct get, without a consumer (ADR-31), recording into `meter`."""
+    """Run `js get batch`: read batches by direct get, without a consumer (ADR-31), recording into `meter`.
+
+    It stops early, without an error, if the stream has no more.
+    """
     inbox, left, sequence = client.subscribe_inbox(), job["msgs"], 1
     subject = f"{job['api']}.DIRECT.GET.{job['stream']}"
     meter.began = now()

@@ -45,7 +45,10 @@ def subscribe(client: RawClient, job: dict[str, Any]) -> None:
 
 
 def receive(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporter) -> None:
-    """Run `sub`: count messages into `meter`, from the first until all have arrived or they stop coming."""
+    """Run `sub`: count messages into `meter`, from the first until all have arrived or they stop coming.
+
+    It sets the client's timeout to one second, and waits indefinitely for the first message.
+    """
     left = job["msgs"]
     client.set_timeout(1.0)
     while left:

@@ -49,7 +49,10 @@ def measure(
 
 
 def _wait_for_interest(sender: RawClient, receiver: RawClient, subject: str) -> None:
-    """Publish probes until one arrives, as subscriptions take a moment to propagate. Raises BenchError."""
+    """Publish probes until one arrives, as subscriptions take a moment to propagate. Raises BenchError.
+
+    It leaves the receiver's timeout at five seconds.
+    """
     receiver.set_timeout(_PROBE_TIMEOUT)
     for _ in range(_MAX_PROBES):
         sender.send(f"PUB {subject} 0\r\n\r\n".encode())

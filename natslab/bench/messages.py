@@ -49,7 +49,10 @@ class Pace:
         self.unlimited = not (self._sleep or self._rate)
 
     def wait_due(self, limit: int) -> int:
-        """Wait until a message may be sent, and return how many may be sent now, at most `limit`."""
+        """Wait until a message may be sent, and return how many may be sent now, at most `limit`.
+
+        Those count as sent, for the schedule. Without a rate or pause it returns `limit` at once.
+        """
         if self.unlimited:
             return limit
         earliest = now() + int(self._sleep * 1e9)

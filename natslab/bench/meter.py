@@ -34,7 +34,10 @@ class Meter:
             self.merge(fields)
 
     def add(self, at: int, count: int, size: int) -> bool:
-        """Count `count` messages of `size` bytes in total at time `at`; return whether a new window began."""
+        """Count `count` messages of `size` bytes in total at time `at`; return whether a new window began.
+
+        It also sets `ended` to `at`.
+        """
         self.count += count
         self.bytes += size
         self.ended = at
@@ -46,7 +49,7 @@ class Meter:
         return True
 
     def add_latency(self, nanoseconds: int, count: int = 1) -> None:
-        """Record that `count` messages had this latency."""
+        """Record that `count` messages had this latency, in `waits`, `waited` and `longest` only."""
         bucket = bucket_of(nanoseconds)
         self.waits[bucket] = self.waits.get(bucket, 0) + count
         self.waited += nanoseconds * count
@@ -60,7 +63,10 @@ class Meter:
         self.add(at, len(latencies), size)
 
     def merge(self, other: dict[str, Any]) -> None:
-        """Add another meter's counts and latencies, given as its `to_dict`."""
+        """Add another meter's counts and latencies, given as its `to_dict`.
+
+        The time span widens to cover both. A meter without messages is ignored.
+        """
         if not other["count"]:
             return
         self.began = min(self.began or other["began"], other["began"])

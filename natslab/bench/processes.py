@@ -87,7 +87,7 @@ class Run:
         raise ClientError("The processes of the benchmark were killed.", "What they had sent is sent.")
 
     def kill(self) -> None:
-        """Kill all processes of the run at once."""
+        """Kill all processes of the run at once; do nothing if it has not started or has ended."""
         if self._leader is not None:
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._leader.pid, signal.SIGKILL)

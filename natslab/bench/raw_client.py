@@ -174,7 +174,7 @@ class RawClient:
         self._offset = 0
 
     def next_buffered(self) -> Message | None:
-        """Return the next complete message in the buffer, or None, without reading from the socket.
+        """Consume and return the next complete message in the buffer, or None; it never reads the socket.
 
         It replies to PING, notes PONG, and raises BenchError for -ERR.
         """
@@ -214,7 +214,10 @@ class RawClient:
         return message
 
     def poll(self, seconds: float = 0.0) -> Message | None:
-        """Return the next message as soon as it arrives, or None after at most `seconds`."""
+        """Return the next message as soon as it arrives, or None after at most `seconds`.
+
+        It reads the socket at most once, so an incomplete message also gives None.
+        """
         message = self.next_buffered()
         if message is None and select.select([self._socket], [], [], seconds)[0]:
             self._fill()
@@ -222,7 +225,10 @@ class RawClient:
         return message
 
     def take_matching(self, frames: re.Pattern[bytes], max_size: int = READ_SIZE) -> bytes:
-        """Consume and return the leading buffered frames that match `frames`, within `max_size` bytes."""
+        """Consume and return the leading buffered frames that match `frames`, within `max_size` bytes.
+
+        Returns b"" if there are none.
+        """
         match = frames.match(self._data, self._offset, self._offset + max_size)
         if match is None:
             return b""
@@ -280,7 +286,10 @@ class RawClient:
 
 @lru_cache(1000)
 def _frame_patterns(headers: int, data: int, reply: bool) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
-    """Return regexes for frames with these header and payload sizes: one for a run of them, one for each."""
+    """Return regexes for frames with these header and payload sizes: one for a run of them, one for each.
+
+    The second captures a frame's headers if it has any, else its reply subject, else its subject.
+    """
     # No character classes such as \S: excluding a single character matches much faster.
     if headers:
         fields = b"[^ ]+ [^ ]+ [^ ]+" if reply else b"[^ ]+ [^ ]+"

@@ -38,7 +38,10 @@ def check_status(message: Message) -> bytes:
 
 
 def check_ack(message: Message, meter: Meter) -> None:
-    """Check the PubAck of one message like `parse_ack`, but without parsing an ordinary one."""
+    """Raise BenchError unless a reply is a PubAck, and count a duplicate in `meter`.
+
+    Unlike `parse_ack`, it does not parse an ordinary one.
+    """
     if not ACK.fullmatch(message.data):
         parse_ack(message, meter)
 
@@ -68,9 +71,10 @@ def parse_ack(message: Message, meter: Meter) -> int:
 
 
 def parse_flow_ack(message: Message, meter: Meter) -> tuple[int, int]:
-    """Return a fast batch's acked sequence, and the messages until the next ack; 0 once the batch has ended.
+    """Return (acked sequence, messages until the next ack) from a fast batch's ack.
 
-    Raises BenchError for a gap or a refusal.
+    The final PubAck gives (the batch's message count, 0), and counts a duplicate in `meter`. Raises
+    BenchError for a gap or a refusal.
     """
     with contextlib.suppress(ValueError, KeyError, TypeError):
         ack = load_json(message.data)
@@ -96,7 +100,8 @@ class AckReader:
     def read(self, seconds: float | None = None) -> list[int]:
         """Wait for acks, and return the numbers of their messages. Raises ReadTimeout or BenchError.
 
-        With `seconds`, wait no longer than that; the list may then be empty.
+        With `seconds`, wait no longer than that; the list may then be empty. Duplicates are counted in the
+        meter.
         """
         numbers = []
         message = self._client.read() if seconds is None else self._client.poll(seconds)

@@ -35,7 +35,8 @@ def run_requests(
     """Send the job's requests one at a time, check each reply, and record the latencies in `meter`.
 
     At a fixed rate, a latency counts from when the request was due. `identical`: all requests are the same.
-    `acks`: replies are PubAcks, and an ordinary one skips `check`.
+    `acks`: replies are PubAcks, and an ordinary one skips `check`. It calls `report` once per window. Raises
+    BenchError for a reply to another request, and ReadTimeout.
     """
     first, inbox = job["first"], client.subscribe_inbox().encode()
     head, tail = request(first)
@@ -76,6 +77,7 @@ def publish_sync(client: RawClient, job: dict[str, Any], meter: Meter, report: R
     client.check_size(build_headers(job, job["first"]), data)
 
     def request(n: int) -> tuple[bytes, bytes]:
+        """Return message `n` as the two parts of `frame_parts`."""
         return frame_parts(subjects.for_message(n), build_headers(job, n), data)
 
     identical = not (subjects.multi or job["dedup"])
@@ -118,6 +120,7 @@ def kv_put(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporte
     client.check_size(b"", data)
 
     def request(n: int) -> tuple[bytes, bytes]:
+        """Return put number `n` as the two parts of `frame_parts`."""
         return frame_parts(f"{prefix}{_key(job, n)}", b"", data)
 
     run_requests(client, job, meter, report, request, lambda _, ack: parse_ack(ack, meter), acks=True)

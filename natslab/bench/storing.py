@@ -29,7 +29,10 @@ def publish_async(client: RawClient, job: dict[str, Any], meter: Meter, report: 
     waiting: set[int] = set()  # the messages of this batch that have no ack yet
 
     def collect_acks(seconds: float | None = None) -> None:
-        """Read acks, waiting at most `seconds` if given, and record their latencies."""
+        """Read acks, waiting at most `seconds` if given; take them off `waiting` and add them to `meter`.
+
+        A new window calls `report`. Raises BenchError for a second ack of a message.
+        """
         if not (numbers := acks.read(seconds)):
             return
         at, before = now(), len(waiting)
@@ -124,7 +127,10 @@ def publish_fast(client: RawClient, job: dict[str, Any], meter: Meter, report: R
     sent, allowed = 0, 1  # the reply to the first message sets the flow
 
     def handle_ack(message: Message | None) -> None:
-        """Apply a flow ack, if any: record the newly acked messages, and raise the number allowed."""
+        """Apply a flow ack, if any: record the newly acked messages, and raise the number allowed.
+
+        They leave `in_flight`, and a new window calls `report`. Raises BenchError if the batch ends early.
+        """
         nonlocal allowed
         if message is None:
             return

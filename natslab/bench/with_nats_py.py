@@ -17,13 +17,19 @@ Workload = Callable[[Any, dict[str, Any]], AsyncIterator[int]]
 
 
 def measure(job: dict[str, Any], meter: Meter) -> None:
-    """Run the job with nats-py for at most MAX_DURATION seconds, recording into `meter`."""
+    """Run the job with nats-py for at most MAX_DURATION seconds, recording into `meter`.
+
+    It first adds nats-py's folders, `job["beside"]`, to `sys.path`.
+    """
     sys.path += job["beside"]  # the path to nats-py, without which these processes start
     asyncio.run(_measure(job, meter))
 
 
 async def _measure(job: dict[str, Any], meter: Meter) -> None:
-    """Connect with nats-py, and run the job's workload until it is done or MAX_DURATION has passed."""
+    """Connect with nats-py, and run the job's workload until it is done or MAX_DURATION has passed.
+
+    It records the counts and times in `meter`, and leaves the connection open.
+    """
     import nats
 
     from natslab.bench.login import tls_context

@@ -127,7 +127,7 @@ def _run_client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: in
     """Run one client in a forked process: connect, wait for the start, measure, report, and exit.
 
     `start_fd` closes when all are ready, `report_fd` takes the reports, and `alive_fd` closes with the
-    leader.
+    leader. After reporting it stays connected until the leader ends. An error is reported as "trouble".
     """
 
     def emit(**fields: Any) -> None:

@@ -62,7 +62,10 @@ class Learner(Member):
         return self._scene if time.monotonic() - self._scene_at < protocol.SILENCE else None
 
     def vote(self, bet: Bet) -> None:
-        """Record the learner's guess on a bet, to be sent with the next report; callable from any thread."""
+        """Record the learner's guess on a bet, to be sent with the next report; callable from any thread.
+
+        It replaces an earlier vote on that bet.
+        """
         self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.guess), time.time())
 
     async def connect(self) -> None:
@@ -76,7 +79,10 @@ class Learner(Member):
         await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
     async def _join(self) -> None:
-        """Connect, and wait for the teacher. Raises LabError if the code is wrong or no hub answers."""
+        """Connect, and wait for the teacher. Raises LabError if the code is wrong or no hub answers.
+
+        It gives up after _JOIN_TIMEOUT.
+        """
         await self.connect()
 
         def logged(text: str) -> bool:
@@ -94,7 +100,10 @@ class Learner(Member):
         )
 
     def _on_broadcast(self, message: Broadcast) -> None:
-        """Handle the teacher's message: store a scene, schedule a fault, or on Closed delete the ticket."""
+        """Handle the teacher's message: store a scene, schedule a fault, or on Closed delete the ticket.
+
+        Every message refreshes `connected`. A fault or Closed is ignored unless the ticket is still valid.
+        """
         self._received_at = time.monotonic()
         if isinstance(message, Picture):
             self._scene, self._scene_at = message.scene, self._received_at
@@ -109,7 +118,10 @@ class Learner(Member):
             self._outcome = await asyncio.to_thread(self._inject, fault)
 
     def _inject(self, fault: Fault) -> Outcome:
-        """Run a fault's command on the learner's lab, and return the outcome; no text without a lab."""
+        """Run a fault's command on the learner's lab, store it in `pushed`, and return the outcome.
+
+        A NatslabError becomes the outcome's text. Without a lab nothing runs, and the text is "".
+        """
         if self._session.lab is None:
             return Outcome(fault.id, "")
         try:
@@ -129,7 +141,7 @@ class Learner(Member):
         )
 
     async def _tick(self, heartbeat: bool) -> None:
-        """Send the report if it has changed, or if a heartbeat is due."""
+        """Store the current report, and send it if it has changed or `heartbeat` is true."""
         before, self._reported = self._reported, self._report()
         if heartbeat or self._reported != before:
             await self._send(FROM_LEARNERS, self._reported)

@@ -31,6 +31,7 @@ class Member(ABC):
     """One kernel in a class, for as long as the file `path` holds its ticket. Runs on natslab's loop."""
 
     def __init__(self, path: Path, own_ticket: Ticket) -> None:
+        """Store the ticket and register its code for redaction; nothing is started or connected yet."""
         self.path, self.ticket = path, own_ticket
         self.over = False
         self.ticks: Listeners[[]] = Listeners()
@@ -63,7 +64,8 @@ class Member(ABC):
     async def attend(self) -> None:
         """Send updates and reconnect as needed until the ticket file is gone or replaced; then disconnect.
 
-        One command thus ends the class for all notebooks of a folder.
+        One command thus ends the class for all notebooks of a folder. It notifies `ticks` every TICK, and
+        once more after setting `over`. Errors are ignored.
         """
         due = 0.0
         while self.check_ticket():
@@ -111,6 +113,7 @@ class Member(ABC):
         decoder = msgspec.json.Decoder(kind)
 
         async def decode(message: Msg) -> None:
+            """Pass the decoded message to `callback`; ignore one that is malformed."""
             with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):
                 callback(decoder.decode(message.data))
 

@@ -50,7 +50,10 @@ class Roster:
         self._people: dict[str, Person] = {}
 
     def add_report(self, report: Report) -> None:
-        """Update a learner from a report. One who leaves is removed with all votes, so cannot vote twice."""
+        """Add or update a learner from a report: name, time, fault outcome and any newer votes.
+
+        One who leaves is removed with all votes, so cannot vote twice.
+        """
         if report.left:
             self._people.pop(report.learner, None)
             return
@@ -74,7 +77,10 @@ class Roster:
         return named
 
     def tally(self, bet: Bet) -> Tally:
-        """Return the tally of a bet. An absent learner counts only if they have voted."""
+        """Return the tally of a bet. An absent learner counts only if they have voted.
+
+        Typed and ordered answers beyond the _MAX_BARS most common are counted as "something else".
+        """
         counts: Counter[str] = Counter()
         voted = undecided = 0
         for person in list(self._people.values()):

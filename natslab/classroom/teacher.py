@@ -39,7 +39,10 @@ class Teacher(Member):
         self._shown = Picture(0.0, None)
 
     async def connect(self) -> None:
-        """Start the hub unless another kernel runs it, then connect and subscribe. Raises LabError."""
+        """Start the hub unless another kernel runs it, then connect and subscribe. Raises LabError.
+
+        It also restarts the wait after which `_is_ready` is true.
+        """
         await self._broker.start(broker.hub_config(self.ticket))
         try:
             await self._connect_client(self.ticket.teacher_port, self.ticket.secret)
@@ -58,7 +61,10 @@ class Teacher(Member):
             self._draw = None
 
     async def _tick(self, heartbeat: bool) -> None:
-        """Send a heartbeat if one is due, and the shown scene if it has changed or with each heartbeat."""
+        """Send a heartbeat if one is due, and the shown scene if it has changed or with each heartbeat.
+
+        The scene is drawn again and stored each time; none is sent unless `show` was called.
+        """
         if heartbeat:
             await self._send(FROM_TEACHER, Heartbeat())
         if self._draw is not None:
@@ -67,7 +73,7 @@ class Teacher(Member):
                 await self._send(FROM_TEACHER, self._shown)
 
     async def show(self, draw: Callable[[], Scene | None]) -> None:
-        """Broadcast the scene that `draw` returns to the learners from now on."""
+        """Store `draw`, so that later ticks broadcast the scene that it returns; nothing is sent yet."""
         self._draw, self._shown = draw, Picture(time.time(), None)
 
     def _is_ready(self) -> bool:
@@ -75,7 +81,10 @@ class Teacher(Member):
         return self.client.is_connected and time.monotonic() > self._ready_at
 
     async def people(self) -> dict[str, Person]:
-        """Return the learners by name, once all could report. Raises LabError if the hub is down."""
+        """Wait until all learners could report, and return them by name.
+
+        Raises LabError if the hub is not up within 15 s.
+        """
         if not await wait_until(self._is_ready, 15):
             raise LabError(
                 f"The hub of the class does not come up on port {self.ticket.port}.",
@@ -84,7 +93,11 @@ class Teacher(Member):
         return self.roster.people()
 
     async def push(self, fault: Fault) -> dict[str, list[Outcome]]:
-        """Send a fault to all learners, wait up to 20 s, and return each one's outcomes by name."""
+        """Send a fault to all learners, wait up to 20 s, and return each one's outcomes by name.
+
+        There is one outcome for each kernel that reported in time, so a list may be empty. Raises LabError if
+        the hub is down.
+        """
         people = await self.people()
 
         def outcomes(person: Person) -> list[Outcome]:
@@ -101,7 +114,10 @@ class Teacher(Member):
         return {name: outcomes(person) for name, person in people.items()}
 
     async def leave(self) -> None:
-        """Announce that the class is over, wait briefly for the learners to leave, then stop the hub."""
+        """Announce that the class is over, wait briefly for the learners to leave, then stop the hub.
+
+        It does that by deleting the ticket file, which ends the class for all of the teacher's kernels.
+        """
         await wait_until(self._is_ready, 5)
         await self._send(FROM_TEACHER, Closed())
         await wait_until(lambda: not any(person.is_present for person in self.roster.people().values()), 2)

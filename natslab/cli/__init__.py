@@ -307,7 +307,7 @@ def print_completion_script(shell: str) -> None:
 
 
 def _completer(shell: str) -> ShellComplete:
-    """Return click's completion handler for `shell`: bash, zsh or fish."""
+    """Register natslab's completion classes with click, and return a handler for bash, zsh or fish."""
     from click.shell_completion import get_completion_class
 
     from natslab.cli import shell_scripts
@@ -322,7 +322,11 @@ class NatsCommand(click.Command):
     """The `natslab nats` command, whose arguments natslab parses and completes itself instead of click."""
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem[str]]:
-        """Return the completion candidates for the last word."""
+        """Return the completion candidates for the last word.
+
+        It installs the lazy imports, and may ask the server for names. The word comes from the shell's
+        environment variables, not from `incomplete`.
+        """
         lazy_imports.install()
         from natslab.cli.completion import candidates
 

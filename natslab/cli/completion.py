@@ -25,7 +25,8 @@ _TIMEOUT_FLAG = "--timeout=500ms"  # unless NATS_TIMEOUT or the command has anot
 def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) -> list[CompletionItem[str]]:
     """Return the unquoted candidates for the incomplete word `typed`, which follows `words`.
 
-    `splits_at_equals`: the shell completes a file name after `--flag=` by itself.
+    `splits_at_equals`: the shell completes a file name after `--flag=` by itself. Stream and consumer names
+    are requested from the server. If nothing matches and a file could follow, it offers file names.
     """
     if typed in _WORD_BREAKS:  # bash inserts the candidate after it
         words, typed = [*words, typed], ""
@@ -44,7 +45,7 @@ def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) 
 
 
 def _file_candidates(typed: str) -> list[CompletionItem[str]]:
-    """Return the file names that complete `--flag=PREFIX`; for other words, let the shell complete files."""
+    """Return `--flag=PATH` items for `--flag=PREFIX`; else one item that makes the shell complete files."""
     flag, equals, prefix = typed.partition("=")
     if not (equals and flag.startswith("--")):
         return [CompletionItem(typed, type="file")]

@@ -20,7 +20,7 @@ class LazyFinder:
     def find_spec(
         name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
-        """Return a spec with a lazy loader if `name` is one of LAZY_MODULES, else None."""
+        """Return a spec with a lazy loader if `name` is an installed one of LAZY_MODULES, else None."""
         spec = PathFinder.find_spec(name, path, target) if name in LAZY_MODULES else None
         if spec is not None and spec.loader is not None:
             spec.loader = LazyLoader(spec.loader)
@@ -28,7 +28,7 @@ class LazyFinder:
 
 
 def install() -> None:
-    """Add the finder to `sys.meta_path`; call this before nats-py is imported."""
+    """Put the finder first in `sys.meta_path`; call this before nats-py is imported."""
     sys.meta_path.insert(0, LazyFinder)
 
 

@@ -54,7 +54,11 @@ _TERMINAL_WORDING = [
 
 
 def main(words: list[str]) -> NoReturn:
-    """Run the command and exit the process: 1 after an error, 130 after Ctrl-C, 141 after a closed pipe."""
+    """Run the command and exit the process: 1 after an error, 130 after Ctrl-C, 141 after a closed pipe.
+
+    Otherwise the status is the command's own. Errors go to stderr. Exit handlers run, but not the
+    interpreter's shutdown.
+    """
     # Ctrl-C can arrive between creating a coroutine and starting it.
     warnings.filterwarnings("ignore", "coroutine .* was never awaited", RuntimeWarning)
     try:
@@ -81,7 +85,8 @@ def main(words: list[str]) -> NoReturn:
 def run_words(words: list[str]) -> int:
     """Run the command, with any piped input as its body; print its output and return the exit status.
 
-    Raises NatslabError, with its hint reworded for a terminal.
+    Raises NatslabError, with its hint reworded for a terminal. With `--send-on newline` it runs once for each
+    batch of lines. A terminal frontend is installed meanwhile, and the default one afterwards.
     """
     frontend.use(frontend.Frontend(streams_output=True, show_note=_print_stderr))
     line = shlex.join(words if words[:1] == ["natslab"] else [*default_flags(words), *words])
@@ -107,7 +112,11 @@ def run_words(words: list[str]) -> int:
 
 
 def _run_and_print(command: Any) -> int:
-    """Run a parsed command, print its output and on stderr its notes, and return the exit status."""
+    """Run a parsed command, print its output and on stderr its notes, and return the exit status.
+
+    It turns on the command's `full` option, follows a job until it ends, and clears the result's `wire` and
+    `notes`. Any other kind of result prints nothing and gives 0.
+    """
     if isinstance(command, Command) and "full" in command.values:
         command.values["full"] = True  # terminal output need not be the same in every run
     result = command.run()
@@ -164,7 +173,7 @@ def _reads_stdin(command: Any) -> bool:
 def _read_stdin(by_line: bool) -> Iterator[str]:
     """Yield all of stdin as one text or, with `by_line`, batches of whole lines as soon as they arrive.
 
-    Raises CommandError if it is too large for one message.
+    Raises CommandError if it is too large for one message. A batch lacks its last line feed.
     """
     rest = b""
     while by_line and (chunk := os.read(sys.stdin.fileno(), _CHUNK_SIZE)):
@@ -186,7 +195,7 @@ def _decode(data: bytes) -> str:
 
 
 def _print_result(result: Result) -> None:
-    """Write a result to stdout as raw bytes, JSON or terminal text."""
+    """Write a result to stdout as raw bytes, JSON or terminal text. Empty text prints nothing."""
     if (raw := result.raw_bytes()) is not None:
         sys.stdout.buffer.write(raw)
         sys.stdout.buffer.flush()
@@ -199,7 +208,10 @@ def _print_result(result: Result) -> None:
 
 
 def _follow_job(job: Handle) -> int:
-    """Write a job's output to stdout until it ends; return 1 if it failed or dropped messages, else 0."""
+    """Write a job's output to stdout until it ends; return 1 if it failed or dropped messages, else 0.
+
+    Its notes and problems go to stderr. If the writing fails or is interrupted, the job is stopped.
+    """
     _print_stderr(*(_for_terminal(note) for note in job.aside()))
     try:
         while lines := run(job.lines()):

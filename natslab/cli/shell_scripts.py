@@ -46,14 +46,20 @@ class Bash(BashComplete):
     source_template = _BASH
 
     def get_completion_args(self) -> tuple[list[str], str]:
-        """Return the words before the cursor and the incomplete word, all without their quotes."""
+        """Return the words before the cursor and the incomplete word, all without their quotes.
+
+        The program's name is left out.
+        """
         if "_NATSLAB_LINE" not in os.environ:
             return super().get_completion_args()
         *words, incomplete = _split_line(os.environ["_NATSLAB_LINE"])
         return words[1:], incomplete
 
     def format_completion(self, item: CompletionItem[Any]) -> str:
-        """Return the line from which the script reads one candidate."""
+        """Return the line from which the script reads one candidate: "<type>,<escaped text>".
+
+        For a saved copy of click's own script it is click's line, or "" if the candidate needs quoting.
+        """
         if "_NATSLAB_LINE" not in os.environ:
             # A saved copy of click's own script removes backslashes, so it gets only harmless words.
             return super().format_completion(item) if shlex.quote(item.value) == item.value else ""

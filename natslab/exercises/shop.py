@@ -88,7 +88,10 @@ class Shop:
         run(self._cleanup.aclose())
 
     async def _start(self) -> None:
-        """Start the server and all programs; on failure clean up and raise ServerError."""
+        """Start the server and all programs; on failure clean up and raise ServerError.
+
+        It leaves the steps that stop them in `_cleanup`, for `close`.
+        """
         async with self._cleanup:
             try:
                 async with asyncio.timeout(_START_TIMEOUT):
@@ -132,7 +135,10 @@ class Shop:
         return client
 
     async def _start_orders(self) -> None:
-        """Fill ORDERS, and let two consumers hold three orders each: billing is overdue, packing is not."""
+        """Fill ORDERS, and let two consumers hold three orders each: billing is overdue, packing is not.
+
+        It waits about a second, until billing's acks are overdue.
+        """
         js = (await self._connect("web")).jetstream()
         await js.add_stream(name="ORDERS", subjects=["shop.orders"], max_msgs=10_000)
         for n in range(1, 21):
@@ -151,7 +157,7 @@ class Shop:
         pending = [f"export {n + 1}" for n in range(_EXPORTS)]
 
         async def export() -> None:
-            """Publish the next pending export, and remove it from the list once it is acked."""
+            """Publish the next pending export, if any, and remove it from the list once it is acked."""
             if pending:
                 await exports.publish(
                     "shop.exports", pending[0].encode(), headers={"Nats-Msg-Id": pending[0]}

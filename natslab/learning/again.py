@@ -81,7 +81,7 @@ def parse_variants(source: str) -> list[Question]:
 
 
 def _loop_bindings(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
-    """Return, for each round of a header like `for n in 3, 4`, its assignment as code and its variables.
+    """Return (assignment as code, dict of variables) for each round of a header like `for n in 3, 4`.
 
     Raises CommandError unless it loops over a literal tuple.
     """
@@ -118,9 +118,10 @@ def _interpolate(name: str, text: str, names: dict[str, Any]) -> str:
 
 
 def _inherit_reasons(variant: Question, original: Question) -> Question:
-    """Return `variant` with the original's explanations, matched by position, unless it has its own.
+    """Return a copy of `variant` with the original's band and explanations, matched by position.
 
-    Raises CommandError if the number of options differs.
+    A variant with an answer of its own is returned unchanged. Raises CommandError if the number of options
+    differs.
     """
     if variant.answer.strip():
         return variant

@@ -44,7 +44,8 @@ class Bet:
     def choose(self, choice: str) -> None:
         """Add an option to the guess, or remove it if already chosen; an unknown option is ignored.
 
-        It replaces the previous guess if only one option, or a typed number, is expected.
+        It replaces the previous guess if only one option, or a typed number, is expected. For a number, ""
+        clears the guess.
         """
         if self.options and choice not in self.options:
             return

@@ -46,7 +46,8 @@ def learner_edition(
 ) -> dict[str, Any]:
     """Return a copy of the lesson with gaps for its solutions, without outputs and author-only cells.
 
-    `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark.
+    `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark. It also inserts
+    the recall cell, wraps the bets' questions, and collapses the cells that would give an answer away.
     """
     edition = copy.deepcopy(notebook)
     edition.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
@@ -93,7 +94,10 @@ def _wrap_question(source: str) -> str:
 
 
 def _insert_recall(cells: list[dict[str, Any]]) -> None:
-    """Insert a `%natslab recall` cell after `%load_ext`, if the lesson has bets or tasks and is not 00."""
+    """Insert a `%natslab recall` cell after `%load_ext`, if the lesson has bets or tasks and is not 00.
+
+    It changes `cells` in place, and does nothing if there is no `%load_ext natslab`.
+    """
     first = next((i for i, cell in enumerate(cells) if "%load_ext natslab" in source_of(cell)), None)
     if first is None:
         return

@@ -17,8 +17,9 @@ _ROLES = ("grade", "solution", "locked", "task")
 def add_metadata(cells: Sequence[dict[str, Any]], checks: Mapping[int, str]) -> None:
     """Declare solutions, checks, hidden tests and mark schemes, and give each a distinct `grade_id`.
 
-    `checks` maps the index of each `%%natslab check` cell to the name of its task. Roles, points and ids
-    that the cells already have are kept, except for an id that an earlier cell uses too.
+    `checks` maps the index of each `%%natslab check` cell to the name of its task. Roles, points and ids that
+    the cells already have are kept, except for an id that an earlier cell uses too. It changes each cell's
+    `metadata["nbgrader"]` in place; a graded cell gets one point by default.
     """
     used: set[str] = set()
     unnamed = []

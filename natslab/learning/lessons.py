@@ -79,7 +79,10 @@ def selection(folder: Path, problems: list[str] | None = None) -> list[str] | No
 
 
 def lesson_names(folder: Path, problems: list[str] | None = None) -> list[str]:
-    """Return the file names of a folder's lessons: those selected for it, and others with a copy there."""
+    """Return the file names of a folder's lessons: those selected for it, and others with a copy there.
+
+    A damaged course file is described in `problems`.
+    """
     chosen = selection(folder, problems)
     return [
         name for name in catalogue(folder) if chosen is None or name in chosen or (folder / name).exists()
@@ -190,7 +193,8 @@ def stage_copies(
     """Put the changes of `lay_out` into `batch`, and return the names of the copies that the user changed.
 
     `chosen` are the selected lessons (None: all). `added` has the authors' editions, by file name, that the
-    same batch adds to the folder. Raises OSError.
+    same batch adds to the folder. Raises OSError. Damaged files are described in `problems`. The batch also
+    gets the new manifest.
     """
     copied = _read_manifest(folder, problems)
     kept = []
@@ -229,10 +233,10 @@ def stage_copies(
 
 
 def reset_lesson(target: Path) -> Path | None:
-    """Replace a learner's copy with a fresh one; return the path of the old work's backup, or None if
-    unchanged.
+    """Replace a learner's copy with a fresh one, update the manifest, and return the backup's path.
 
-    Raises CommandError if there is no such lesson, or if it cannot be written.
+    The old work is saved as `mine-N-<name>`. Returns None if the copy was missing or unchanged. Raises
+    CommandError if there is no such lesson, if `target` is the author's edition, or if it cannot be written.
     """
     lesson = catalogue(target.parent).get(course.original_name(target))
     if lesson is None:
@@ -307,7 +311,7 @@ def _write_manifest(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
 
 
 def _digest(content: bytes) -> str:
-    """Return the SHA-256 of a notebook's cells and outputs; of the raw bytes if it cannot be parsed.
+    """Return the hex SHA-256 of a notebook's cells and outputs; of the raw bytes if it cannot be parsed.
 
     The rest is ignored because JupyterLab rewrites an open notebook. Earlier releases hashed the whole file.
     """
@@ -322,7 +326,10 @@ def _digest(content: bytes) -> str:
 
 
 def _next_link(name: str, chosen: list[str], link: str) -> str:
-    """Return the "Next" link of the lesson `name`, pointing to the next chosen lesson, or a closing line."""
+    """Return the "Next" link of the lesson `name`, pointing to the next chosen lesson, or a closing line.
+
+    `link`, the present one, is kept if it points there already.
+    """
     following = min((lesson for lesson in chosen if lesson > name), default=None)
     if following is None:
         return "**This was the last lesson of your course.**"
@@ -334,7 +341,8 @@ def _fresh_copy(lesson: Path, chosen: list[str] | None, content: bytes | None = 
     """Return the file content of the learner's edition of the author's file `lesson`, or of `content`.
 
     Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
-    plain copy would give away its solutions.
+    plain copy would give away its solutions. The copy has time estimates, and its original name in the
+    metadata.
     """
     content = _read_content(lesson) if content is None else content
     try:

@@ -122,7 +122,10 @@ def without_regions(source: str, gap: str = GAP) -> str:
 
 
 def solution_lines(source: str) -> str:
-    """Return the lines inside all solution regions of a text. Raises CommandError for unpaired marks."""
+    """Return the lines inside all solution regions as one string, without the marks; "" if there are none.
+
+    Raises CommandError for unpaired marks.
+    """
     marks = (f"BEGIN {SOLUTION}", f"END {SOLUTION}")
     inside = (line for line, is_inside in _lines(source, SOLUTION) if is_inside)
     return "\n".join(line for line in inside if not any(mark in line for mark in marks)).rstrip("\n")
@@ -154,7 +157,10 @@ def _unpaired(mark: str, counterpart: str) -> CommandError:
 
 
 def hide(cell: dict[str, Any]) -> None:
-    """Remove the marked regions from a cell, with the attachments that only they use. Raises CommandError."""
+    """Replace a cell's source with `learner_source`, and drop the attachments that it no longer uses.
+
+    A cell with nothing to hide is left alone. Raises CommandError for a bad mark.
+    """
     source = learner_source(cell)
     if source == source_of(cell):
         return

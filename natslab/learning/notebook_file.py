@@ -14,14 +14,20 @@ def read(path: Path) -> dict[str, Any]:
 
 
 def parse(content: bytes) -> dict[str, Any]:
-    """Return the notebook in a file's content. Raises ValueError if it is damaged or beyond a limit."""
+    """Return the notebook in a file's content. Raises ValueError if it is damaged or beyond a limit.
+
+    Missing metadata and sources are added as empty ones.
+    """
     notebook: dict[str, Any] = load_json(decode_text(content))
     check_shape(notebook)
     return notebook
 
 
 def check_shape(notebook: Any) -> None:
-    """Raise ValueError unless the fields that natslab reads have the right types. Adds missing metadata."""
+    """Raise ValueError unless the fields that natslab reads have the right types.
+
+    Missing metadata and cell sources are added in place, empty.
+    """
     if not isinstance(notebook, dict) or not isinstance(notebook.get("cells"), list):
         raise ValueError("it has no list of cells")
     if not _has_metadata(notebook, "natslab"):

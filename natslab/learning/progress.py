@@ -66,7 +66,10 @@ def current_lesson() -> Path | None:
 
 
 def append_record(folder: Path, record: Record) -> str:
-    """Append a record to the folder's progress file; return "", or a warning instead of raising an error."""
+    """Append a record to the folder's progress file; return "", or a warning instead of raising an error.
+
+    A new file gets a header, and a record without a time is written with the current one.
+    """
     path = folder / FILE
     fields = {k: v for k, v in vars(record).items() if v not in ("", [])} | {
         "t": round(record.t or time.time(), 3)
@@ -121,7 +124,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
 
 
 def _json_objects(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield each JSON object of a progress file with its line number, and {} for what is damaged.
+    """Yield (line number, JSON object) for each object of a progress file, with {} for what is damaged.
 
     Besides one object per line, this reads what JSON tools make of the file: a list, or indented objects.
     """

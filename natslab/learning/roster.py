@@ -75,10 +75,10 @@ class Roster:
         )
 
     def missed_bets(self) -> list[list[progress.Record]]:
-        """Return the learners' answers to each bet that anyone missed, the most divisive bet first."""
+        """Return a list of first answers for each bet that anyone missed, the most divisive first."""
 
         def disagreement(records: list[progress.Record]) -> int:
-            """Return the number of ordered pairs of learners whose answers differ."""
+            """Return the number of ordered pairs of learners who disagree; right answers all agree."""
             return sum(
                 n * (len(records) - n)
                 for n in Counter(record.right or record.said for record in records).values()
@@ -154,7 +154,11 @@ def _read_work(home: Path, unread: list[str], partly_read: list[str]) -> dict[st
 
 
 def _add_notebook(path: Path, works: dict[str, Work]) -> None:
-    """Add a notebook's code cells, run cells, bets and tasks to its lesson's entry in `works`."""
+    """Add a notebook's code cells, run cells, bets and tasks to its lesson's entry in `works`.
+
+    The entry is created if needed. Only cells whose id starts with a lesson number count; without any,
+    nothing is added.
+    """
     notebook = notebook_file.read(path)
     cells = [c for c in notebook["cells"] if c["cell_type"] == "code" and re.match(r"\d\d-", c.get("id", ""))]
     if cells:

@@ -68,7 +68,8 @@ def parse_task(name: str, body: str) -> Task:
 def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verdict:
     """Run a task's check once on a copy of the learner's variables `names`, and return the verdict.
 
-    `ran` is the source of the cells run so far; the last is the check. The task is not changed.
+    `ran` is the source of the cells run so far; the last is the check. The task is not changed. An exception
+    in the check becomes a verdict. If the cell above is untouched, the check does not run.
     """
     namespace = dict(names)
     if _is_untouched(ran):

@@ -80,7 +80,10 @@ def _as_lambda(node: ast.expr) -> ast.Lambda:
 
 
 def _operands(test: ast.expr) -> list[ast.expr]:
-    """Return the operands of the comparisons in `test`, except constants and those with side effects."""
+    """Return the operands of the comparisons in `test`, except constants and those with side effects.
+
+    Only a comparison, or an `and` or `or` of comparisons, has any; other tests give [].
+    """
     if isinstance(test, ast.BoolOp):
         return [operand for part in test.values for operand in _operands(part)]
     if not isinstance(test, ast.Compare):

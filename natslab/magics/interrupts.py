@@ -31,6 +31,7 @@ def install(ip: Any) -> Callable[[], None]:
         original(exc_tuple if cancelled is None else (Cancelled, cancelled, trace), *args, **options)
 
     def uninstall() -> None:
+        """Restore the shell's `showtraceback`, unless something else has replaced it since."""
         if ip.showtraceback is showtraceback:
             ip.showtraceback = original
 

@@ -81,7 +81,11 @@ def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | No
 
 
 def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | None) -> Any:
-    """Parse and run the command of the magic `name`, and return its result; an interrupt raises Cancelled."""
+    """Parse and run the command of the magic `name`, and return its result; an interrupt raises Cancelled.
+
+    It first gives the session and the frontend this notebook's callbacks. `{=expr}` sees `local_ns` before
+    the notebook's variables.
+    """
     from natslab.errors import Cancelled
 
     try:
@@ -188,7 +192,11 @@ class Loaded:
         self._restore_interrupts: Callable[[], None] | None = None
 
     def install(self) -> None:
-        """Register the magics, transformers, completer and comm targets, and start warming up natslab."""
+        """Register the magics, transformers, completer and comm targets, and start warming up natslab.
+
+        It also redacts displayed strings, shortens interrupt messages, starts a tick in a kernel, and starts
+        the supervisor process, ignoring its errors.
+        """
         ip = self.ip
         for name, run in (("nats", nats), ("js", js), ("natslab", natslab)):
             for kind in ("line", "cell"):
@@ -238,7 +246,7 @@ class Loaded:
         self._tick.start()
 
     def _register_comms(self, kernel: Any) -> None:
-        """Register the workbench's comm targets, if the kernel supports comms."""
+        """Register the workbench's comm targets and send the hello, if the kernel supports comms."""
         if hasattr(kernel, "comm_manager"):
             from natslab.magics.panel.comm_targets import CommTargets
 
@@ -246,7 +254,10 @@ class Loaded:
             self._comm_targets.open()
 
     def _warm_up(self) -> None:
-        """Import and prepare what the first commands need, and rejoin a class; errors are ignored."""
+        """Import and prepare what the first commands need, and rejoin a class; errors are ignored.
+
+        It also calls `connect`, starts natslab's loop and locates nats-server.
+        """
         with contextlib.suppress(Exception):  # the first command reports any error
             # natslab may also be used without a magic, as `natslab.Lab.up()`.
             self.connect()
@@ -263,7 +274,10 @@ class Loaded:
             attendance.resume()
 
     def connect(self) -> None:
-        """Import the commands, and give the default session and the frontend this notebook's callbacks."""
+        """Import the commands, and give the default session and the frontend this notebook's callbacks.
+
+        The callbacks are set only if this is still the loaded instance.
+        """
         # Every thread imports the package before its submodules; different orders can deadlock.
         import natslab.commands  # noqa: F401
         from natslab import frontend
@@ -335,7 +349,10 @@ _loaded: Loaded | None = None
 
 
 def load(ip: Any) -> None:
-    """Install natslab in the shell, for `%load_ext natslab`; uninstall it from any other shell first."""
+    """Install natslab in the shell, for `%load_ext natslab`; uninstall it from any other shell first.
+
+    Does nothing if it is installed in this shell already.
+    """
     global _loaded
     if _loaded is not None:
         if _loaded.ip is ip:
@@ -346,7 +363,10 @@ def load(ip: Any) -> None:
 
 
 def unload(ip: Any) -> None:
-    """Uninstall natslab from the shell, for `%unload_ext natslab`. A running lab keeps running."""
+    """Uninstall natslab from the shell, for `%unload_ext natslab`. A running lab keeps running.
+
+    `ip` is not used, and nothing happens if natslab is not loaded.
+    """
     global _loaded
     if _loaded is not None:
         _loaded.uninstall()
@@ -354,7 +374,10 @@ def unload(ip: Any) -> None:
 
 
 def run_action(command: str) -> Any:
-    """Run the command behind a button, without evaluating `{=expr}`, and return its result."""
+    """Run the command behind a button, without evaluating `{=expr}`, and return its result.
+
+    An escaped `{=` in a name is restored first.
+    """
     from natslab._util.text import ESCAPED_BRACE
     from natslab.commands import parse
 

@@ -32,7 +32,10 @@ class ProgressLine:
         return kernel is None or bool(getattr(kernel, "_allow_stdin", False))
 
     def __call__(self, text: str) -> None:
-        """Show `text` in place of the previous message; "" removes it."""
+        """Show `text` in place of the previous message; "" removes it.
+
+        It does nothing unless the notebook is interactive or, without a kernel, stderr is a terminal.
+        """
         text = escape_line(text)
         if getattr(self._ip, "kernel", None) is not None:
             if self.is_interactive():

@@ -66,7 +66,10 @@ class Dashboard:
             history.append((now, sums))
 
     def _points(self, curve: Curve) -> list[tuple[float, float]]:
-        """Return a curve's history as (tape time, value): the total, or its change per second."""
+        """Return a curve's history as (tape time, value): the total, or its change per second.
+
+        A rate has no point for the first scrape; after only one scrape it is a single 0.
+        """
         history = list(self._history[curve])
         if not curve.rate:
             return [(t, sum(sums.values())) for t, sums in history]

@@ -26,6 +26,7 @@ class Endpoint(ThreadingTCPServer):
     daemon_threads = allow_reuse_address = True
 
     def __init__(self, port: int, pages: Pages) -> None:
+        """Listen on 127.0.0.1, create `token`, register it for redaction, and serve in a thread."""
         try:
             super().__init__(("127.0.0.1", port), _Handler)
         except (OSError, OverflowError):

@@ -44,6 +44,7 @@ class Metrics:
     """
 
     def __init__(self, tape: Tape, servers: Fleet | Observer | None) -> None:
+        """Create the scraper and the dashboard; nothing runs until `serve`. May raise ClientError."""
         poll: Callable[[], Awaitable[reports.Poll]]
         if isinstance(servers, Fleet):
             poll = partial(reports.poll_lab, servers)
@@ -107,12 +108,15 @@ class Metrics:
 
     @property
     def url(self) -> str:
-        """The URL that Prometheus scrapes; a request needs `token`."""
+        """The URL that Prometheus scrapes; a request needs `token`.
+
+        Raises LabError if the metrics are stopped.
+        """
         return f"http://127.0.0.1:{self._require_endpoint().port}/metrics"
 
     @property
     def token(self) -> str:
-        """The bearer token that the endpoint requires."""
+        """The bearer token that the endpoint requires. Raises LabError once stopped."""
         return self._require_endpoint().token
 
     @property
@@ -132,7 +136,10 @@ class Metrics:
         return self._scraper.firing
 
     def _scrape_now(self) -> Scrape:
-        """Scrape the servers now and return the samples. Raises LabError if the metrics are stopped."""
+        """Scrape the servers now, and return the samples by metric name. Raises LabError once stopped.
+
+        A scrape also evaluates the alerts, appends them to the tape, and feeds the dashboard.
+        """
         self._require_endpoint()
         run(self._scraper.scrape())
         return self._scraper.latest
@@ -177,7 +184,8 @@ class Metrics:
     def wait(self, name: str | None = None, timeout: float = 30) -> list[str]:
         """Wait until the alert `name` fires, or without a name until none does; return the names that fire.
 
-        Raises Timeout after `timeout` seconds, and CommandError for an unknown name.
+        Raises Timeout after `timeout` seconds, and CommandError for an unknown name. It starts with a fresh
+        scrape, and also raises Timeout if the NATS goes away.
 
         >>> metrics.wait()  # until all alerts have cleared
         []
@@ -188,8 +196,9 @@ class Metrics:
         return run(self._wait(name, timeout))
 
     async def _wait(self, name: str | None, timeout: float) -> list[str]:
-        """Wait until the alert `name` fires (None: until none does); return those that fire, or raise
-        Timeout.
+        """Wait until the alert `name` fires (None: until none does), and return the names of those that fire.
+
+        Raises Timeout after `timeout` seconds, or when the tape ends.
         """
         deadline = self._tape.now() + timeout
         while True:
@@ -208,7 +217,8 @@ class Metrics:
     def write(self, path: str | Path) -> None:
         """Write prometheus.yml, nats-rules.yml and dashboard.html into the folder `path`.
 
-        Raises CommandError if that fails, or if it would overwrite a file that natslab did not write.
+        Raises CommandError if that fails, or if it would overwrite a file that natslab did not write. Raises
+        LabError if the metrics are stopped.
 
         >>> metrics.write("monitoring")  # then: prometheus --config.file monitoring/prometheus.yml
         """

@@ -42,7 +42,10 @@ class CardWidget(anywidget.AnyWidget):
         self.on_msg(self._on_message)
 
     def _on_message(self, widget: object, content: dict[str, Any], buffers: object) -> None:
-        """Pass a click from the browser to its handler, and show the HTML that the handler returns."""
+        """Pass a click's "say" or "line" text to its handler, and set `html` to the result.
+
+        Other messages are ignored.
+        """
         for key, handler in self._handlers.items():
             if isinstance(content.get(key), str):
                 self.html = handler(content[key])

@@ -55,7 +55,8 @@ class ChatWidget(anywidget.AnyWidget):
     async def _handle(self, id: str, op: str, text: str) -> None:
         """Carry out one operation for connection `id`: address, login, relay, data or close.
 
-        Replies go to the browser; a NatslabError is sent as a "close" with its text.
+        Replies go to the browser; a NatslabError is sent as a "close" with its text. Unknown operations are
+        ignored, as are "data" and "close" for a connection that is not relayed.
         """
         try:
             if op == "address":
@@ -73,7 +74,10 @@ class ChatWidget(anywidget.AnyWidget):
             self._reply(id, "close", str(e))
 
     async def _relay(self, id: str, origin: str) -> None:
-        """Open a WebSocket for connection `id`, forward its frames to the browser, and report its end."""
+        """Open a WebSocket for connection `id`, forward its frames to the browser, and report its end.
+
+        It returns when the socket closes or sends a text frame; until then the socket is in `_relayed`.
+        """
         socket = self._relayed[id] = await self._dial(origin)
         while isinstance(frame := await socket.read_message(), bytes):
             self._reply(id, "data", "", frame)

@@ -95,7 +95,10 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
 
 
 def _last_event_at(tape: Tape, t: float) -> int:
-    """Return the number of the last event that is not later than `t` tape seconds."""
+    """Return the number of the last event that is not later than `t` tape seconds.
+
+    If there is none, it returns `tape.cut`, which is usually 0.
+    """
     low, high = tape.cut, tape.head
     while low < high:
         middle = (low + high + 1) // 2
@@ -117,7 +120,8 @@ def _draw_frame(
 ) -> tuple[list[Mark], list[Flight]]:
     """Return the marks and flights of frame `i`: a box with a heading, the picture, and the caption lines.
 
-    `height` is that of the pictures, and `bottom` that of the whole box.
+    `height` is that of the pictures, and `bottom` that of the whole box. The marks are a list of one `Group`.
+    The flights are copies, moved to the frame's position.
     """
     key, x, y = f"frame/{i + 1}", LEFT + (FRAME_WIDTH + GAP) * i, TOP
     marks: list[Mark] = [

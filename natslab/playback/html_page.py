@@ -49,10 +49,10 @@ figure { margin: 0 0 28px; }
 
 
 def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MAX_FRAMES) -> dict[str, Any]:
-    """Return a view's data for a page: its frames, its table rows, and the events at which steps stop.
+    """Return a view's data for a page: "frames", its table's "columns", "apart" and "rows", and any "stops".
 
-    There are at most `max_frames` frames, including those at the event numbers `moments`. They end at the
-    last of `moments`, or without any at the end of the tape.
+    There are at most `max_frames` frames, fewer if they would exceed MAX_REEL_SIZE. They include those at the
+    latest event numbers of `moments`, and end at the last of them, or without any at the end of the tape.
     """
     ends = sorted(set(moments)) or [player.tape.head]
     stops = [(n, turn) for n, turn in player.stops() if n <= ends[-1]]
@@ -84,6 +84,7 @@ class _Frame:
     """The changes to a scene from the previous frame up to event `n`, at tape time `t`."""
 
     def __init__(self, n: int, t: float, delta: dict[str, Any]) -> None:
+        """Index the marks and flights of `delta` by key, removing their lists from that dict."""
         self.n = n
         self.t = t
         self._set = {_key(mark): mark for mark in delta.pop("set", ())}
@@ -118,7 +119,7 @@ class _Frame:
         return merged
 
     def to_dict(self) -> dict[str, Any]:
-        """Return the frame as the page stores it, without empty lists."""
+        """Return the frame as the page stores it: "n", "t" and the delta's fields, without empty lists."""
         lists = {
             "set": list(self._set.values()), "del": list(self._del),
             "flights": list(self._flights.values()), "gone": list(self._gone),
@@ -165,7 +166,8 @@ def _sample_frames(player: Player, required: set[int], ends: list[int]) -> list[
 def _thin_frames(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_Frame]:
     """Return about `max_frames` frames at most, with a similar amount of change between them.
 
-    The frames at the `required` events are kept. A dropped frame is merged into the next one.
+    The first frame is kept, as are those at the `required` events unless nothing changed. A dropped frame is
+    merged into the next one.
     """
     changed = list(itertools.accumulate(0 if f.empty else f.size for f in drawn[1:]))
     total = changed[-1] if changed else 0
@@ -215,14 +217,20 @@ class PageData:
         return {"reel": name, "tape": self._tapes[id(tape)]}
 
     def add_live(self, player: Player, settle: Callable[[], None]) -> dict[str, Any]:
-        """Register a live view; return its "reel" and "tape" ids, and under "live" its index in `ends`."""
+        """Register a live view; return its "reel" and "tape" ids, and under "live" its index in `ends`.
+
+        It appends None to `ends`, which `end_live` replaces after calling `settle`.
+        """
         ids = self._register(player)
         self.ends.append(None)
         self._live.append((ids["reel"], player.tape, settle))
         return {**ids, "live": len(self._live) - 1}
 
     def end_live(self, only_tape: Tape | None = None) -> None:
-        """End the running live views, or only those of `only_tape`, at their tape's head after settling."""
+        """End the running live views, or only those of `only_tape`, at their tape's head after settling.
+
+        The head is stored in `ends`, and as a moment to draw.
+        """
         for i, (name, tape, settle) in enumerate(self._live):
             if self.ends[i] is None and only_tape in (None, tape):
                 settle()
@@ -230,7 +238,10 @@ class PageData:
                 self._moments[name].add(self.ends[i])
 
     def build(self) -> dict[str, Any]:
-        """Draw all registered views, and return their reels and timelines by element id."""
+        """Draw all registered views, and return their reels and timelines by element id.
+
+        It shows progress if that takes long.
+        """
         elements: dict[str, Any] = {}
         for name, player in frontend.with_progress(
             self._reels.values(),
@@ -260,7 +271,8 @@ def register_output(
     """Register a view's output for export, and return a MIME bundle entry that refers to its scenes.
 
     Returns {} unless this kernel runs for `natslab export`. `settle` is given for a live view, which runs
-    until its section or its lab ends; a static image ends at event `to`.
+    until its section or its lab ends; a static image ends at event `to`. The tape is marked as `retained`, so
+    that its journal outlives the lab.
     """
     global _collector
     if not os.environ.get(SCENES_VARIABLE):
@@ -271,13 +283,19 @@ def register_output(
 
 
 def end_live_views(tape: Tape | None = None) -> None:
-    """End the live views registered for export, at a new section; with `tape`, only those of that tape."""
+    """End the live views registered for export, at a new section; with `tape`, only those of that tape.
+
+    Does nothing if no view was registered.
+    """
     if _collector is not None:
         _collector.end_live(tape)
 
 
 def write() -> None:
-    """Write the scenes of all outputs registered for export to the file named by SCENES_VARIABLE."""
+    """Write the scenes of all outputs registered for export to the file named by SCENES_VARIABLE.
+
+    It first ends the live views. Writes nothing if no output was registered.
+    """
     if _collector is not None:
         _collector.end_live()
         content = {"carried": _collector.build(), "ends": _collector.ends}
@@ -285,7 +303,7 @@ def write() -> None:
 
 
 def data_elements(elements: dict[str, Any]) -> str:
-    """Return a `<script type="application/json">` element for each id and value; browsers do not run them."""
+    """Return HTML with a `<script type="application/json">` per id and value; browsers do not run them."""
     return "\n".join(
         f'<script type="application/json" id="{name}">{_json(content)}</script>'
         for name, content in elements.items()

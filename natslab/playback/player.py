@@ -112,7 +112,8 @@ class Player:
         """Return the event number at which a step from `n` ends: forward, or back if `by` is negative.
 
         A `far` step ends at a turning point or, if the view defines no stops, where the picture stops
-        changing.
+        changing. With no such stop left it returns the tape's head or, going back, the oldest stop or
+        `tape.first`.
         """
         stops = getattr(self.view, "stops", None)
         if stops is None:
@@ -135,7 +136,8 @@ class Player:
         """Return the event number at which a step from `n` in direction `by` shows a different picture.
 
         Most events, such as reports, change nothing. A `far` step continues to the end of a burst of changes.
-        After STEP_TIMEOUT it returns the position reached.
+        After STEP_TIMEOUT it returns the position reached. If nothing changes, it returns that end of the
+        tape.
         """
         deadline = time.monotonic() + STEP_TIMEOUT
         change: int | None = None  # the last event passed that changed the picture
@@ -167,7 +169,10 @@ class Player:
         return changes
 
     def _encoded_state(self, n: int) -> bytes:
-        """Return the view's state after event `n`, encoded and without its time, for comparisons."""
+        """Return the view's state after event `n`, encoded and without its time, for comparisons.
+
+        It moves the player there.
+        """
         state = self._seek(n)
         now, state.now = state.now, 0.0
         try:
@@ -200,8 +205,10 @@ class Player:
     def _displayed_state(
         self, n: int | None, now: float | None, mode: str, selection: str, width: int = WIDTH
     ) -> Iterator[ViewState]:
-        """Yield the state after event `n` with a viewer's time, mode, selection and width; restore them
-        after.
+        """Move the player to event `n`, and yield its own state with a viewer's settings applied.
+
+        These are the time (which `now` never turns back), mode, selection and width. It holds the lock
+        meanwhile, and restores them afterwards.
         """
         with self._lock:
             state = self._seek(n)
@@ -214,7 +221,10 @@ class Player:
                 state.now, state.mode, state.selection, state.width = saved
 
     def _seek(self, n: int | None) -> ViewState:
-        """Move the player to event `n` (None: the newest) and return its own state, not a copy."""
+        """Move the player to event `n` (None: the newest) and return its own state, not a copy.
+
+        `n` is clamped to the tape. On the way it may load, save and drop keyframes.
+        """
         head = self.tape.head
         target = head if n is None else max(0, min(n, head))
         if self._cut != self.tape.cut:
@@ -231,9 +241,9 @@ class Player:
         return self._state
 
     def _apply_cut(self, cut: int) -> None:
-        """Drop the keyframes before event `cut`, which the tape has discarded; rewind if the player is there.
+        """Record that the tape discarded its events up to `cut`, and drop the keyframes between 0 and it.
 
-        Views that open now cannot know those events either.
+        A player that is before `cut` rewinds to 0. Views that open now cannot know those events either.
         """
         self._cut = cut
         self._drop_keyframes([n for n in self._positions if 0 < n < cut])
@@ -254,7 +264,10 @@ class Player:
         self._n, self._spent = n, 0.0
 
     def _fold(self, events: list[Event]) -> None:
-        """Apply `events` to the state, and save a keyframe after enough folding time since the last."""
+        """Apply `events`, which must not be empty, to the state, and move the position to the last one.
+
+        After enough folding time it saves a keyframe, if this is beyond the last one.
+        """
         fold, state = self.view.fold, self._state
         started = time.perf_counter()
         for event in events:
@@ -267,7 +280,10 @@ class Player:
             self._spent = 0.0
 
     def _save_keyframe(self) -> None:
-        """Save the current state as a keyframe; compress or thin out older ones to limit memory."""
+        """Save the current state as a keyframe; compress or thin out older ones to limit memory.
+
+        It also sets the folding time after which the next one is due.
+        """
         started = time.perf_counter()
         data = self._encoder.encode(self._state)
         took = time.perf_counter() - started

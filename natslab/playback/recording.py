@@ -80,7 +80,8 @@ class Recording:
     def _ipython_display_(self) -> None:
         """Display the views that were shown last during the recording, after a note on any damage.
 
-        A tape that is not a finished recording is only described.
+        A tape that is not a finished recording is only described. If no view was shown, it displays
+        "routing", or "overview" for an attached NATS.
         """
         from IPython.display import display
 
@@ -138,9 +139,9 @@ class Block(Recording):
         self._first = self._source.head
 
     def stop(self) -> None:
-        """End the recording, and save it if it has a path; do nothing unless it is running.
+        """Settle the lab's tape, end the recording, and save it if it has a path; do nothing unless running.
 
-        Raises LabError if it cannot be saved.
+        `tape` is then the recorded part. Raises LabError if it cannot be saved.
         """
         if self._first is not None and not self._ended:
             self._settle()
@@ -175,10 +176,12 @@ class Block(Recording):
         self.stop()
 
     async def __aenter__(self) -> Block:
+        """Run `start` in a thread, and return the block."""
         await asyncio.to_thread(self.start)
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        """Run `stop` in a thread."""
         await asyncio.to_thread(self.stop)

@@ -42,7 +42,8 @@ class SceneEncoder:
     def frame(self, scene: Scene) -> dict[str, Any]:
         """Return the message that brings the renderer to `scene`, and remember it as sent.
 
-        Its "op" is "scene" at first and after `reset`, and otherwise "delta".
+        Its "op" is "scene" at first and after `reset`, and otherwise "delta". If bounded, marks that do not
+        fit are left for the next frame, and `truncated` is set.
         """
         marks = [*headline(scene), *scene.marks]
         encoded = {m.key: _json.encode(m) for m in marks}
@@ -102,7 +103,10 @@ class SceneEncoder:
         }  # fmt: skip
 
     def _chrome_delta(self, chrome: dict[str, Any]) -> dict[str, Any]:
-        """Return the changed parts of `chrome`: header marks, legend, controls, and under "head" the rest."""
+        """Return the parts of `chrome` that differ from the last frame's; {} if none do.
+
+        The keys are "hd" (the header's marks), "legend", "controls", and "head" for a dict of the rest.
+        """
         changed = {k: v for k, v in chrome.items() if self._chrome.get(k) != v}
         delta: dict[str, Any] = {}
         for key, name in (("head", "hd"), ("legend", "legend"), ("controls", "controls")):

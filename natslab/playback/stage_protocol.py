@@ -36,7 +36,7 @@ _open_senders = 0  # running senders, which all draw on the same loop
 
 
 def _format_output(result: object) -> str:
-    """Return the repr of a command's result, truncated to MAX_OUTPUT characters; "" for None."""
+    """Return the repr of a command's result, cut after MAX_OUTPUT characters with a note; "" for None."""
     text = "" if result is None else repr(result)
     return (
         text if len(text) <= MAX_OUTPUT else f"{text[:MAX_OUTPUT]}…\n\nFor the rest, run the line in a cell."
@@ -89,7 +89,10 @@ class FrameSender:
         loop().post(self._handle, message)
 
     def reveal(self, n: int, key: str = "") -> None:
-        """Pause at event `n`, highlight the mark `key`, and have the renderers scroll into view."""
+        """Pause at event `n`, highlight the mark `key`, and have the renderers scroll into view.
+
+        The three steps are queued on natslab's loop; it does not wait.
+        """
         self.receive({"op": "select", "key": key})
         self.receive({"op": "seek", "n": n})
         loop().post(self._send, {"op": "look"})
@@ -100,15 +103,17 @@ class FrameSender:
         return self._task is not None
 
     def close(self) -> None:
-        """Stop sending frames; callable from any thread."""
+        """Schedule `_stop` on natslab's loop if frames are being sent; callable from any thread."""
         if self._task is not None:
             loop().post(self._stop)
 
     # --- from the renderer, on the loop ------------------------------------------------------
 
     def _handle(self, message: dict[str, Any]) -> None:
-        """Carry out a renderer's message: connect, disconnect, move the cursor, or run an action; then
-        redraw.
+        """Carry out a renderer's message by its "op", and wake the task that sends frames.
+
+        A message connects or removes a renderer, moves the cursor or sets its mode, speed or selection, opens
+        or closes the table, or runs an action. "behind" halves the frame rate; it and "painted" wake nothing.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
@@ -163,7 +168,7 @@ class FrameSender:
         return NARROW if self._renderers and all(self._renderers.values()) else WIDTH
 
     def _step(self, by: int, far: bool) -> None:
-        """Move the cursor to this view's next stop, or the previous one if `by` is negative."""
+        """Pause the cursor at this view's next stop, or the previous one if `by` is negative."""
         self._cursor.seek(self._player.next_stop(self._cursor.n, by, far))
 
     def _start_slow_motion(self, auto: bool) -> None:
@@ -176,10 +181,10 @@ class FrameSender:
             self._cursor.slow(burst.first, burst.last, burst.words, burst.key if auto else "")
 
     def _run_action(self, key: str, i: int) -> None:
-        """Run action `i` of the mark `key` ("": the scene's controls) in a thread, and send its outcome.
+        """Start action `i` of the mark `key` ("": the scene's controls) in a thread, which sends its outcome.
 
         The command comes from the kernel's scene, never from the browser. Does nothing unless the view is
-        live.
+        live, the tape is still running, and there is such an action and an `act` to run it.
         """
         scene = self._encoder.scene
         if scene is None or self._act is None or self._cursor.mode != "live" or self._player.tape.over:
@@ -191,7 +196,9 @@ class FrameSender:
             command, reads, act = actions[i].line, actions[i].reads, self._act
 
             def run() -> None:
-                """Run the command, and send its error or read-only output to the renderers."""
+                """Run the command, and send a "said" message with any error and, if it is read-only, its
+                output.
+                """
                 error, extra = "", {}
                 try:
                     result = act(command)
@@ -208,7 +215,10 @@ class FrameSender:
     # --- to the renderer, on the loop --------------------------------------------------------
 
     def _start(self) -> None:
-        """Start the task that sends frames and listen to the tape and cursor, unless it is running."""
+        """Start the task that sends frames and listen to the tape and cursor, unless it is running.
+
+        It counts this sender as open, and calls `watched(1)`.
+        """
         global _open_senders
         if self._task is None:
             self._unsubscribes = [
@@ -220,7 +230,10 @@ class FrameSender:
             self._watched(1)
 
     def _stop(self) -> None:
-        """Cancel the task that sends frames, stop listening, and forget all renderers."""
+        """Cancel the task that sends frames, stop listening, and forget all renderers.
+
+        It counts this sender as closed, and calls `watched(-1)`. Does nothing if it is not running.
+        """
         global _open_senders
         if self._task is not None:
             self._task.cancel()
@@ -237,7 +250,11 @@ class FrameSender:
         self._timeline_sent = (0.0, -1)
 
     async def _send_loop(self) -> None:
-        """Send a frame whenever something changes, within the rate and CPU limits, until cancelled."""
+        """Send a frame whenever something changes, within the rate and CPU limits, until cancelled.
+
+        It also advances a replay, and redraws a live view twice a second without events. A drawing error is
+        sent to the renderers, and the loop continues.
+        """
         while True:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
@@ -270,7 +287,10 @@ class FrameSender:
             )
 
     def _send_frame(self) -> None:
-        """Draw the scene at the cursor and send its changes, then the timeline and table if needed."""
+        """Draw the scene at the cursor and send its changes, then the timeline and table if needed.
+
+        The frame includes the cursor's state. If it was truncated, another frame is requested.
+        """
         cursor = self._cursor
         n = cursor.n
         live = cursor.mode == "live"
@@ -295,7 +315,10 @@ class FrameSender:
         self._send_extras(n)
 
     def _send_extras(self, n: int) -> None:
-        """Send the timeline if it changed and is due, and the table at event `n` if a renderer shows it."""
+        """Send the timeline if it changed and is due, and the table at event `n` if a renderer shows it.
+
+        A changed timeline that is not due yet schedules a wake-up after TRACK_PERIOD.
+        """
         sent_at, head = self._timeline_sent
         if head != self._player.tape.head and time.monotonic() - sent_at >= TRACK_PERIOD:
             self._timeline_sent = (time.monotonic(), self._player.tape.head)
@@ -308,7 +331,10 @@ class FrameSender:
             self._send({"op": "table", **msgspec.to_builtins(table)})
 
     def _send(self, frame: dict[str, Any]) -> None:
-        """Send a message to the renderers as plain JSON values; scenes and deltas get a sequence number."""
+        """Send a message to the renderers as plain JSON values; scenes and deltas get a sequence number.
+
+        That number is also stored in `frame["seq"]`.
+        """
         if frame["op"] in ("scene", "delta"):
             self._seq += 1
             frame["seq"] = self._seq

@@ -81,7 +81,11 @@ class Timeline:
         }  # fmt: skip
 
     def _add_leader(self, event: Leader) -> None:
-        """End the group's current leader band if the leader or term changed, and start the new leader's."""
+        """End the group's current leader band if the leader or term changed, and start the new leader's.
+
+        An event without a leader starts none. Groups beyond MAX_GROUPS are ignored, and each keeps its last
+        MAX_TERMS bands.
+        """
         bands = self._bands.get(event.group)
         if bands is None:
             if len(self._bands) >= MAX_GROUPS:
@@ -106,7 +110,10 @@ class Timeline:
                 bands[-1].setdefault("t1", round(event.t, 3))
 
     def _add_link_change(self, event: Link) -> None:
-        """Add a sign for a link that was cut, held, delayed or healed; simultaneous changes share one."""
+        """Record a link's state, and add a sign if it was cut, held, delayed or healed.
+
+        Like changes within MERGE_WINDOW share one sign. A removed link is forgotten, without a sign.
+        """
         pair = (event.a, event.b)
         before = self._links.get(pair, "open")
         if event.state == "removed":

@@ -77,7 +77,10 @@ class View:
         return self.player.at()
 
     def at(self, n: int) -> Any:
-        """Return a copy of the view's state right after event `n` of the tape."""
+        """Return a copy of the view's state right after event `n` of the tape.
+
+        It does not wait for the tape.
+        """
         return self.player.at(n)
 
     def describe(self) -> str:
@@ -112,10 +115,10 @@ class View:
         return f"[{self.name}] {summary}" + (f"\n\n{table}" if table else "")
 
     def picture(self, *, patterns: bool = False) -> Picture:
-        """Return a static `Picture` of the view as it is now; it stays visible in a notebook without a
-        kernel.
+        """Return a static `Picture` of the view as it is now, which stays visible without a kernel.
 
-        `patterns` adds fill patterns to the colours.
+        `patterns` adds fill patterns to the colours. The view is added to the tape's recently shown views,
+        and during `natslab export` registered for the page.
 
         >>> lab.view("routing").picture()
         """
@@ -128,7 +131,8 @@ class View:
     def film(self, *, patterns: bool = True) -> Picture:
         """Return a filmstrip as a static `Picture`: a few moments of the latest episode, side by side.
 
-        Raises CommandError if this view has no filmstrip, or if there is no episode to show.
+        Raises CommandError if this view has no filmstrip, or if there is no episode to show. Otherwise the
+        view is added to the tape's recently shown views.
 
         >>> lab.view("raft", "ORDERS").film()  # after an election
         """
@@ -158,7 +162,10 @@ class View:
         return Graph(source)
 
     def widget(self) -> ViewWidget:
-        """Return the widget that shows the view live, creating it on first use."""
+        """Return the widget that shows the view live, creating it on first use.
+
+        The view is added to the tape's recently shown views.
+        """
         self._mark_shown()
         if self._widget is None:
             from natslab.playback.widget import ViewWidget
@@ -167,7 +174,10 @@ class View:
         return self._widget
 
     def frames(self, send: Callable[[dict[str, Any]], None]) -> FrameSender:
-        """Return a new sender of live frames, for a renderer outside a cell; `send` receives its messages."""
+        """Return a new sender of live frames, for a renderer outside a cell; `send` receives its messages.
+
+        The view keeps a weak reference to it, and is added to the tape's recently shown views.
+        """
         sender = FrameSender(self.player, send, self._act, self._watched)
         self._senders.add(sender)
         self._mark_shown()
@@ -176,7 +186,7 @@ class View:
     def show(self, n: int, key: str = "") -> bool:
         """Pause the open live views at event `n`, highlight the mark `key`, and scroll this one into sight.
 
-        Returns False, and does nothing, if this view is not open anywhere.
+        Returns whether this view is open anywhere; if it is not, nothing happens.
         """
         senders = self._open_senders()
         for sender in senders:
@@ -205,7 +215,10 @@ class View:
         return f"[{self.name}] the live view"
 
     def _repr_mimebundle_(self, **kwargs: Any) -> Any:
-        """Return the widget's MIME bundle and metadata, plus the view's identity and a text fallback."""
+        """Return (MIME bundle, metadata) of the widget, with the view's identity and a text fallback added.
+
+        It creates the widget if needed, and during `natslab export` registers the live view for the page.
+        """
         bundle = self.widget()._repr_mimebundle_(**kwargs)
         data, meta = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
         # Without a kernel, natslab's JupyterLab extension shows an image instead of the widget; other
@@ -239,6 +252,7 @@ class Picture:
         return escape_controls(self.text)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
+        """Return the MIME bundle: the text, the SVG, and any entry for an exported page."""
         return {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
 
 

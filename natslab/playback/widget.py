@@ -52,6 +52,7 @@ class ViewWidget(anywidget.AnyWidget):
         act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
+        """Open the widget's comm, create its `FrameSender`, and register it for `current_svg`."""
         attached = player.tape.lab if player.tape.foreign else ""
         super().__init__(view=player.name, of=list(player.filters), attached=attached, _css=_stylesheets())
         # Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a

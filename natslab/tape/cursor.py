@@ -70,13 +70,13 @@ class Cursor:
         return max(event_time, min(self._t, self._time_of(self._n + 1)))
 
     def live(self) -> None:
-        """Follow the newest event from now on, ending any slow motion."""
+        """Follow the newest event from now on, ending any slow motion, and notify the listeners."""
         self._end_slow()
         self.mode = "live"
         self._notify()
 
     def pause(self) -> None:
-        """Pause the views at the current event; the servers keep running."""
+        """Pause the views at the current event and notify the listeners; the servers keep running."""
         self._n = self.n
         self.mode = "paused"
         self._notify()
@@ -85,7 +85,8 @@ class Cursor:
         """Replay the events after `first` up to `last` in slow motion, then go live again.
 
         `words` is the caption, such as "the election of term 4". If `once` is a key, do nothing if that key
-        was used before, the cursor is not live, or the tape has ended.
+        was used before, the cursor is not live, or the tape has ended. It returns at once, having set `speed`
+        so that the replay takes about SLOW_DURATION, and notified the listeners; `walk` advances the replay.
         """
         if once:
             if once in self._slow_shown or self.mode != "live" or self._tape.over:
@@ -106,15 +107,16 @@ class Cursor:
             self.speed, self._slow_end, self.shows = self._slow_end[1], None, ""
 
     def seek(self, n: int) -> None:
-        """Pause right after event `n`, which is clamped to the tape."""
+        """Pause right after event `n`, clamped to the tape; end any slow motion and notify the listeners."""
         self._end_slow()
         self._n = self._clamp(n)
         self.mode = "paused"
         self._notify()
 
     def step(self, by: int, burst: bool = False) -> None:
-        """Move forward by `by` events (back if negative) and pause; with `burst`, by that many bursts of
-        events.
+        """Move forward by `by` events (back if negative) and pause there, as `seek` does.
+
+        With `burst`, `by` counts bursts of events.
         """
         n = self.n
         for _ in range(abs(by)):
@@ -122,21 +124,22 @@ class Cursor:
         self.seek(n)
 
     def replay(self) -> None:
-        """Start replaying from the current event, at `speed` times the recorded pace."""
+        """Start replaying from the current event at `speed`, and notify the listeners."""
         self._n = self.n
         self._t, self._stepped_at = self._time_of(self._n), time.monotonic()
         self.mode = "replay"
         self._notify()
 
     def select(self, key: str) -> None:
-        """Highlight the entity `key` in every view; "" clears the selection."""
+        """Highlight the entity `key` in every view and notify the listeners; "" clears the selection."""
         self.selection = key
         self._notify()
 
     def walk(self) -> bool:
         """Advance a replay by the time since the last call, and return whether the views need redrawing.
 
-        Goes live when the replay reaches its end. Returns False if no replay is running.
+        Goes live when the replay reaches its end. Returns False if no replay is running. Gaps between events
+        are shortened to MAX_IDLE. Only going live notifies the listeners.
         """
         if self.mode != "replay":
             return False
@@ -174,7 +177,10 @@ class Cursor:
         return events[0].t if events else 0.0
 
     def _burst_boundary(self, n: int, direction: int) -> int:
-        """Return the next event number from `n` in `direction` (1 or -1) at which a burst of events ends."""
+        """Return the next event number from `n` in `direction` (1 or -1) at which a burst of events ends.
+
+        If no burst ends before the tape does, it is that end of the tape, or one beyond it.
+        """
         at = n + direction
         while self._tape.first < at < self._tape.head:
             following = at + 1 if direction > 0 else at

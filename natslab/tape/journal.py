@@ -42,7 +42,11 @@ class Journal:
         return self._new is not None
 
     def append(self, event: Event) -> None:
-        """Write an event, whose number must exceed all earlier ones; drop the older segment when full."""
+        """Write an event, whose number must exceed all earlier ones, and update the baseline.
+
+        When the newer segment is full or stuck, start another and drop the older one, which advances `cut`.
+        Does nothing once closed.
+        """
         if self._new is None:
             return
         self._new.append(event)
@@ -117,7 +121,7 @@ class _Segment:
         return len(self._buffer) > MAX_UNWRITTEN
 
     def append(self, event: Event) -> None:
-        """Add an event to the buffer, and flush the buffer if it is full."""
+        """Add an event to the buffer, the counters and the sparse index; flush the buffer if it is full."""
         if self.count % INDEX_STRIDE == 0:
             self._index.append((event.n, self.size))
         line = encode_event(event)
@@ -128,7 +132,7 @@ class _Segment:
             self._flush()
 
     def _flush(self) -> None:
-        """Write the buffer to the file; on an OSError keep it, and retry once it has doubled."""
+        """Move the buffer to the file, created on first use; on an OSError keep it until it has doubled."""
         offset, rest = self.size - len(self._buffer), memoryview(bytes(self._buffer))
         try:
             if self._file is None:
@@ -178,7 +182,11 @@ class _BaselineTracker:
         self._subs: dict[str, dict[int, Event]] = {}
 
     def update(self, event: Event) -> None:
-        """Store `event` as the latest state of its entity, or forget the entity if it has ended."""
+        """Store `event` as the latest state of its entity, or forget the entity if it has ended.
+
+        A closed connection takes its subscriptions with it. A server is never forgotten, and a quorum is kept
+        only while it is lost. Events that describe no lasting state, such as messages, are ignored.
+        """
         if isinstance(event, Snap):
             self._update_snap(event)
         elif isinstance(event, Sub):

@@ -71,7 +71,10 @@ class Permissions(Struct, frozen=True):
 
     @classmethod
     def parse(cls, settings: Mapping[str, Any] | None) -> Permissions:
-        """Return the permissions in a parsed configuration, JWT claims, or a reply to $SYS.REQ.USER.INFO."""
+        """Return the permissions in a parsed configuration, JWT claims, or a reply to $SYS.REQ.USER.INFO.
+
+        None or an empty mapping gives unrestricted permissions.
+        """
         responses = get_setting(settings, "allow_responses", "publish_allow_responses", "responses", "resp")
         if isinstance(responses, Mapping):
             responses = get_setting(responses, "max", "max_msgs", "max_messages", "max_responses") or 1
@@ -130,7 +133,11 @@ class Permissions(Struct, frozen=True):
         return f"{operation} allows only {allowed}" + (", and * is one token" if too_short else "")
 
     def with_right(self, right: Right) -> Permissions:
-        """Return a copy with the smallest change that allows `right`."""
+        """Return a copy with the smallest change that allows `right`.
+
+        It drops the deny entries that refuse it, and extends the allow list if needed. If ">" was denied, the
+        allow list becomes just this right.
+        """
         rules, denials = self.rules(right.operation), self.denials(right)
         allow = rules.allow if self.passes_allow_list(right) else (*rules.allow, right.entry)
         if ">" in denials:  # everything was denied, so allow only this
@@ -154,7 +161,10 @@ class Permissions(Struct, frozen=True):
         return "\n".join(["permissions: {", *lines, "}"])
 
     def flags(self) -> str:
-        """Return the permissions as flags of `%natslab user add`, which allows one reply per request."""
+        """Return the permissions as flags of `%natslab user add`, joined by spaces; "" if unrestricted.
+
+        Any `responses` becomes `--allow-responses`, which allows one reply per request.
+        """
         flags = [
             f"--{operation[:3]}-{name} {quoted(entry)}"
             for operation in OPERATIONS
@@ -223,8 +233,9 @@ class Matrix(Struct, frozen=True):
 
 
 def get_setting(settings: Mapping[str, Any] | None, *names: str) -> Any:
-    """Return the first value in `settings` whose key, in lower case, is one of `names`; None if there is
-    none.
+    """Return the first value in `settings` whose key, in lower case, is one of `names`.
+
+    Returns None if there is no such key, or if `settings` is None.
     """
     return next((value for name, value in (settings or {}).items() if name.lower() in names), None)
 

@@ -169,7 +169,10 @@ class Tape:
         return self._listeners.add(heard)
 
     def show(self, view: tuple[str, ...]) -> None:
-        """Add a view (its name and filters) to `views`, so that a recording of this tape opens with it."""
+        """Add a view (its name and filters) to `views`, so that a recording of this tape opens with it.
+
+        It moves to the end if it is there already; only the last MAX_VIEWS are kept.
+        """
         view = tuple(map(replace_surrogates, view))
         self.views = (*(shown for shown in self.views if shown != view), view)[-MAX_VIEWS:]
 
@@ -287,12 +290,13 @@ class Tape:
                 self._journal.close()
 
     def __del__(self) -> None:
+        """Delete the journal, even if `retained`."""
         if hasattr(self, "_journal"):
             self._journal.close()
 
 
 def _decode(line: bytes, kind: type[_Line]) -> _Line | None:
-    """Decode the first or last line of a tape; None if it is not such a line."""
+    """Return a tape file's header or trailer line decoded as `kind`; None if it is not such a line."""
     try:
         return msgspec.json.decode(line, type=kind) if b'"kind"' in line else None
     except _BAD_LINE:

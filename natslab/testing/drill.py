@@ -92,7 +92,8 @@ class Drill:
     def outage(self) -> Iterator[None]:
         """Time a `with` block that causes a fault and recovers from it; set `acked`, `lost` and `downtime`.
 
-        The time ends when a new message is acked after the block. Raises ClientError if none is in time.
+        The time ends when a new message is acked after the block. Raises ClientError if none is in time. It
+        opens its own connection, and publishes that one message itself.
         """
         self.downtime = None
         with self._connect(self._server) as js:
@@ -186,7 +187,7 @@ def stored(stream: str, on: str) -> int:
 def until(condition: Callable[[], object], within: float = 60) -> None:
     """Wait until `condition()` is true, polling every 0.1 s; a NatslabError from it counts as false.
 
-    Raises ClientError after `within` seconds.
+    Raises ClientError after `within` seconds. It returns None.
 
     >>> until(lambda: stored("ORDERS", "n2") == 20)
     """

@@ -61,8 +61,9 @@ class Patient:
         return patient
 
     async def _start(self) -> None:
-        """Install each team on the servers, take down the servers that the plan names, and start the
-        programs.
+        """Install each team, take down the servers that the plan names, and start the programs.
+
+        If any are to be down, it kills all servers and starts the others again.
         """
         for team in self._plan.teams:
             await team.install(self.lab)
@@ -75,7 +76,7 @@ class Patient:
             await program.start(self.lab)
 
     def _on_target_change(self) -> None:
-        """If the patient's lab has stopped, stop its programs and remove it from the session."""
+        """If the patient's lab has stopped, stop its programs, leave the session and unsubscribe."""
         if not self.lab.running:
             self._unsubscribe()
             self._clinic.patient = None
@@ -101,7 +102,10 @@ class Patient:
         run(program.start(self.lab))
 
     async def symptoms(self, timeout: float) -> list[str]:
-        """Examine all teams for up to `timeout` seconds, and return their remaining symptoms; [] if cured."""
+        """Examine all teams for up to `timeout` seconds, and return their remaining symptoms; [] if cured.
+
+        If all teams are healthy but a server is not up, that is the one symptom.
+        """
         deadline = time.monotonic() + timeout
         symptoms = await asyncio.gather(*(self._examine(team, deadline) for team in self._plan.teams))
         if not any(symptoms) and any(server.state != "up" for server in self.lab.fleet.servers.values()):
@@ -109,7 +113,10 @@ class Patient:
         return list(filter(None, symptoms))
 
     async def _examine(self, team: Team, deadline: float) -> str:
-        """Examine a team until it is healthy and return "", or after the monotonic `deadline` its symptom."""
+        """Examine a team until it is healthy and return "", or after the monotonic `deadline` its symptom.
+
+        It examines at least once. A NatslabError counts as a symptom.
+        """
         while True:
             try:
                 symptom = await team.symptom(self.lab, max(deadline, time.monotonic() + _MIN_EXAM_TIME))

@@ -41,7 +41,10 @@ class Program:
     _workload: Workload = field(default_factory=lambda: Workload(PAUSE))
 
     async def start(self, lab: Lab) -> None:
-        """Connect to `lab`, and start repeating the work in the background until `stop`."""
+        """Connect to `lab`, and start repeating the work in the background until `stop`.
+
+        It clears `log`. A failed connection does not raise; the next attempt tries again.
+        """
         self._lab, self.log = lab, ""
         with contextlib.suppress(NatslabError, nats.errors.Error):  # `attempt` will log it
             await self._ensure_client()
@@ -55,7 +58,10 @@ class Program:
                 await self._client.close()
 
     async def attempt(self) -> bool:
-        """Do one unit of work and return whether it succeeded; store an error's text in `log`."""
+        """Do one unit of work, connecting first if needed, and return whether it succeeded.
+
+        An error's text is stored in `log`.
+        """
         try:
             await self._work(await self._ensure_client())
         except (NatslabError, nats.errors.Error, OSError, ValueError) as e:
@@ -71,7 +77,10 @@ class Program:
             await asyncio.sleep(PAUSE)
 
     async def _ensure_client(self) -> Client:
-        """Return the program's client, connecting and subscribing first if it is not connected."""
+        """Return the program's client, connecting and subscribing first if it is not connected.
+
+        If the lab lacks the program's user, it logs in with a made-up password, which the server refuses.
+        """
         if self._client is None or self._client.is_closed:
             fleet = self._lab.fleet
             user_exists = self.user in fleet.accounts.users
@@ -98,7 +107,10 @@ class Requester(Program):
     role = "asks"
 
     async def _work(self, client: Client) -> None:
-        """Send one request and count the reply; with a bug, then leak a subscription or disconnect."""
+        """Send one request and count the reply in `done`; with a bug, then leak a subscription or disconnect.
+
+        A leaking program also disconnects after every _MAX_LEAKED requests.
+        """
         await client.request(self.settings["subject"], b"1", timeout=_TIMEOUT)
         self.done += 1
         if self.bug == "leaks":
@@ -116,6 +128,7 @@ class Responder(Program):
         """Subscribe with a handler that replies "ok", unless the program's bug is that it hangs."""
 
         async def reply(request: Msg) -> None:
+            """Reply "ok", unless the message has no reply subject or the program hangs."""
             if request.reply and self.bug != "hangs":
                 await client.publish(request.reply, b"ok")
 
@@ -144,7 +157,7 @@ class Worker(Program):
     seconds = 0.0  # processing time per message; several are processed at once
 
     async def _subscribe(self, client: Client) -> None:
-        """Bind a pull subscription to the consumer."""
+        """Bind a pull subscription to the consumer and store it; start an empty set of processing tasks."""
         js = client.jetstream(domain=self.settings["domain"] or None)
         self._subscription = await js.pull_subscribe_bind(self.settings["consumer"], self.settings["stream"])
         self._tasks: set[asyncio.Task[None]] = set()
@@ -152,7 +165,8 @@ class Worker(Program):
     async def _work(self, client: Client) -> None:
         """Fetch one message and start processing it, unless the bug is "no ack".
 
-        Naks a message that is not a number, and raises ValueError.
+        Naks a message that is not a number, and raises ValueError. Returns silently if none arrives within a
+        second.
         """
         with contextlib.suppress(TimeoutError):  # no message arrived
             for msg in await self._subscription.fetch(1, timeout=1):
@@ -165,7 +179,7 @@ class Worker(Program):
                     task.add_done_callback(self._tasks.discard)
 
     async def _process(self, msg: Msg) -> None:
-        """Wait for the processing time, then ack the message and count it."""
+        """Wait for the processing time, then ack the message and count it in `done`; ignore a failed ack."""
         await asyncio.sleep(self.seconds)
         with contextlib.suppress(nats.errors.Error):
             await msg.ack()

@@ -42,13 +42,19 @@ class Team(ABC):
         self.permissions: Json | None = {}
 
     def use_own_account(self, **limits: int) -> None:
-        """Plan a separate account with these limits for the team, and make all its programs use its user."""
+        """Plan a separate account with these limits for the team, and make all its programs use its user.
+
+        The user's permissions become unrestricted.
+        """
         self.account, self.limits, self.permissions = self.name.upper(), limits, {}
         for program in self.programs:
             program.user = self.name
 
     async def install(self, lab: Lab) -> None:
-        """Create the team's account, exports and user on the lab's servers."""
+        """Create the team's account, exports and user on the lab's servers.
+
+        The learner's account is not created, and no user is if `permissions` is None.
+        """
         accounts = lab.fleet.accounts
         if self.account != LEARNER:
             await accounts.add(self.account, jetstream=isinstance(self, Pipeline), **self.limits)
@@ -76,7 +82,10 @@ class Service(Team):
         self.programs = [*self.responders, self.requester]
 
     async def symptom(self, lab: Lab, deadline: float) -> str:
-        """Send a batch of requests, compare connz before and after, and return the first symptom, or ""."""
+        """Send a batch of requests, compare connz before and after, and return the first symptom, or "".
+
+        It also checks that a restricted user is still restricted. `deadline` is not used.
+        """
         requester = self.requester.name
         async with self.requester.busy:
             before = await _fetch_connections(lab)
@@ -122,7 +131,11 @@ class Pipeline(Team):
         self.programs = [self.worker, self.publisher]
 
     async def install(self, lab: Lab) -> None:
-        """Create the team's account and user, then its stream, consumer and backlog."""
+        """Create the team's account and user, then its stream, consumer and backlog.
+
+        It uses a temporary connection, and remembers the first message's time so that `symptom` can detect a
+        loss.
+        """
         await super().install(lab)
         client = await lab.hub.connect(self.publisher.name, lab.fleet.login(self.name))
         try:
@@ -142,7 +155,11 @@ class Pipeline(Team):
                 break
 
     async def symptom(self, lab: Lab, deadline: float) -> str:
-        """Follow new messages in the stream's and consumer's counters; return a symptom, or "" if none."""
+        """Follow new messages in the stream's and consumer's counters; return a symptom, or "" if none.
+
+        It polls until the monotonic `deadline` at most. Lost messages, redeliveries and a limit that will be
+        reached within an hour are symptoms too. Raises LabError if no server leads the consumer.
+        """
         stream, first = await self._fetch_info(lab)
         if stream["state"]["first_ts"] != self._first_ts:
             return f"{self.stream} has lost messages for good, so admit this patient again"
@@ -193,7 +210,7 @@ def _running_servers(lab: Lab) -> list[str]:
 
 
 async def _fetch_connections(lab: Lab) -> dict[str, Json]:
-    """Request connz from all running servers, and return the connections by client name."""
+    """Request connz from all running servers, and return each connection's entry by client name."""
     reports = [await lab.fleet.query(server, "connz") for server in _running_servers(lab)]
     return {
         connection.get("name", ""): connection

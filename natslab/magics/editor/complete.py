@@ -37,7 +37,10 @@ class JetStreamNames(Protocol):
 
 
 def ipython_matcher(context: Any) -> dict[str, Any]:
-    """Return IPython's matcher result with the candidates for the word at the cursor."""
+    """Return IPython's matcher result for the word at the cursor: a dict with "completions" and "suppress".
+
+    Outside a natslab command there are no completions.
+    """
     from IPython.core.completer import SimpleCompletion
 
     line = context.line_with_cursor[: context.cursor_position]
@@ -103,7 +106,8 @@ def complete(magic: str, text: str, source: JetStreamNames | None = None) -> tup
     """Return the candidates for the last word of `text`, and whether other completers should be suppressed.
 
     `magic` is "nats", "js" or "natslab". `source` supplies JetStream names if there is no lab, as in a
-    terminal.
+    terminal. A candidate is (word, description). The lab's servers may be queried for names. An unknown
+    command gives ([], False).
     """
     import click
 
@@ -195,7 +199,10 @@ def _subcommands(group: Group, typed: str) -> Iterator[Candidate]:
 
 
 def _flags(command: Group | Verb, groups: list[Group], typed: str) -> list[Candidate]:
-    """Return (flag, help) for the visible long flags of a command and its groups that start with `typed`."""
+    """Return (flag, help) for the visible long flags of a command and its groups that start with `typed`.
+
+    Negated forms are included only once `typed` starts with "--no".
+    """
     import click
 
     flags: dict[str, str] = {}
@@ -229,10 +236,11 @@ def _with_prefix(candidates: Iterable[Candidate], typed: str) -> list[Candidate]
 def _names(
     command: str, param: str, group: str, given: list[str], source: JetStreamNames | None
 ) -> Iterable[Candidate]:
-    """Return the existing names (servers, streams, subjects, ...) that fit the argument or option `param`.
+    """Return (name, description) for the servers, streams, subjects, ... that fit the parameter `param`.
 
-    `command` and `group` locate the parameter, and `given` are the arguments before it. `source` supplies
-    JetStream names if there is no lab.
+    `command` and `group` locate the argument or option, and `given` are the arguments before it. It may query
+    the servers of the default session's lab. `source` supplies JetStream names if there is no lab, and a
+    selected attached NATS those of its last poll. Returns [] if nothing fits.
     """
     from natslab.commands.common import stored_context
     from natslab.errors import LabError
@@ -347,7 +355,7 @@ class _AttachedNames:
 def _jetstream_names(
     source: JetStreamNames, param: str, group: str, given: list[str]
 ) -> Iterable[Candidate] | None:
-    """Return the streams, consumers or buckets that fit the parameter `param`.
+    """Return (name, kind) for the streams, consumers or buckets that fit the parameter `param`.
 
     Returns [] if it takes a new name or other free text, and None if it is some other parameter.
     """
@@ -376,7 +384,7 @@ def _consumers_by_stream(lab: Any) -> dict[str, list[str]]:
 
 
 def _link_ends(lab: Any, given: list[str]) -> list[Candidate]:
-    """Return the clusters and servers that have a link; if one is `given`, those linked to it."""
+    """Return (name, description) of the clusters and servers with a link; to `given[0]`, if there is one."""
     clusters = lab.fleet.topology.clusters
     first = set(clusters.get(given[0], (given[0],))) if given else set()
     pairs = [pair for pair in lab.fleet.links if not given or len(first & set(pair)) == 1]
@@ -393,7 +401,10 @@ def _link_ends(lab: Any, given: list[str]) -> list[Candidate]:
 
 
 def _roles(lab: Any) -> list[Candidate]:
-    """Return server selectors such as meta and leader(STREAM) as candidates; [] for a single server."""
+    """Return server selectors such as meta and leader(STREAM) as candidates; [] for a single server.
+
+    It queries the servers for their streams and consumers.
+    """
     if len(lab.fleet.servers) < 2:
         return []
     roles = [("meta", "the meta leader")] if lab.fleet.topology.clusters else []
@@ -418,7 +429,10 @@ def _raft_groups(lab: Any) -> list[str]:
 
 
 def _query_streams(lab: Any) -> list[tuple[str, dict[str, Any]]]:
-    """Return (server, jsz stream entry) for the learner's streams, from the servers that reply in time."""
+    """Return (server, jsz stream entry) for the learner's streams, from the servers that reply in time.
+
+    It blocks for at most _BUDGET seconds, and ignores errors. A stream appears once for each replica.
+    """
     from natslab.loop import run
 
     replicas: list[tuple[str, dict[str, Any]]] = []
@@ -429,6 +443,7 @@ def _query_streams(lab: Any) -> list[tuple[str, dict[str, Any]]]:
         replicas.extend((name, stream) for stream in streams)
 
     async def query_all() -> None:
+        """Query all servers that are up concurrently, ignoring their errors."""
         up = [name for name, server in lab.fleet.servers.items() if server.state == "up"]
         await asyncio.gather(*map(query, up), return_exceptions=True)
 
@@ -443,7 +458,8 @@ _WILDCARD = re.compile(r"(^|\.)[*>](\.|$)")
 def _recent_values(lab: Any, field: str) -> list[str]:
     """Return the distinct values of `field` ("subject" or "queue") in recent events, newest first.
 
-    Inboxes and natslab's own subjects are left out.
+    Inboxes and natslab's own subjects are left out. Only Pub, Sub and Many events count, and the search stops
+    after _BUDGET seconds.
     """
     deadline = time.monotonic() + _BUDGET
     head = lab.tape.head

@@ -28,7 +28,10 @@ Span = tuple[str, int, int]  # a word without its quotes, and its start and end 
 
 
 def word_spans(text: str) -> list[Span]:
-    """Split a command like `shell_words.split`, and return (word, start, end); the last quote may be open."""
+    """Split a command like `shell_words.split`, and return (word, start, end); the last quote may be open.
+
+    It returns one such tuple for each word, and stops at a `#` comment.
+    """
     words: list[Span] = []
     word: list[str] | None = None
     start, quote, i = 0, "", 0
@@ -87,7 +90,10 @@ def find_commands(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
 
 
 def _script_commands(rows: list[str], first: int) -> Iterator[tuple[int, int, str, str, str | None]]:
-    """Yield the commands of a `%%nats script` body from row `first` on, as `find_commands` does."""
+    """Yield the commands of a `%%nats script` body from row `first` on, as `find_commands` does.
+
+    Blank rows, comments and rows that end in a backslash are skipped.
+    """
     for i, row in enumerate(rows[first : first + MAX_LINES], first):
         text = row.lstrip()
         start = len(row) - len(text)
@@ -104,7 +110,7 @@ def _script_commands(rows: list[str], first: int) -> Iterator[tuple[int, int, st
 def check(cell: str) -> list[dict[str, Any]]:
     """Return the errors in a cell's commands as dicts of line, from, to, what and hint.
 
-    A command that is merely unfinished has none.
+    Only an error that points at a word of its command is listed, so one that is merely unfinished has none.
     """
     load_all()
     errors = []
@@ -143,7 +149,10 @@ def _find_word(text: str, word: str) -> tuple[int, int] | None:
 
 
 def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
-    """Return the help for the command or flag at a position in a cell; None for other text."""
+    """Return the help for the command or flag at a position in a cell; None for other text.
+
+    The help is a dict of from, to, title, says, usage and example.
+    """
     for line, start, magic, text, _ in find_commands(cell):
         if line != number:
             continue
@@ -189,7 +198,10 @@ def _find_option(commands: list[Group | Verb], flag: str) -> click.Option | None
 
 
 def _flag_help(row: str, option: click.Option, start: int, end: int) -> dict[str, Any]:
-    """Return the editor's help for the option at the indexes `start` to `end` of `row`."""
+    """Return the editor's help for the option at the indexes `start` to `end` of `row`.
+
+    It is a dict of from, to, title and says, with an empty usage and example.
+    """
     metavar = "" if option.is_flag else f" {option.make_metavar(click.Context(click.Command('')))}"
     return {
         "from": _column(row, start),
@@ -202,7 +214,10 @@ def _flag_help(row: str, option: click.Option, start: int, end: int) -> dict[str
 
 
 def _command_help(row: str, command: Group | Verb, path: list[Group], start: int, end: int) -> dict[str, Any]:
-    """Return the editor's help for the command or group at the indexes `start` to `end` of `row`."""
+    """Return the editor's help for the command or group at the indexes `start` to `end` of `row`.
+
+    It is a dict of from, to, title, says, usage and example.
+    """
     full_name = " ".join([*(group.name or "" for group in path), command.name or ""])
     usage, description = f"%{full_name} VERB …", command.help or ""
     if isinstance(command, Verb):
@@ -221,7 +236,10 @@ def _command_help(row: str, command: Group | Verb, path: list[Group], start: int
 
 
 def complete(cell: str, number: int, column: int) -> dict[str, Any]:
-    """Return the completions at a position in a cell: "items", and the column "from" which they replace."""
+    """Return the completions at a position in a cell: "items", and the column "from" which they replace.
+
+    Each item has "text" and "says", its description. Outside a natslab command there are none.
+    """
     rows = cell.split("\n")
     row = rows[number] if number < len(rows) else ""
     index = _index(row, column)

@@ -50,7 +50,7 @@ class AttachedPanel:
 
 
 def _poll_data(poll: PollResult, overview: Overview) -> dict[str, Any]:
-    """Return the panel's data that depends on a poll: verdict, servers, streams, buckets and clients."""
+    """Return the panel's data that depends on a poll: verdict, servers, streams, buckets, clients, silent."""
     troubles, nodes = overview.troubles, overview.servers
     flagged = {finding.name for finding in overview.findings}
     findings = (
@@ -131,7 +131,7 @@ def _jetstream_rows(poll: PollResult, flagged: set[str]) -> dict[str, Rows]:
         }
 
     def stream_row(key: Key) -> dict[str, Any]:
-        """Return the row of a stream, with its share of the consumer rows."""
+        """Return the row of a stream, with as many of its consumers' rows as its share of MAX_CONSUMERS."""
         consumer_keys, entry = consumers.get(key, []), poll.streams[key]
         rows = (
             snapshot.consumer_row(k.consumer, poll.consumers[k].info, leadership(k, poll.consumers[k]))
@@ -158,7 +158,7 @@ def _jetstream_rows(poll: PollResult, flagged: set[str]) -> dict[str, Rows]:
 
 
 def _client_rows(poll: PollResult, flagged: set[str]) -> Rows:
-    """Return the rows of the connections; those with `flagged` names come first."""
+    """Return the connections as `Rows`, at most MAX_CLIENTS; those with `flagged` names come first."""
     labels = {
         key: str(connection.get("name") or connection.get("ip") or "?")
         for key, connection in poll.connections.items()

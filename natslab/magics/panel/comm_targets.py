@@ -60,7 +60,8 @@ class CommTargets:
     def dock(self, view: Any, side: str) -> bool:
         """Ask the page of the running cell to dock a view, and return whether that page has a workbench.
 
-        Waits up to CONNECT_WAIT for a page that was just opened.
+        If a user is watching, it waits up to CONNECT_WAIT for a page that was just opened, counted from the
+        hello or that page's first request, whichever is later.
         """
         from natslab import frontend
 

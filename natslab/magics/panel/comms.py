@@ -10,7 +10,8 @@ def use_subshell(comm: Any) -> None:
     """Patch a comm so that its messages pass while a cell is running.
 
     Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a running
-    cell blocks, so use the subshell that the frontend opened for this.
+    cell blocks, so use the subshell that the frontend opened for this. A comm of an older ipykernel is left
+    alone.
     """
     if hasattr(comm, "_reply_subshell_for"):
         comm._reply_subshell_for = lambda data, default: default

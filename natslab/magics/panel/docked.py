@@ -39,6 +39,7 @@ class DockedView:
         client: str,
         on_end: Callable[[DockedView], None],
     ) -> None:
+        """Store the arguments and handle the comm's messages and closing; `update_target` starts the view."""
         self.key = (client, view, *filters)
         self._comm = comm
         self._view = view
@@ -61,7 +62,8 @@ class DockedView:
     def update_target(self) -> None:
         """Switch to the view of the current lab or attached NATS, if that has changed.
 
-        If there is none, the last picture stays; without a picture, the reason is sent instead.
+        If there is none, the last picture stays; without a picture, the reason is sent instead. A switch
+        replaces the frame sender and sends "fresh", the first time after the renderer's code.
         """
         try:
             lab = self._target()
@@ -105,7 +107,7 @@ class DockedView:
         self._on_end(self)
 
     def close(self) -> None:
-        """Close the comm from the kernel's side, and clean up."""
+        """Close the comm from the kernel's side, ignoring errors, and clean up with `end`."""
         with contextlib.suppress(Exception):
             self._comm.close()
         self.end()

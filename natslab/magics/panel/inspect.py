@@ -28,7 +28,7 @@ def inspect_entity(panel: LabPanel | AttachedPanel, kind: str, name: str, parent
     """Return [field, value] pairs for a server, stream, consumer or client; [] if it is unknown.
 
     `parent` is a consumer's stream or a client's server; a client's `name` is its cid. The field names are
-    the server's own.
+    the server's own. An attached NATS has details only of streams and consumers.
     """
     reports = panel.lab.monitor.reports if isinstance(panel, LabPanel) else {}
     if kind == "server" and name in reports:
@@ -52,7 +52,10 @@ def inspect_entity(panel: LabPanel | AttachedPanel, kind: str, name: str, parent
 
 
 def _fields(data: Mapping[str, Any], keys: tuple[str, ...] = ()) -> Iterator[list[str]]:
-    """Yield [name, formatted value] for `keys`, or without any for all non-default fields."""
+    """Yield [name, formatted value] for `keys`, or without any for all non-default fields.
+
+    It skips "metadata" and missing values, and stops after _MAX_FIELDS.
+    """
     count = 0
     for key in keys or data:
         value = data.get(key)

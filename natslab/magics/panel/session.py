@@ -87,7 +87,11 @@ class PanelSession:
     # --- from other threads -------------------------------------------------------------------
 
     def open_panel(self, comm: Any, message: Any) -> None:
-        """Register the panel of a page that opened the comm `natslab`."""
+        """Register the panel of a page that opened the comm `natslab`.
+
+        It sets the comm's handlers and builds the catalogue of views once; the panel is added later, on
+        natslab's loop.
+        """
         use_subshell(comm)
         client = str(comm_data(message).get("client", ""))[:100] or str(comm.comm_id)
         panel = Panel(comm, client, str(message.get("header", {}).get("session", "")))
@@ -98,7 +102,10 @@ class PanelSession:
         loop().post(self._add_panel, panel)
 
     def open_view(self, comm: Any, message: Any) -> None:
-        """Register the docked view for which a page opened the comm `natslab.view`."""
+        """Register the docked view for which a page opened the comm `natslab.view`.
+
+        It is added later, on natslab's loop.
+        """
         use_subshell(comm)
         data = comm_data(message)
         raw_filters = data.get("of")
@@ -109,7 +116,7 @@ class PanelSession:
         loop().post(self._add_docked, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
-        """Ask the page with this Jupyter `session` to dock a view; return False if it has no panel."""
+        """Ask the page with this Jupyter `session` to dock a view, and return whether it has a panel."""
         pages = [panel for panel in tuple(self._panels.values()) if panel.session == session]
         message = {"op": "dock", "view": view.name, "of": list(view.player.filters), "side": side}
         if view.player.tape.foreign:
@@ -119,7 +126,10 @@ class PanelSession:
         return bool(pages)
 
     def run_action(self, command: str) -> object:
-        """Run the command behind a click in a view, report it to all panels, and return its result."""
+        """Run the command behind a click in a view, report it to all panels, and return its result.
+
+        An error is reported too, and then raised.
+        """
         outcome = {"said": "", "error": "", "hint": ""}
         try:
             result = self._run(command)
@@ -145,7 +155,10 @@ class PanelSession:
     # --- on the loop --------------------------------------------------------------------------
 
     def _add_panel(self, panel: Panel) -> None:
-        """Add a panel in place of any from before its page reloaded, and start following the target."""
+        """Add a panel in place of any from before its page reloaded, and start following the target.
+
+        Beyond MAX_COMMS the oldest panels are forgotten.
+        """
         # A reloaded page never closed its old comm and does not know it, so just forget that one.
         for key, old in tuple(self._panels.items()):
             if old.client == panel.client and old.session != panel.session:
@@ -165,7 +178,11 @@ class PanelSession:
             self._send(panel, message)
 
     def _add_docked(self, docked: DockedView) -> None:
-        """Add a docked view in place of any with the same key, and start showing it."""
+        """Add a docked view in place of any with the same key, and start showing it.
+
+        It ends the view that it replaces and, at MAX_COMMS, the oldest ones. It starts following the target
+        if nothing does yet.
+        """
         # End the same view from before a page reload, and the oldest ones, whose pages may have vanished.
         stale = [self._docked[docked.key]] if docked.key in self._docked else []
         stale += list(self._docked.values())[: max(0, len(self._docked) - MAX_COMMS + 1)]
@@ -185,7 +202,7 @@ class PanelSession:
             del self._docked[docked.key]
 
     def _remove_panel(self, panel: Panel) -> None:
-        """Forget a panel whose page closed its comm."""
+        """Forget a panel whose page closed its comm, and unregister that comm."""
         discard_comm(panel.comm)
         self._panels.pop(panel.comm.comm_id, None)
 
@@ -206,8 +223,9 @@ class PanelSession:
             self._task = None
 
     def _on_target_change(self) -> None:
-        """Switch the panel data and docked views to the current lab and attached NATS, and request a
-        snapshot.
+        """Switch the panel data and docked views to the current lab and attached NATS; request a snapshot.
+
+        If the lab has changed, the listeners move from the old lab to the new one.
         """
         lab, attached = DEFAULT_SESSION.lab, DEFAULT_SESSION.selected
         self._attached_panel = AttachedPanel(attached) if attached is not None else None
@@ -248,7 +266,10 @@ class PanelSession:
         }
 
     def _watch(self, panel: Panel, data: Mapping[str, Any]) -> None:
-        """Apply a panel's "watch" message: set its visibility and rate; if visible, start snapshots."""
+        """Apply a panel's "watch" message: set its visibility and rate; if visible, start snapshots.
+
+        A visible panel gets the next snapshot even if nothing has changed.
+        """
         panel.watching = bool(data.get("on"))
         hz = data.get("hz")
         if isinstance(hz, (int, float)) and hz > 0:
@@ -262,6 +283,8 @@ class PanelSession:
     async def _send_loop(self) -> None:
         """Send changed snapshots to the visible panels, within the rate and CPU limits, until none is
         visible.
+
+        A snapshot that fails is sent as a "fault". At the end it clears `_task`.
         """
         while any(panel.watching for panel in self._panels.values()):
             with contextlib.suppress(TimeoutError):
@@ -291,7 +314,10 @@ class PanelSession:
     # --- messages from panels -----------------------------------------------------------------
 
     def _handle(self, panel: Panel, data: Mapping[str, Any]) -> None:
-        """Dispatch a panel's message; requests that need a reply run in a thread."""
+        """Dispatch a panel's message; requests that need a reply run in a thread.
+
+        An unknown "op" is ignored.
+        """
         op = data.get("op")
         if op == "watch":
             self._watch(panel, data)
@@ -302,7 +328,7 @@ class PanelSession:
             loop().asyncio.run_in_executor(None, self._reply, panel, str(op), dict(data))
 
     def _handle_undock(self, panel: Panel, data: Mapping[str, Any]) -> None:
-        """End the docked view that an "undock" message names; its own comm may be gone already."""
+        """End the docked view that an "undock" message names, if any; its own comm may be gone already."""
         raw_filters = data.get("of")
         filters = [str(value) for value in raw_filters] if isinstance(raw_filters, list) else []
         client = str(data.get("client", "")) or panel.client
@@ -311,7 +337,10 @@ class PanelSession:
             docked.end()
 
     def _reply(self, panel: Panel, op: str, data: dict[str, Any]) -> None:
-        """Run the handler for the request `op`, and send its result or error to the panel."""
+        """Run the handler for the request `op`, and send its result or error to the panel.
+
+        After "run" it also requests a snapshot.
+        """
         reply: dict[str, Any] = {"op": "answer", "id": data.get("id")}
         try:
             reply |= self._HANDLERS[op](self, data)
@@ -322,7 +351,10 @@ class PanelSession:
             loop().post(self._dirty.set)
 
     def _handle_run(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        """Run a panel's command on the target it names; return the first output line and the target's id."""
+        """Run a panel's command on the target it names, or else the current one.
+
+        Returns the first output line under "said", and the target's start time under "lab".
+        """
         with DEFAULT_SESSION.pinned(_find_target(data["on"])) if data.get("on") else contextlib.nullcontext():
             result = self._run(str(data.get("line", ""))[:10_000])
             return {"said": _first_line(result), "lab": _target_id()}
@@ -340,7 +372,7 @@ class PanelSession:
         return {"svg": current_svg(str(data.get("model", "")))}
 
     def _handle_complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the completions at the request's position in a cell."""
+        """Return the completions at the request's position in a cell, under "items" and "from"."""
         return lines.complete(*_cell_position(data))
 
     def _handle_help(self, data: Mapping[str, Any]) -> dict[str, Any]:

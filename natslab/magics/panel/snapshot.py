@@ -72,6 +72,7 @@ class LabPanel:
     """Builds the panel's data for a lab. Runs on natslab's loop."""
 
     def __init__(self, lab: Lab) -> None:
+        """Listen to the lab's monitor until `close`, and wake it so that it reports again."""
         self.lab = lab
         self._rates: dict[str, _Rates] = {}
         # Server -> its slow consumer count, and the tape time at which that last grew.
@@ -93,7 +94,10 @@ class LabPanel:
             self._entries.pop(key, None)
 
     def snapshot(self) -> dict[str, Any]:
-        """Return all of the panel's data as JSON values; it is equal to the last if nothing has changed."""
+        """Return all of the panel's data as JSON values; it is equal to the last if nothing has changed.
+
+        It also updates the message rates, the RAFT leaders and the slow consumer counts.
+        """
         lab = self.lab
         self._groups.update()
         reports = {
@@ -116,9 +120,7 @@ class LabPanel:
         }
 
     def _silent(self, reports: Mapping[str, ServerReport]) -> dict[str, Any]:
-        """Return "all", whether no server has a report, and "since", the frozen servers whose report is
-        stale.
-        """
+        """Return "all", whether no server has a report, and "since", the frozen servers with a stale one."""
         servers = self.lab.fleet.servers
         frozen = [name for name, server in servers.items() if server.state == "frozen" and name in reports]
         return {"all": not reports, "since": frozen[:MAX_SERVERS]}
@@ -126,7 +128,11 @@ class LabPanel:
     # --- servers ----------------------------------------------------------------------------
 
     def _server_row(self, name: str, report: ServerReport | None) -> dict[str, Any]:
-        """Return a server's row, and update its message rates from `report`."""
+        """Return a server's row, and update its message rates from `report`.
+
+        Without a report, or if the server is not running, the rates are reset and the row has no "mem",
+        "connections" or "slow".
+        """
         server = self.lab.fleet.servers[name]
         running = server.state in ("up", "lame duck")
         rates = self._rates.setdefault(name, _Rates())
@@ -152,7 +158,7 @@ class LabPanel:
         }
 
     def _link_rows(self) -> Rows:
-        """Return the rows of the links between servers."""
+        """Return the links between servers as `Rows`: their total, and the first MAX_LINKS rows."""
         links = list(self.lab.fleet.links.values())
         rows = (
             {
@@ -202,7 +208,7 @@ class LabPanel:
     # --- clients ------------------------------------------------------------------------------
 
     def _client_rows(self, reports: Mapping[str, ServerReport]) -> Rows:
-        """Return the rows of the connections in these server reports, sorted by name."""
+        """Return the connections in these reports as `Rows`: their total, and the first rows by name."""
         registry = self.lab.hub
         rows = []
         for server, report in reports.items():
@@ -258,7 +264,10 @@ class _Rates:
         self._rate = (0, 0)
 
     def update(self, report: ServerReport) -> tuple[int, int]:
-        """Store a report, and return (received, sent) per second since the last; (0, 0) at first."""
+        """Store a report, and return (received, sent) per second since the last; (0, 0) at first.
+
+        The same report again changes nothing, and gives the same rates.
+        """
         if report.at == self._at:
             return self._rate
         counts = {
@@ -291,7 +300,7 @@ class _Groups:
         self._lost: dict[str, None] = {}
 
     def update(self) -> None:
-        """Apply the events that were appended since the last call."""
+        """Update the leaders, lost quorums and group labels from the events since the last call."""
         head = self._tape.head
         for event in self._tape.between(self._position, head):
             if isinstance(event, Leader):
@@ -330,7 +339,7 @@ class _Leadership:
         """Return a row's fields "leader", "domain", "current", "reach" and "mute" for a stream or consumer.
 
         "current" counts the up-to-date replicas, and "reach" those that the leader can reach (inferred); both
-        include the leader. "mute" is whether its server is silent now.
+        include the leader. "mute" is whether its server is silent now. What each leader reaches is cached.
         """
         peers = (entry.info.get("cluster") or {}).get("replicas") or []
         if entry.leader not in self._reached:
@@ -416,7 +425,7 @@ def client_row(label: str, server: str, connection: Mapping[str, Any], *, manage
 
 
 def view_rows(lab: Lab | Attached) -> Rows:
-    """Return the panel's rows for the views that are open live."""
+    """Return the views that are open live as `Rows`: their total, and the first MAX_VIEWS rows."""
     rows = [
         {
             "name": view.name,
@@ -430,7 +439,7 @@ def view_rows(lab: Lab | Attached) -> Rows:
 
 
 def job_rows(lab: Lab | Attached) -> Rows:
-    """Return the panel's rows for the background jobs."""
+    """Return the background jobs as `Rows`: their total, and the first MAX_JOBS rows."""
     jobs = dict(lab.jobs)
     rows = (
         {
