@@ -8,7 +8,7 @@ import os
 import re
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -153,9 +153,9 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
         resources={"metadata": {"path": str(folder)}}, extra_arguments=["--IPKernelApp.log_level=40"],
     )  # fmt: skip
 
-    async def call_in_kernel(function: str) -> None:
-        """Call the function of `html_page` with this name in the kernel, leaving no cell behind."""
-        code = f"__import__('natslab.playback.html_page', fromlist=['{function}']).{function}()"
+    async def call_in_kernel(function: Callable[[], None]) -> None:
+        """Call a function of `html_page` in the kernel, leaving no cell behind."""
+        code = f"__import__('importlib').import_module({function.__module__!r}).{function.__name__}()"
         notebook.cells.append(nbformat.v4.new_code_cell(code))  # type: ignore[no-untyped-call]
         try:
             await client.async_execute_cell(notebook.cells[-1], len(notebook.cells) - 1, store_history=False)
@@ -168,7 +168,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
                 if cell.cell_type == "code":
                     progress.advance()
                 elif scrub and cell.cell_type == "markdown" and _HEADING.search(cell.source):
-                    await call_in_kernel("turn")
+                    await call_in_kernel(html_page.end_live_views)
                 await client.async_execute_cell(cell, i)
         finally:
             task = asyncio.current_task()
@@ -178,7 +178,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
             if scrub:
                 progress.update("for the pictures")
                 client.timeout = max(timeout, 300)
-                await call_in_kernel("write")
+                await call_in_kernel(html_page.write)
 
 
 def _set_live_ends(notebook: Any, ends: list[int]) -> None:
