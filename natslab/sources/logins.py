@@ -267,8 +267,8 @@ def _diagnose_certificate(attempt: Attempt, server: Server) -> Verdict:
 def _plausible_reason(attempt: Attempt, reason: Reason | None) -> Reason | None:
     """Return the exceeded limit or `reason` if it explains the server's response; else None.
 
-    A successful login always gives None. After a timeout only reasons that can cause one count; a missing
-    account's gets a remark on the delay.
+    A successful login always gives None. After a timeout, only reasons that can cause one count. If the
+    account is missing, the reason also mentions how long the server looks for it.
     """
     if attempt.answer != TIMEOUT:
         return (refusal.find_limit_fault(attempt) or reason) if attempt.answer else None

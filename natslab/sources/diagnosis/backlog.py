@@ -442,7 +442,8 @@ def _count_unclaimed(stream: Entry, readers: list[Entry]) -> int:
 def _check_stranded(poll: PollResult, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
     """Return a finding if a work queue holds messages that no consumer will get, else None.
 
-    It is a note unless they are being evicted, or increase while something reads or tries to pull.
+    It is a note unless they are being evicted, or their number grows while the stream has consumers or a
+    client seems to pull from a deleted one.
     """
     count = _count_unclaimed(entry, readers)
     # Stream and consumers are not read at the same instant, so an old message has to be among them.

@@ -55,7 +55,7 @@ _DEFAULT_REASON = CloseReason("The server's log has the details of each.")
 
 
 def is_error(connection: Entry) -> bool:
-    """Return whether a closed connection's reason is an error, as any unknown or missing reason is."""
+    """Return whether the server closed a connection because of an error: any reason not in _ORDINARY."""
     return connection.get("reason") not in _ORDINARY
 
 

@@ -506,9 +506,9 @@ class RaftTracker:
     def _emit_or_merge(self, record: _Record, rate: _AppendRate, idle: bool) -> None:
         """Emit a record now, or merge it for later if the rate is high or it is `idle` among many groups.
 
-        `idle` means that the message carries nothing new. The record counts towards `rate` and `emitted`. One
-        that represents several messages is always merged, and a single one is emitted after the pair's merged
-        messages.
+        `idle` means that the message carries nothing new. Every record counts towards `emitted`, but only
+        appends and catch-ups towards `rate`. One that represents several messages is always merged. An
+        unmerged one is emitted after the pair's merged messages.
         """
         t, count = record.received.t, record.received.count
         fast = rate.count_appends(t, count if record.what in ("append", "catchup") else 0) or count > 1

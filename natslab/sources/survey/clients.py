@@ -226,10 +226,10 @@ class ClientEvents:
         self._emit(Sub, entry.server, client=client.label, sid=sid, subject=key[1], queue=key[2], state=state)
 
     def _emit_lagging(self, server: str, clients: list[tuple[_Client, Entry]]) -> None:
-        """Mark a server's clients with many pending bytes as lagging; append a Snap "connz" if that changed.
+        """Mark up to MAX_LAGGING of a server's clients with many pending bytes as lagging.
 
-        At most MAX_LAGGING are listed, with their counters. A client stays listed until it closes, because
-        absence from the Snap means that it is gone.
+        Appends a Snap "connz" of the lagging clients if their list or counters changed. A client stays listed
+        until it closes, because absence from the Snap means that it is gone.
         """
         slots = MAX_LAGGING - sum(client.lagging for client, _ in clients)
         for client, entry in sorted(clients, key=lambda pair: -pair[1].get("pending_bytes")):

@@ -184,9 +184,9 @@ def _record_store(case: Case, column: Column, stream: str, error: str, caption: 
 def _explain_absent(state: State, case: Case, message: Message) -> None:
     """Add listeners and losses to `case` for subscribers that the trace does not mention.
 
-    Causes: a refused subscription, a server without interest (which gets a column), another account, a
-        mapping, or no subscriber. MQTT clients set `case.gap`. Traced servers without an "interest" finding
-        get an unknown one.
+    The causes are a refused subscription, a server without interest (which gets a column), another account, a
+    mapping, or no subscriber. MQTT clients set `case.gap`. Traced servers without an "interest" finding get
+    an unknown one.
     """
     subs = [sub for sub in state.subs.values() if not state.hides(sub.subject)]
     absent = [v for v in build_verdicts(state, message, subs) if v.hop is None]

@@ -49,7 +49,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _handle_wire(state: State, event: events.Link) -> None:
-    """Add, update or remove a link between two servers in `state.wires`, which holds MAX_WIRES."""
+    """Add, update or remove a link between two servers in `state.wires`; add none beyond MAX_WIRES."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
@@ -90,7 +90,7 @@ def _handle_store(state: State, event: Store) -> None:
     """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher.
 
     Create the stream if needed, advance its sequence range and remember the subject. A sourced message waits
-    in `stream.early` until the stream is reported; new ones after its deletion are ignored.
+    in `stream.early` until the stream is reported. Any new message after the stream's deletion is ignored.
     """
     stream = _ensure_stream(state, event.stream)
     if stream is None:

@@ -262,10 +262,9 @@ class Lanes:
         return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")] if x <= self.plan.right else []
 
     def format_loss(self, lane: Lane) -> str:
-        """Return the label for a lane that lost messages.
+        """Return the label for a lane that lost messages: "lost", "lost 23" or "5 lost".
 
-        It is "lost" beside numbered bricks, else "lost 23" for one message with a known number, else e.g. "5
-        lost".
+        The first is for numbered bricks, the second for a single message with a known number.
         """
         if self.plan.how == "numbered":
             return "lost"

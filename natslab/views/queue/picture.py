@@ -40,9 +40,10 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """Return the "Publish 10", "100" and "1000" buttons, and one that adds a member to the first group.
+    """Return buttons that publish 10, 100 or 1000 messages, and one that adds a member to the first group.
 
-    Return [] without a group. Publishing needs a published or literal subscribed subject.
+    Return [] without a group. Publishing needs a subject that was published to, or a subscription without
+    wildcards.
     """
     group = next(iter(state.groups.values()), None)
     if group is None:

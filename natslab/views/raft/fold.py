@@ -120,8 +120,9 @@ def _handle_quorum(state: State, event: Quorum) -> None:
 def _handle_server(state: State, event: Server) -> None:
     """Apply a server's state change to its groups; do nothing if the state is unchanged.
 
-    Add story lines, unless the server is new. If it is down or removed, clear its role and vote; then, or if
-    it is frozen, close its elections. Record when it thaws. A removed server leaves `state.servers`.
+    Add story lines, unless the server is new, and record when it thaws. A down or removed server loses its
+    role and vote, and a down, removed or frozen one has its elections closed. A removed server also leaves
+    `state.servers`.
     """
     previous = state.servers.get(event.name, "")
     if event.state == previous:

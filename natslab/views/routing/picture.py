@@ -544,8 +544,8 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
 def _companions(state: State, message: Message) -> list[Message]:
     """Return the messages sent just before `message` with the same publisher, mapping and receivers.
 
-    Only the last eight count, if at most half a second older than it and a second old. A static image shows
-    them underneath it.
+    They must be among the last eight, under a second old, and sent within half a second before it. A static
+    image shows them underneath it.
     """
     receivers = _receivers(message)
     return [

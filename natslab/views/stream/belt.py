@@ -285,8 +285,9 @@ def draw_consumers(
 ) -> tuple[list[Mark], float]:
     """Return the marks of a stream's consumers from `y` down, and the y of the next free row.
 
-    A work queue gets worker and ack rows, an interest stream tabs, and any other cursors. Consumers beyond
-    MAX_READERS are only counted. Status text is drawn at `status_x`, unless that is 0.
+    Each consumer is a row of tabs on an interest stream, and otherwise a cursor; those beyond MAX_READERS are
+    only counted. A work queue starts with worker and ack rows. Status text is drawn at `status_x`; if that is
+    0 there is none, and a work queue gets no cursors.
     """
     stream = row.stream
     readers = list(stream.readers.values())

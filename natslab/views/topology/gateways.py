@@ -72,7 +72,7 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
 def _format_status(wires: list[Wire]) -> str:
     """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections".
 
-    If all are blocked, it gives the connection count too, or "no connection".
+    If all are blocked, the text does not say so: it is the connection count, or "no connection".
     """
     blocked = [w for w in wires if w.blocked]
     if blocked and len(blocked) < len(wires):
