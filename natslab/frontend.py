@@ -135,7 +135,7 @@ class Progress:
                 _show_progress("")
 
     def _show(self, elapsed: float) -> None:
-        """Show and remember the latest status if it is new, not "", and `elapsed` exceeds PROGRESS_DELAY."""
+        """Show and remember the status if it is new, not "", and `elapsed` seconds exceed PROGRESS_DELAY."""
         if elapsed > PROGRESS_DELAY and self._status not in ("", self._shown):
             self._shown = self._status
             _show_progress(f"Waiting: {self._status}.")

@@ -360,8 +360,8 @@ class Operator(Entity):
     def draft_account(self, name: str, key: str = "") -> Account:
         """Return a new account that `save` has yet to store, signed with `key` if that is given.
 
-        Raises CommandError for a name that is taken, or a key that servers would not trust. It has a new key
-        pair, and under a strict operator also a signing key.
+        It has a new key pair, and under a strict operator also a signing key. Raises CommandError for a name
+        that is taken, or a key that servers would not trust.
         """
         path = self.path.parent / "accounts" / check_name(name, "an account") / f"{name}.jwt"
         if os.path.exists(path):
@@ -453,8 +453,8 @@ class Account(Entity):
     def draft_user(self, name: str, role: str = "") -> User:
         """Return a new user that `save` has yet to store. `role` is a role or a public key to sign with.
 
-        Raises CommandError for a name that is taken, or a key that servers would not trust. It has a new key
-        pair. A user of a scoped role gets no limits of its own.
+        The user has a new key pair; with a scoped role it has no limits of its own. Raises CommandError for a
+        name that is taken, or a key that servers would not trust.
         """
         path = self.path.parent / "users" / f"{check_name(name, 'a user')}.jwt"
         if os.path.exists(path):

@@ -83,9 +83,9 @@ def run_lesson(path: Path, timeout: int = 60) -> Any:
 
 
 def store(path: Path, timeout: int) -> None:
-    """Run the lesson and write it back with its outputs. After a CommandError the file is unchanged.
+    """Run the lesson and write it back with its outputs.
 
-    It also raises that if the file was changed during the run.
+    Raises CommandError, and writes nothing, if the run fails or the file was changed during it.
     """
     mtime = path.stat().st_mtime_ns if path.is_file() else None
     notebook = run_lesson(path, timeout)

@@ -116,7 +116,7 @@ class Teacher(Member):
     async def leave(self) -> None:
         """Announce that the class is over, wait briefly for the learners to leave, then stop the hub.
 
-        It does that by deleting the ticket file, which ends the class for all of the teacher's kernels.
+        It deletes the ticket file, which ends the class for all of the teacher's kernels.
         """
         await wait_until(self._is_ready, 5)
         await self._send(FROM_TEACHER, Closed())

@@ -114,8 +114,8 @@ def run_words(words: list[str]) -> int:
 def _run_and_print(command: Any) -> int:
     """Run a parsed command, print its output and on stderr its notes, and return the exit status.
 
-    It turns on the command's `full` option, follows a job until it ends, and clears the result's `wire` and
-    `notes`. Any other kind of result prints nothing and gives 0.
+    It turns on the command's `full` option, follows a job until it ends, and clears a Result's `wire` and
+    `notes`. A value that is neither a job nor a Result prints nothing and gives 0.
     """
     if isinstance(command, Command) and "full" in command.values:
         command.values["full"] = True  # terminal output need not be the same in every run

@@ -102,10 +102,11 @@ class Api:
     ) -> dict[str, Any]:
         """Send a request to `subject` (without the prefix: "STREAM.INFO.ORDERS"), and return the JSON reply.
 
+        Errors that `should_retry` accepts are retried. Over a leafnode connection, a snapshot's chunk size is
+        capped, and extra requests estimate the size of a list of subjects or deleted messages.
+
         Raises JetStreamError if the server refuses, NoResponders if JetStream is not available, Timeout, and
-        ClientError if the reply would be too large for a leafnode connection that it has to cross. Transient
-        errors are retried. Over a leafnode connection, extra requests first estimate the reply's size, and a
-        snapshot's chunk size is capped.
+        ClientError if the reply would be too large for that leafnode connection.
         """
         if body and self._is_remote:
             if any(c in body.get("subjects_filter", "") for c in "*>"):

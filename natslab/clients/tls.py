@@ -58,9 +58,9 @@ def _refuse_encrypted(key: Path) -> NoReturn:
 def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) -> None:
     """Do a TLS handshake and then only read, to raise the SSLError if the server rejects the certificate.
 
-    In TLS 1.3 that alert follows the client's half of the handshake, so a client that writes at once may get
-    a broken pipe instead. Opens its own connection, and blocks. Returns normally if no alert arrives within 1
-    s.
+    Opens its own connection and blocks; returns normally if no alert arrives within a second. In TLS 1.3 that
+    alert follows the client's half of the handshake, so a client that writes at once may get a broken pipe
+    instead.
     """
     with socket.create_connection((host, port), timeout=1) as plain:
         with plain.makefile("rb") as greeting:

@@ -46,7 +46,7 @@ class Usage:
     def record_publish(self, subject: str, count: int = 1) -> None:
         """Record `count` publishes to a subject: as an ack, as replies, or in `published`.
 
-        Replies raise `max_responses`. If `published` is full, a new subject only sets `complete` to False.
+        Replies may increase `max_responses`. If `published` is full, a new subject only clears `complete`.
         """
         if subject in self.published:
             return

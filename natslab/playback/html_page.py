@@ -51,8 +51,9 @@ figure { margin: 0 0 28px; }
 def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MAX_FRAMES) -> dict[str, Any]:
     """Return a view's data for a page: "frames", its table's "columns", "apart" and "rows", and any "stops".
 
-    There are at most `max_frames` frames, fewer if they would exceed MAX_REEL_SIZE. They include those at the
-    latest event numbers of `moments`, and end at the last of them, or without any at the end of the tape.
+    "stops" are the events at which steps end. There are at most `max_frames` frames, fewer if they would
+    exceed MAX_REEL_SIZE. They include those at the latest event numbers of `moments`, and end at the last of
+    them, or without any at the end of the tape.
     """
     ends = sorted(set(moments)) or [player.tape.head]
     stops = [(n, turn) for n, turn in player.stops() if n <= ends[-1]]

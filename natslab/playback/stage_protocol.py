@@ -196,9 +196,7 @@ class FrameSender:
             command, reads, act = actions[i].line, actions[i].reads, self._act
 
             def run() -> None:
-                """Run the command, and send a "said" message with any error and, if it is read-only, its
-                output.
-                """
+                """Run the command, and send a "said" message with its error or read-only output."""
                 error, extra = "", {}
                 try:
                     result = act(command)

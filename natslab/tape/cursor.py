@@ -124,7 +124,7 @@ class Cursor:
         self.seek(n)
 
     def replay(self) -> None:
-        """Start replaying from the current event at `speed`, and notify the listeners."""
+        """Start replaying from the current event at `speed` times the recorded pace; notify listeners."""
         self._n = self.n
         self._t, self._stepped_at = self._time_of(self._n), time.monotonic()
         self.mode = "replay"

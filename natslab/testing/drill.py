@@ -187,7 +187,7 @@ def stored(stream: str, on: str) -> int:
 def until(condition: Callable[[], object], within: float = 60) -> None:
     """Wait until `condition()` is true, polling every 0.1 s; a NatslabError from it counts as false.
 
-    Raises ClientError after `within` seconds. It returns None.
+    Raises ClientError after `within` seconds.
 
     >>> until(lambda: stored("ORDERS", "n2") == 20)
     """

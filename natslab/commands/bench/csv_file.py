@@ -46,9 +46,9 @@ def write_csv(path: Path, meters: list[Meter]) -> None:
 
 
 def _latency_stats(meter: Meter) -> list[float]:
-    """Return a meter's min, mean, max, percentiles and standard deviation in microseconds; zeros if none.
+    """Return [min, mean, max, p50, p90, p99, p99.9, standard deviation] of a meter's latencies.
 
-    The list is min, mean, max, p50, p90, p99, p99.9 and standard deviation.
+    They are in microseconds; all zero if the meter has none.
     """
     if not meter.waits:
         return [0.0] * len(_LATENCY_COLUMNS)

@@ -171,8 +171,8 @@ class BenchJob:
     async def measure(self) -> tuple[list[Meter], int | None]:
         """Run the benchmark, and return each client's meter and the lab server's count of their messages.
 
-        Starts the worker processes, shows progress, and kills them at the end; meanwhile the lab pauses its
-        reading of stored messages. That count is None if it is unavailable, as for an external server.
+        That count is None if it is unavailable, as for an external server. Starts the worker processes, shows
+        progress, and kills them at the end; meanwhile the lab pauses its reading of stored messages.
         """
         run = Run(self._show_progress)
         try:

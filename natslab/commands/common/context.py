@@ -415,8 +415,8 @@ class Context:
     async def system(self) -> AsyncIterator[Client]:
         """Yield a system account connection: the lab's, the attached NATS's, or a new one from the flags.
 
-        A new one is closed on exit. Raises ClientError if the NATS was attached without the system account.
-        The lab's connection also sets `connected_server`, and a new one is passed to `on_connect`.
+        A shared one sets `connected_server`; a new one is passed to `on_connect`, and closed on exit. Raises
+        ClientError if the NATS was attached without the system account.
         """
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:

@@ -346,10 +346,11 @@ async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
 async def _record_ending(
     api: Api, result: Fetched, ending: PullOutcome, group: str | None, wait: float
 ) -> None:
-    """Set `result.status` to 200 if all requested messages arrived, else to the pull's, and `result.why`.
+    """Set `result.status`, and `result.why` if fewer messages arrived than requested.
 
-    May fetch the consumer's info to find the reason, and then change a missing status to 408, in `ending`
-    too. Raises ClientError if the server rejected the pull, or the consumer was deleted before any delivery.
+    The status is 200 if all arrived, else the pull's. May fetch the consumer's info to find the reason, and
+    then change a missing status to 408, in `ending` too. Raises ClientError if the server rejected the pull,
+    or the consumer was deleted before any delivery.
     """
     stream, consumer = result.stream, result.consumer
     result.status = ending.status

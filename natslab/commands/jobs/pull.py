@@ -126,8 +126,8 @@ class Pull:
 
         Stops when the batch is complete, the server ends the request, or `callback` returns True. `sub` is an
         inbox subscription to reuse; otherwise a temporary one is created. Status 503 means that there is no
-        such consumer. Raises Timeout if the server sends nothing at all. A timeout after some messages
-        returns an empty outcome with status 0.
+        such consumer, and status 0 a timeout after some messages. Raises Timeout if the server sends nothing
+        at all.
         """
         client = api.client
         temporary = None
@@ -244,8 +244,8 @@ def status_of(msg: Msg) -> tuple[int, str]:
 async def send_ack(message: StreamMessage, body: bytes, timeout: float) -> bool:
     """Send `body` (an ack, nak or the like) for a message, and return whether the server confirmed in time.
 
-    Raises ClientError if the client that received the message is closed. Also False if there are no
-    responders. `message.answer` is not changed.
+    Returns False if there are no responders. `message.answer` is not changed. Raises ClientError if the
+    client that received the message is closed.
     """
     client = message.client
     if client is None or client.is_closed:

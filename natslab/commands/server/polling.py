@@ -92,12 +92,12 @@ async def request_all(
     first: float,
     scope: str = "SERVER",
 ) -> list[ServerReply]:
-    """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, errors included, by server name.
+    """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, sorted by server name.
 
-    With scope "ACCOUNT", any user may send it, and the servers report on that user's account. Waits up to
-    `first` seconds for the first reply, then for `expect` replies (0: until they stop arriving). Raises
-    Timeout if there is none. External servers are asked for large reports in pages, which may add to
-    `context.notes`.
+    Error replies are included. With scope "ACCOUNT", any user may send it, and the servers report on that
+    user's account. Waits up to `first` seconds for the first reply, then for `expect` replies (0: until they
+    stop arriving). Raises Timeout if there is none. External servers are asked for large reports in pages,
+    which may add to `context.notes`.
     """
     subject = f"$SYS.REQ.{scope}.PING.{endpoint}"
     if context.is_external and endpoint not in SMALL:

@@ -13,8 +13,7 @@ _TRIES = 25
 
 
 async def delete_if_offline(api: Api, stream: str, error: NatslabError) -> bool:
-    """Delete the stream if `error`, from its info request, means it is offline; return whether it was
-    deleted.
+    """Delete the stream if `error`, from its info request, means it is offline; return True if deleted.
 
     Returns False for any other JetStreamError, or if the stream is not listed. The meta leader handles the
     deletion, but only the stream's leader would reply, so this repeats the request and polls the stream

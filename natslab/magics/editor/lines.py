@@ -28,9 +28,9 @@ Span = tuple[str, int, int]  # a word without its quotes, and its start and end 
 
 
 def word_spans(text: str) -> list[Span]:
-    """Split a command like `shell_words.split`, and return (word, start, end); the last quote may be open.
+    """Split a command like `shell_words.split`, and return (word, start, end) for each word.
 
-    It returns one such tuple for each word, and stops at a `#` comment.
+    The last quote may be open. It stops at a `#` comment.
     """
     words: list[Span] = []
     word: list[str] | None = None

@@ -281,10 +281,9 @@ class PanelSession:
                 self._task = loop().spawn(self._send_loop())
 
     async def _send_loop(self) -> None:
-        """Send changed snapshots to the visible panels, within the rate and CPU limits, until none is
-        visible.
+        """Send changed snapshots to the visible panels, within the rate and CPU limits.
 
-        A snapshot that fails is sent as a "fault". At the end it clears `_task`.
+        A snapshot that fails is sent as a "fault". When no panel is visible, it clears `_task` and returns.
         """
         while any(panel.watching for panel in self._panels.values()):
             with contextlib.suppress(TimeoutError):

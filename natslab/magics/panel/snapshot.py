@@ -120,7 +120,7 @@ class LabPanel:
         }
 
     def _silent(self, reports: Mapping[str, ServerReport]) -> dict[str, Any]:
-        """Return "all", whether no server has a report, and "since", the frozen servers with a stale one."""
+        """Return "all", whether no server has a report, and "since", frozen servers with a stale report."""
         servers = self.lab.fleet.servers
         frozen = [name for name, server in servers.items() if server.state == "frozen" and name in reports]
         return {"all": not reports, "since": frozen[:MAX_SERVERS]}

@@ -88,8 +88,8 @@ class SystemConnections:
     async def get(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
         """Return the connection of user `role` to server `name` (None: any), opening it if necessary.
 
-        Raises ServerError if the servers are down or do not respond. It is cached, and replaced once it is
-        closed. With only one server, `name` is ignored.
+        It is cached, and replaced once it is closed. With only one server, `name` is ignored. Raises
+        ServerError if the servers are down or do not respond.
         """
         if len(servers) == 1:
             name = None  # unpinned, so that it can fail over to servers that join later
