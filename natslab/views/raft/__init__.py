@@ -21,7 +21,7 @@ For lessons:
     [line.text for line in g.story]     recent events, one sentence each
 """
 
-from natslab.views.raft.film import frame, moments
+from natslab.views.raft.filmstrip import frame, moments
 from natslab.views.raft.fold import fold
 from natslab.views.raft.graph import dot
 from natslab.views.raft.picture import SOURCES, TITLE, draw
