@@ -41,7 +41,10 @@ class ReportingContext(nats.js.JetStreamContext):
         headers: dict[str, Any] | None = None,
         msg_ttl: float | None = None,
     ) -> NatsPubAck:
-        """Publish to a stream and return the PubAck as nats-py does; report the ack or the refusal."""
+        """Publish to a stream and return the PubAck as nats-py does, calling `on_stored`.
+
+        An error reply calls `on_refused` and raises APIError. A timeout or missing stream calls neither.
+        """
         # Bypass nats-py's publish, whose parsing of the reply costs as much as all the reporting here.
         all_headers = dict(headers or {})
         if stream is not None:

@@ -349,9 +349,10 @@ _loaded: Loaded | None = None
 
 
 def load(ip: Any) -> None:
-    """Install natslab in the shell, for `%load_ext natslab`; uninstall it from any other shell first.
+    """Install the magics, completion and output redaction in the shell, for `%load_ext natslab`.
 
-    Does nothing if it is installed in this shell already.
+    Uninstalls them from any other shell first. Starts the supervisor, and a warm-up thread that rejoins a
+    saved class. Does nothing if natslab is installed in this shell already.
     """
     global _loaded
     if _loaded is not None:

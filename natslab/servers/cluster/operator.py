@@ -64,7 +64,7 @@ class LabOperator:
         return self._operator.account(name)
 
     def iter_entities(self) -> Iterator[Entity]:
-        """Yield each signed account followed by its users, skipping unreadable ones."""
+        """Yield each signed account followed by its users; warn about damaged files and skip them."""
         for account in self._operator.accounts():
             yield account
             yield from account.users()
