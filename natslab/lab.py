@@ -164,7 +164,7 @@ class Lab:
         """Start the lab of this kernel or program, make it the target of commands, and return it.
 
         If it is running already, and no options or the same options are given, return it unchanged. A `with`
-        block stops the lab only if this call started it.
+        block stops the lab only if this call started it. `watch` is not compared, and then has no effect.
 
         Parameters
         ----------

@@ -9,6 +9,7 @@ import pytest
 
 import natslab
 from natslab import CommandError, Lab, LabError, NoResponders, Session, Timeout
+from natslab.commands.common.context import Context
 from natslab.exercises.shop import Shop
 from natslab.servers.config.topology import LabOptions, Topology
 from natslab.servers.process.ports import free_port
@@ -252,3 +253,17 @@ def test_up_selects_the_running_lab_again():
     with Lab.start() as external, Lab.up() as lab, natslab.attach(external.url) as attached:
         assert lab.session.target() is attached
         assert Lab.up() is lab.session.target() is lab
+
+
+def test_a_task_that_a_command_spawns_keeps_its_session(labs):
+    east, _ = labs
+    with east.session.activate():
+        context = Context("nats rtt", "nats rtt", {}, None)
+
+    async def session_of_task():
+        return current_session()
+
+    async def spawn():
+        return await context.spawn(session_of_task())
+
+    assert east.run_coroutine(spawn()) is east.session
