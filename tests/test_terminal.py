@@ -122,6 +122,21 @@ def test_sub_prints_messages_as_they_arrive(live: Live) -> None:
     assert (listener.communicate(), listener.returncode) == ((b"", b""), 130)
 
 
+def test_ctrl_c_before_a_coroutine_starts_prints_no_warning() -> None:
+    program = """
+import asyncio, signal
+from natslab.cli import nats_command
+
+def interrupted(words):
+    [asyncio.sleep(0), signal.raise_signal(signal.SIGINT)]
+
+nats_command.run_words = interrupted
+nats_command.main([])
+"""
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True)
+    assert (result.returncode, result.stderr) == (130, b"")
+
+
 def test_sub_survives_a_server_restart(live: Live, snapshot) -> None:
     listener = live("again", "--raw", "--count", "1")
     current().server("n1").restart()

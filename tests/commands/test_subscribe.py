@@ -129,6 +129,13 @@ class TestSubscribe:
         wait_for(lambda: subscriber.replies)
         assert "the question → the answer" in repr(subscriber)
 
+    def test_match_replies_keeps_only_the_newest_unmatched_replies(self, go: Bench, wait_for) -> None:
+        subscriber = go("sub unmatched.> --match-replies --translate cat")
+        go("pub '_INBOX.unmatched.{{Count}}' x --count 1200")
+        wait_for(lambda: "_INBOX.unmatched.1200" in subscriber._early_replies)
+        assert len(subscriber._early_replies) == 1000
+        assert "_INBOX.unmatched.200" not in subscriber._early_replies
+
     def test_full_wildcard_subscription_warns(self, go: Bench, snapshot) -> None:
         assert go("sub '>'").notes == snapshot
         assert go("sub 'orders.>'").notes == []

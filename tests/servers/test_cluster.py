@@ -14,7 +14,7 @@ import pytest
 
 from natslab.errors import LabError, ServerError
 from natslab.loop import run
-from natslab.servers.cluster import leaders
+from natslab.servers.cluster import leaders, readiness
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import cluster
 from natslab.servers.process.supervisor import supervisor
@@ -131,6 +131,19 @@ def test_ready_waits_for_the_route_between_two_followers(three: Fleet) -> None:
     run(three.link(a, b).heal())
     run(three.wait_ready())
     assert b in routes(three, a) and a in routes(three, b)
+
+
+def test_ready_does_not_wait_for_the_route_of_a_cut_link(three: Fleet, wait_for, monkeypatch) -> None:
+    run(three.wait_ready())
+    a, b = run(leaders.find_meta_group(three)).followers
+    monkeypatch.setattr(readiness, "_ROUTE_TIMEOUT", 3600)
+    try:
+        run(three.link(a, b).cut())
+        wait_for(lambda: b not in routes(three, a))
+        run(asyncio.wait_for(three.wait_ready(), 30))
+        assert b not in routes(three, a)
+    finally:
+        run(three.wiring.heal())
 
 
 def test_link_counts_match_the_servers_counters(three: Fleet, wait_for: WaitFor) -> None:
