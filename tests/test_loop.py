@@ -65,6 +65,16 @@ def test_interrupt_cancels_only_the_running_coroutine() -> None:
     assert done.stdout.split("\n")[:2] == ["cancelled", "True True still there"], done.stderr
 
 
+def test_interrupt_also_ends_a_blocked_progress_callback() -> None:
+    waiting = "run(long(), waiting=lambda _: (signal.raise_signal(signal.SIGINT), threading.Event().wait()))"
+    program = INTERRUPTED.replace(
+        "threading.Thread(target=interrupt).start()", "from natslab.loop import loop"
+    )
+    program = program.replace("run(long())", f"loop().{waiting}")
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=30)
+    assert done.stdout.startswith("cancelled\n"), done.stderr
+
+
 def test_run_from_the_loop_thread_is_refused() -> None:
     async def inner() -> None:
         run(asyncio.sleep(0))

@@ -93,9 +93,8 @@ class BaseClient(AuthenticatingClient):
         try:
             yield inbox
         finally:
-            if not self.is_closed:
-                with contextlib.suppress(nats.errors.Error):
-                    await sub.unsubscribe()
+            with contextlib.suppress(nats.errors.Error):  # the connection may have closed
+                await sub.unsubscribe()
             del self._raw_handlers[inbox.encode()]
 
     async def _process_connect_init(self) -> None:

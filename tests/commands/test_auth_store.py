@@ -164,6 +164,13 @@ def test_signing_a_revoked_user_again_is_reported():
     assert mentions(note, "joe", "revoked")
 
 
+def test_editing_a_user_of_a_role_keeps_its_signer_without_a_warning():
+    key = go("auth account keys add TEAM sensor").facts["key"]
+    go("auth user add dev TEAM --key sensor")
+    result = go("auth user edit dev TEAM --tags x")
+    assert (result.facts["iss"], result.notes) == (key, [])
+
+
 def test_a_user_of_a_removed_role_keeps_its_signer():
     key = go("auth account keys add TEAM sensor").facts["key"]
     go("auth user add dev TEAM --key sensor")

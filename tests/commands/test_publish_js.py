@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.subject import MAX_LENGTH
 from natslab.errors import ClientError, CommandError, NoResponders
 from natslab.lab import Lab
 from natslab.loop import run
@@ -121,6 +122,15 @@ class TestStored:
         with pytest.raises(JetStreamError, match="10077") as caught:
             go("pub wide.a x -J --count 500")
         assert_message(caught.value, snapshot, 250)
+
+    def test_later_message_that_renders_an_invalid_subject_is_refused(
+        self, go: Bench, stream: Callable[..., str]
+    ) -> None:
+        stream("LONG")
+        prefix = "long.".ljust(MAX_LENGTH - 1, "a")  # the tenth subject is one byte too long
+        with pytest.raises(CommandError):
+            go("pub '" + prefix + "{{Count}}' x -J --count 10")
+        assert go("js stream info LONG").state.messages == 9
 
     def test_pipelined_publishes_keep_their_order(self, go: Bench, stream: Callable[..., str]) -> None:
         stream("ROW", allow_atomic=True)
