@@ -16,6 +16,7 @@ from natslab import cli
 from natslab.cli import nats_command
 from natslab.commands import parse, reference
 from natslab.commands.run import Command, Script
+from natslab.learning import reference as course_reference
 from natslab.views import _contract as views
 from tests import manual
 from tests.manual import ROOT, blocks
@@ -111,7 +112,12 @@ def test_every_capability_cites_a_checked_lesson_cell() -> None:
 
 
 def test_command_reference_is_up_to_date() -> None:
-    assert text_of(ROOT / "docs" / "commands.md") == reference.build_page(), "`make docs` writes it anew"
+    assert text_of(ROOT / "docs" / "commands.md") == reference.build_page(), "run `make docs`"
+
+
+def test_list_of_lessons_and_glossary_are_up_to_date() -> None:
+    for page, text in course_reference.build_pages(ROOT / "docs").items():
+        assert text_of(page) == text, "run `make docs`"
 
 
 @pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])

@@ -5,6 +5,7 @@ export const PLUGIN_ID = 'natslab:plugin'; // also the id of the settings
 export const COMMANDS = {
   panel: 'natslab:open',
   lessons: 'natslab:open-lessons',
+  resume: 'natslab:resume',
   newLab: 'natslab:new-lab',
   newCluster: 'natslab:new-cluster',
   up: 'natslab:up',

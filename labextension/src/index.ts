@@ -1,11 +1,13 @@
 // The entry point of the JupyterLab extension: all plugins of the workbench.
 
+import { coursePlugin } from './course/plugin';
 import { dockPlugin } from './dock/plugin';
 import { completerPlugin, editorPlugin } from './editor/plugin';
 import { panelPlugin } from './panel/plugin';
+import { resumePlugin } from './resume/plugin';
 import { startPlugin } from './start';
 import { statusPlugin } from './status';
 import { stillPlugin } from './still';
 import { workbenchPlugin } from './workbench';
 
-export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, editorPlugin, completerPlugin, stillPlugin];
+export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, resumePlugin];

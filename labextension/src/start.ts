@@ -4,6 +4,7 @@ import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/applica
 import { ICommandPalette, Notification } from '@jupyterlab/apputils';
 import { ILauncher } from '@jupyterlab/launcher';
 import { copyLessons, LESSONS_FOLDER } from './copy-lessons';
+import { OUTLINE_FILE } from './course/outline';
 import { CATEGORY, COMMANDS } from './ids';
 import { natsIcon } from './panel/icons';
 import { DOWN, UP } from './panel/commands';
@@ -22,8 +23,8 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
     const { trans, lessons, links, runner } = workbench;
 
     commands.addCommand(COMMANDS.lessons, {
-      label: trans.__('NATS lessons'),
-      caption: trans.__('Open the first NATS lesson, and the folder with all of them'),
+      label: trans.__('NATS course'),
+      caption: trans.__('Open the course page, and the folder with the lessons'),
       icon: natsIcon,
       describedBy: { args: null },
       execute: async () => {
@@ -45,8 +46,9 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
         if (commands.hasCommand('filebrowser:open-path')) {
           await commands.execute('filebrowser:open-path', { path: lessons.folder || '/' });
         }
-        if (lessons.list.length > 0) {
-          await commands.execute('docmanager:open', { path: lessons.list[0].path });
+        const path = lessons.outline ? lessons.folder + OUTLINE_FILE : lessons.list[0]?.path;
+        if (path) {
+          await commands.execute('docmanager:open', { path });
         }
       }
     });

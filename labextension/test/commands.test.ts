@@ -38,3 +38,7 @@ test('the masked attach command hides passwords', () => {
   assert.equal(commands.attachCommand(fields), "natslab attach me:p@ss/@host:4222 --password=' a b' --system=tls://token@host --system-password=-x");
   assert.equal(commands.attachCommand(fields, true), 'natslab attach ****@host:4222 --password=**** --system=tls://****@host --system-password=****');
 });
+
+test('a command that already has its % gets no second one', () => {
+  assert.deepEqual(['natslab hint a', '%natslab hint a'].map(commands.asMagic), ['%natslab hint a', '%natslab hint a']);
+});

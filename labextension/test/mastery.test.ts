@@ -17,6 +17,11 @@ test('findExercises lists the bets and tasks of a lesson', () => {
   ]);
 });
 
+test('a question may span lines and contain a subject', () => {
+  const cells = [codeCell('%%natslab predict bills\nAnn may read orders.new. Does she\nreceive `bills.>`?\n- yes\n- no')];
+  assert.equal(findExercises({ cells })[0].about, 'Does she receive bills.>?');
+});
+
 test('mastery follows the last answer to a bet and the first success at a task', () => {
   const record = (kind: string, id: string, right: boolean, seen = '') => JSON.stringify({ lesson: '01', kind, id, right, seen });
   const text = [

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { folderOf, isLesson, lessonTitle, progressOf, ranAsExpected } from '../src/panel/progress';
+import { folderOf, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected } from '../src/panel/progress';
 import { buildNotebook, TEMPLATES } from '../src/templates';
 
 test('lessons are recognised and titled by their numbered file names', () => {
   assert.ok(isLesson('01-publish-subscribe.ipynb') && isLesson('notebooks/19-key-value.ipynb'));
   assert.ok(!isLesson('Untitled.ipynb') && !isLesson('1-x.ipynb') && !isLesson('01-x.txt') && !isLesson('a01-x.ipynb'));
-  assert.equal(lessonTitle('02-subjects-and-wildcards.ipynb'), '02 Subjects and wildcards');
+  assert.equal(lessonTitle('02-subjects-and-wildcards.ipynb'), 'Subjects and wildcards');
+  assert.equal(lessonTitle('34-tls.ipynb', [{ cell_type: 'markdown', source: ['# TLS and JWT\n', '## More'], metadata: {} }]), 'TLS and JWT');
   assert.equal(folderOf('a/b/01-x.ipynb'), 'a/b/');
   assert.equal(folderOf('01-x.ipynb'), '');
 });
@@ -28,6 +29,15 @@ test('cells that the learner added do not count towards progress', () => {
   const ran = ['24-01', '5f0c2a9e', '23-01'];
   assert.deepEqual(progressOf({ cells, metadata: { natslab: { ran } } } as never, '24-raft-Copy1.ipynb'), { done: 1, total: 1 });
   assert.deepEqual(progressOf({ cells, metadata: {} } as never, '30-mine.ipynb'), { done: 0, total: 0 });
+});
+
+test('a lesson is finished when its last cell and half of all have run', () => {
+  const cells = ['01-a', '01-b', '01-c', '01-d', 'mine'].map(id => ({ cell_type: 'code', id }));
+  const after = (...ran: string[]) => positionOf({ cells, metadata: { natslab: { ran } } } as never, '01-x.ipynb');
+  assert.deepEqual(after(), { lastRun: '', finished: false });
+  assert.deepEqual(after('01-c', '01-a', 'mine'), { lastRun: '01-c', finished: false });
+  assert.deepEqual(after('01-d'), { lastRun: '01-d', finished: false });
+  assert.deepEqual(after('01-a', '01-d'), { lastRun: '01-d', finished: true });
 });
 
 test('only a cell tagged raises-exception may fail and still count', () => {

@@ -82,14 +82,15 @@ def _require_module(name: str, label: str, extra: str) -> None:
 @click.option("--browser/--no-browser", default=True, help="Open a browser.")
 @click.argument("jupyter", nargs=-1, type=click.UNPROCESSED)
 def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
-    """Open JupyterLab on your copies of the lessons; further options go to JupyterLab."""
+    """Open the course in JupyterLab, with your own copies of the lessons. Other options go to JupyterLab."""
     import json
     import signal
     import subprocess
     import tempfile
 
     from natslab._util.files import write_atomic
-    from natslab.learning.lessons import lay_out, lesson_names, shipped
+    from natslab.learning import outline
+    from natslab.learning.lessons import lay_out, shipped
 
     _require_module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
@@ -99,9 +100,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     for problem in problems:
         click.echo(escape_line(problem), err=True)
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
-               "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
-    if names := lesson_names(folder):
-        command.append(f"--LabApp.default_url=/lab/tree/{names[0]}")
+               "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
+               f"--LabApp.default_url=/lab/tree/{outline.FILE}"]  # fmt: skip
     if not browser:
         command.append("--no-browser")
     if hasattr(os, "geteuid") and os.geteuid() == 0:

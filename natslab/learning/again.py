@@ -58,6 +58,22 @@ def questions(notebook: dict[str, Any], name: str) -> list[Question]:
     return variants
 
 
+def stored_result(notebook: dict[str, Any], question: Question) -> list[str]:
+    """Return the options of a lesson's own `question` that its stored answer names; [] if there is none."""
+    bet = question.bet
+    for cell in notebook["cells"]:
+        if re.match(rf"%%natslab answer\s.*?\b{re.escape(bet.id)}\b", source_of(cell)):
+            texts = [
+                "".join(output.get("data", {}).get("text/plain", "")) for output in cell.get("outputs", [])
+            ]
+            result = "".join(texts[-1:]).partition("\n")[0]
+            named = sorted((option for option in bet.options if option in result), key=result.index)
+            for values in [*([option] for option in named), named]:
+                if bets.parse_answer(bet, values, question.answer).describe_result() == result:
+                    return values
+    return []
+
+
 def parse_variants(source: str) -> list[Question]:
     """Return the questions of an `again` cell, one for each of its values. Raises CommandError."""
     head, _, rest = source.partition("\n")

@@ -88,11 +88,11 @@ class Answer:
         return self.sentence or f"It was {seen}."
 
     def verdict(self) -> str:
-        """Return the guess, if any, and the result: "You said 1. The server sent 5."."""
+        """Return the guess, if any, and the result: "You predicted 1. The server sent 5."."""
         guess = join_names(
             [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.guess]
         )
-        return f"You said {guess}. {self.describe_result()}" if guess else self.describe_result()
+        return f"You predicted {guess}. {self.describe_result()}" if guess else self.describe_result()
 
     def explanations(self) -> list[str]:
         """Return up to two explanations: of the wrong choices or, without any, of the actual result."""

@@ -27,8 +27,8 @@ CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
 _AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
 _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
 
-# cells whose source reveals what their output shows
-_SPOILER = re.compile(r"%%natslab (answer|check|proves)\b")
+# cells whose source repeats or reveals what their output shows
+_COLLAPSED = re.compile(r"%%natslab (predict|answer|check|proves)\b")
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ def learner_edition(
     """Return a copy of the lesson with gaps for its solutions, without outputs and author-only cells.
 
     `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark. It also inserts
-    the recall cell, wraps the bets' questions, and collapses the cells that would give an answer away.
+    the recall cell, wraps the bets' questions, and collapses the cells whose output replaces their source.
     """
     edition = copy.deepcopy(notebook)
     edition.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
@@ -67,7 +67,7 @@ def learner_edition(
             continue
         cell["outputs"], cell["execution_count"] = [], None
         cell["source"] = _wrap_question(source_of(cell))
-        if CHECK in tags_of(cell) or _SPOILER.match(cell["source"]):
+        if CHECK in tags_of(cell) or _COLLAPSED.match(cell["source"]):
             cell["metadata"]["jupyter"] = {**cell["metadata"].get("jupyter", {}), "source_hidden": True}
             if cell["source"].startswith("%%natslab proves"):
                 # A collapsed cell shows its first line, which would give away the bet above it.

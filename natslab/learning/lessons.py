@@ -10,10 +10,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
 from natslab._util.text import available_hint
 from natslab.errors import CommandError
-from natslab.learning import course, notebook_file
+from natslab.learning import course, notebook_file, outline
 from natslab.learning.editions import RECALL, find_bet, find_exercises, learner_edition, source_of
 from natslab.learning.sections import with_minutes
 
@@ -194,17 +196,19 @@ def stage_copies(
 
     `chosen` are the selected lessons (None: all). `added` has the authors' editions, by file name, that the
     same batch adds to the folder. Raises OSError. Damaged files are described in `problems`. The batch also
-    gets the new manifest.
+    gets the new manifest and the course's outline.
     """
     copied = _read_manifest(folder, problems)
     kept = []
+    editions: dict[str, dict[str, Any]] = {}
     originals = {path.name: path for path in source.glob("*.ipynb")} | course.added_lessons(folder)
     for name in sorted({*originals, *added}):
         target = folder / name
         try:
             fresh = None
             if chosen is None or name in chosen:
-                fresh = _fresh_copy(originals.get(name, target), chosen, added.get(name))
+                fresh = _fresh_copy(name, chosen, {**originals, **added})
+                editions[name] = json.loads(fresh)
             content = _read_content(target) if target.exists() else None
         except CommandError as e:
             problems.append(f"{e.what} {e.hint}")
@@ -229,6 +233,7 @@ def stage_copies(
             batch.remove(target)
             copied.pop(name, None)
     _write_manifest(batch, folder, copied)
+    batch.write(folder / outline.FILE, msgspec.json.encode(outline.build_outline(source, editions)))
     return kept
 
 
@@ -238,14 +243,15 @@ def reset_lesson(target: Path) -> Path | None:
     The old work is saved as `mine-N-<name>`. Returns None if the copy was missing or unchanged. Raises
     CommandError if there is no such lesson, if `target` is the author's edition, or if it cannot be written.
     """
-    lesson = catalogue(target.parent).get(course.original_name(target))
+    originals = catalogue(target.parent)
+    lesson = originals.get(course.original_name(target))
     if lesson is None:
         raise CommandError(f"There is no lesson {target.name}.", "Name one by its number: %natslab lesson 01")
     if target.resolve() == lesson.resolve():
         raise CommandError(
             f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
         )
-    fresh = _fresh_copy(lesson, selection(target.parent))
+    fresh = _fresh_copy(lesson.name, selection(target.parent), originals)
     backup = None
     try:
         with writing_together() as batch:
@@ -325,7 +331,7 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 
-def _next_link(name: str, chosen: list[str], link: str) -> str:
+def _next_link(name: str, chosen: list[str], link: str, originals: Mapping[str, Path | bytes]) -> str:
     """Return the "Next" link of the lesson `name`, pointing to the next chosen lesson, or a closing line.
 
     `link`, the present one, is kept if it points there already.
@@ -333,33 +339,45 @@ def _next_link(name: str, chosen: list[str], link: str) -> str:
     following = min((lesson for lesson in chosen if lesson > name), default=None)
     if following is None:
         return "**This was the last lesson of your course.**"
-    title = following.removesuffix(".ipynb").replace("-", " ")
-    return link if f"({following})" in link else f"**Next:** [{title}]({following})"
+    if f"({following})" in link:
+        return link
+    try:
+        notebook = notebook_file.parse(_read_original(originals[following]))
+        title = outline.title_of(following, learner_edition(notebook))
+    except (KeyError, ValueError, CommandError):  # reported when that lesson is copied
+        title = outline.title_of(following, {"cells": []})
+    return f"**Next:** [{following[:2]} {re.sub(r'[][]', '', title)}]({following})"
 
 
-def _fresh_copy(lesson: Path, chosen: list[str] | None, content: bytes | None = None) -> bytes:
-    """Return the file content of the learner's edition of the author's file `lesson`, or of `content`.
+def _read_original(original: Path | bytes) -> bytes:
+    """Return the content of an author's edition, given as a file or as its content. Raises CommandError."""
+    return original if isinstance(original, bytes) else _read_content(original)
+
+
+def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Path | bytes]) -> bytes:
+    """Return the file content of the learner's edition of `name`, one of the authors' editions `originals`.
 
     Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
     plain copy would give away its solutions. The copy has time estimates, and its original name in the
     metadata.
     """
-    content = _read_content(lesson) if content is None else content
+    original = originals[name]
+    content = _read_original(original)
     try:
         notebook = learner_edition(notebook_file.parse(content), with_minutes)
     except (ValueError, CommandError) as e:
         reason = e.what if isinstance(e, CommandError) else f"{e}."
         raise CommandError(
-            f"{lesson} is damaged and was not handed out: {reason}",
+            f"{original if isinstance(original, Path) else name} is damaged and was not handed out: {reason}",
             "Add it again: natslab lessons DIR --add FILE",
         ) from None
     metadata = notebook.setdefault("metadata", {}).setdefault("natslab", {})
-    metadata["lesson"] = lesson.name  # identifies the lesson after a rename
+    metadata["lesson"] = name  # identifies the lesson after a rename
     metadata.pop("ran", None)  # the author's progress
     for cell in notebook["cells"]:
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(
                 lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
-                _NEXT_LINK.sub(lambda link: _next_link(lesson.name, chosen, link[0]), source_of(cell)),
+                _NEXT_LINK.sub(lambda link: _next_link(name, chosen, link[0], originals), source_of(cell)),
             )
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")

@@ -24,6 +24,7 @@ SIGNS: dict[State, str] = {"done": "[x]", "not yet": "[/]", "nothing tried": "[ 
 TRIES_BEFORE_SOLUTION = 2
 
 _DIRECTIVE = re.compile(r"^#[ \t]*(done|hint):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
+_STREAM_NAME = re.compile(r"\b[A-Z][A-Z0-9_]{2,}\b")  # by convention, in capitals
 
 
 @dataclass
@@ -98,17 +99,22 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
 def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     """Return a warning if a cell with NATS commands ran more often than the lesson has it; else "".
 
-    Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored.
+    Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored. So is a cell
+    that works on other streams than the check, which is the last of `ran`.
     """
+    checked = set(_STREAM_NAME.findall(ran[-1])) if ran else set()
     expected = Counter(source_of(cell).strip() for cell in lesson.get("cells", []))
     for cell, times in Counter(cell.strip() for cell in ran).items():
         commands = [
             line for line in cell.splitlines() if any(word in line for word in ("%nats ", "%js ", "await "))
         ]
+        streams = set(_STREAM_NAME.findall("\n".join(commands)))
+        if streams and checked and streams.isdisjoint(checked):
+            continue
         if commands and times > max(1, expected[cell]) and not cell.startswith("%%natslab"):
             return (
-                f"A cell ran twice: `{commands[0].strip()}`. "
-                "If that may be why: restart the kernel, and run the cells down to here once."
+                f"A cell ran twice: `{commands[0].strip()}`. If that is the cause, reset this task, "
+                "or restart the kernel and run each cell above once."
             )
     return ""
 

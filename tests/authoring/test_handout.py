@@ -37,7 +37,7 @@ def test_documented_handout_commands_work(typed: Typed) -> None:
     lessons.lay_out(lessons.shipped(), Path("workshop"))  # as `natslab lab` does
     assert numbers("workshop") == ["00", "01", "03", "30"]
     assert "](02-" not in Path("workshop/01-publish-subscribe.ipynb").read_text(encoding="utf-8")
-    assert "**Next:** [30 parking garage](30-" in Path("workshop", REPLY.name).read_text(encoding="utf-8")
+    assert "**Next:** [30 Parking garage](30-" in Path("workshop", REPLY.name).read_text(encoding="utf-8")
     assert lessons.resolve_lesson("30", Path("workshop")) == "30-parking-garage.ipynb"
 
 

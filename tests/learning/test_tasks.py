@@ -79,6 +79,13 @@ def test_a_cell_that_ran_twice_is_named_as_a_cause() -> None:
     assert "A cell ran twice." in card.html(True) and "A cell ran twice." in card.text()
 
 
+def test_rerun_of_a_cell_is_blamed_only_if_it_may_concern_the_checked_stream() -> None:
+    twice = ["%js stream add PARCELS --defaults"] * 2
+    assert tasks.rerun_warning([*twice, '%%natslab check a\nassert info("ORDERS")'], {}) == ""
+    for check in ('assert info("PARCELS")', "assert worker.count"):
+        assert "PARCELS" in tasks.rerun_warning([*twice, f"%%natslab check a\n{check}"], {})
+
+
 def test_check_reads_the_given_namespace() -> None:
     card = parse("natslab check n", "assert n == 1\n# done: yes", names={"n": 1}).run()
     assert "done: yes" in str(card)

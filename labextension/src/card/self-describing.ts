@@ -4,9 +4,9 @@ import type { Cell } from '@jupyterlab/cells';
 import { NotebookActions, type NotebookWidgetFactory } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 
-const SELF_DESCRIBING = /^%%natslab (answer|check|proves)\b/;
+const SELF_DESCRIBING = /^%%natslab (predict|answer|check|proves)\b/;
 
-/** From now on, add the class `natslab-tells` to answer, check and proves cells when a notebook opens or they run. */
+/** From now on, add the class `natslab-tells` to predict, answer, check and proves cells when a notebook opens or they run. */
 export function markSelfDescribingCells(notebooks: NotebookWidgetFactory.IFactory): void {
   /** Set or clear the class on one cell, according to its source. */
   const mark = ({ node, model }: Cell): void => {

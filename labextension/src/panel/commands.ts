@@ -16,7 +16,7 @@ export function buildCommand(verb: string, names: (string | number)[] = [], flag
 
 /** Return a command with the `%` that it has in a cell. */
 export function asMagic(command: string): string {
-  return `%${command}`;
+  return command.startsWith('%') ? command : `%${command}`;
 }
 
 export const LOAD = '%load_ext natslab';

@@ -5,9 +5,10 @@ import type { INotebookContent } from '@jupyterlab/nbformat';
 import type { Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
+import { OUTLINE_FILE, parseOutline, type LessonOutline, type Outline } from '../course/outline';
 import { exerciseKey, findExercises, parseMastery, PROGRESS_FILE, type Exercise, type Mastery } from './mastery';
 import { findSections, type TimedSection } from './minutes';
-import { folderOf, isLesson, lessonTitle, progressOf, ranAsExpected, type Progress } from './progress';
+import { folderOf, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected, type Position, type Progress } from './progress';
 
 const DEFAULT_FOLDERS = ['notebooks/', `${LESSONS_FOLDER}/`]; // relative to JupyterLab's root
 const COURSE_FILE = 'natslab-course.json'; // `natslab lessons` writes it into its folder
@@ -16,17 +17,32 @@ const METADATA_KEY = 'natslab'; // in a notebook's metadata
 
 export interface Lesson {
   path: string;
+  file: string;
+  number: string;
   title: string;
+  /** Missing if the folder's outline does not describe this lesson. */
+  outline?: LessonOutline;
   progress: Progress | null; // null until the notebook has been read
-  exercises: Exercise[];
-}
-
-/** What was read from a lesson's notebook, as of its modification time. */
-interface LessonDetails {
-  modified: string;
-  progress: Progress;
+  position: Position;
   exercises: Exercise[];
   sections: TimedSection[];
+  /** When a cell of it last ran on this page, or else when its file was saved, in Unix milliseconds. */
+  usedAt: number;
+}
+
+/** What is read from a lesson's notebook. */
+type LessonDetails = Pick<Lesson, 'title' | 'progress' | 'position' | 'exercises' | 'sections'>;
+
+/** Return the details of the lesson at `path`; without a notebook, those of a lesson that is still to be read. */
+function readDetails(path: string, notebook?: INotebookContent): LessonDetails {
+  const content = notebook ?? { cells: [], metadata: {} };
+  return {
+    title: lessonTitle(path.slice(folderOf(path).length), content.cells),
+    progress: notebook ? progressOf(content, path) : null,
+    position: positionOf(content, path),
+    exercises: findExercises(content),
+    sections: findSections(content)
+  };
 }
 
 const GRADED_CELL = /^%%natslab (answer|check)\b/;
@@ -35,9 +51,13 @@ const GRADED_CELL = /^%%natslab (answer|check)\b/;
 export class Lessons {
   folder: string | null = null;
   list: Lesson[] = [];
+  /** The folder's outline; null if it has none that can be read. */
+  outline: Outline | null = null;
   /** Whether a search for the lessons has finished. */
   ready = false;
-  private detailsByPath = new Map<string, LessonDetails>();
+  private chosenFolder: string | null = null; // that of the course page that was shown last
+  private detailsByPath = new Map<string, { modified: string; details: LessonDetails }>();
+  private ranAt = new Map<string, number>(); // by path
   private masteryByKey = new Map<string, Mastery>();
   private refreshing: Promise<void> | null = null;
   private readQueue: Promise<void>;
@@ -77,6 +97,13 @@ export class Lessons {
     return this.refreshing;
   }
 
+  /** List the lessons of `folder` from now on. */
+  async useFolder(folder: string): Promise<void> {
+    await this.refreshing;
+    this.chosenFolder = folder;
+    await this.refresh();
+  }
+
   /** Return the lessons' folder: '' for the root, or else a subfolder with a course file, a default folder, or null. */
   private async findFolder(): Promise<string | null> {
     const root = await this.contents.get('', { content: true }).catch(() => null);
@@ -94,24 +121,29 @@ export class Lessons {
     return null;
   }
 
-  /** Update `folder`, `list` and the mastery, queue the notebooks for reading, and emit `changed`. */
+  /** Update `folder`, `outline`, `list` and the mastery, queue the notebooks for reading, and emit `changed`. */
   private async listLessons(): Promise<void> {
-    this.folder = (await this.findFolder()) ?? this.folder;
+    this.folder = this.chosenFolder ?? (await this.findFolder()) ?? this.folder;
     if (this.folder !== null) {
       const listing = await this.contents.get(this.folder, { content: true }).catch(() => null);
       if (!listing) {
+        this.chosenFolder = null; // it may have been deleted
         return; // the request failed: keep the previous list
       }
-      const files = (listing.content as Contents.IModel[]).filter(({ path }) => isLesson(path));
+      const entries = listing.content as Contents.IModel[];
+      this.outline = entries.some(({ name }) => name === OUTLINE_FILE) ? parseOutline(await this.readText(OUTLINE_FILE)) : null;
+      const files = entries.filter(({ path }) => isLesson(path));
       files.sort((a, b) => a.name.localeCompare(b.name));
       this.list = files.map(({ path, name, last_modified }) => {
-        const details = this.detailsByPath.get(path);
-        const progress = details?.modified === last_modified ? details.progress : null;
-        return { path, title: lessonTitle(name), progress, exercises: details?.exercises ?? [] };
+        const details = this.detailsByPath.get(path)?.details ?? readDetails(path);
+        const outline = this.outline?.lessons.find(({ file }) => file === name);
+        const usedAt = this.ranAt.get(path) ?? Date.parse(last_modified);
+        return { ...details, path, file: name, number: name.slice(0, 2), title: outline?.title ?? details.title, outline, usedAt };
       });
       await this.loadMastery();
       this.readQueue = this.readQueue.then(async () => {
-        for (const file of files) {
+        // The latest first: that is where the learner continues.
+        for (const file of [...files].sort((a, b) => Date.parse(b.last_modified) - Date.parse(a.last_modified))) {
           await this.readLesson(file);
         }
       });
@@ -120,20 +152,20 @@ export class Lessons {
     this._changed.emit();
   }
 
-  /** Return a lesson's sections with their durations; none until its notebook has been read. */
-  sections({ path }: Lesson): TimedSection[] {
-    return this.detailsByPath.get(path)?.sections ?? [];
+  /** Return the text of a file in the lessons' folder; '' if it cannot be read. */
+  private async readText(name: string): Promise<string> {
+    const file = await this.contents.get(`${this.folder ?? ''}${name}`, { type: 'file', format: 'text', content: true }).catch(() => null);
+    return String(file?.content ?? '');
   }
 
   /** Return the learner's mastery of an exercise; 'new' if it was never attempted. */
   masteryOf(lesson: Lesson, { kind, id }: Exercise): Mastery {
-    return this.masteryByKey.get(exerciseKey(lesson.title.slice(0, 2), kind, id)) ?? 'new';
+    return this.masteryByKey.get(exerciseKey(lesson.number, kind, id)) ?? 'new';
   }
 
   /** Reload the mastery from the progress file, which may not exist yet, and emit `changed`. */
   private async loadMastery(): Promise<void> {
-    const file = await this.contents.get(`${this.folder ?? ''}${PROGRESS_FILE}`, { type: 'file', format: 'text', content: true }).catch(() => null);
-    this.masteryByKey = parseMastery(String(file?.content ?? ''));
+    this.masteryByKey = parseMastery(await this.readText(PROGRESS_FILE));
     this._changed.emit();
   }
 
@@ -145,21 +177,18 @@ export class Lessons {
         ? (openPanel.context.model.toJSON() as unknown)
         : ((await this.contents.get(path, { content: true }).catch(() => null))?.content as unknown);
       if (notebook) {
-        const content = notebook as INotebookContent;
-        const progress = progressOf(content, path);
-        this.detailsByPath.set(path, { modified: last_modified, progress, exercises: findExercises(content), sections: findSections(content) });
+        this.updateLesson(path, notebook as INotebookContent, last_modified);
       }
     }
-    const details = this.detailsByPath.get(path);
-    this.updateLesson(path, details?.progress ?? null, details?.exercises);
   }
 
-  /** Store a listed lesson's progress and exercises, where given, and emit `changed` if they differ. */
-  private updateLesson(path: string, progress: Progress | null, exercises?: Exercise[]): void {
+  /** Store the details of a lesson's notebook, as of the file's time `modified`, and emit `changed` if it is listed. */
+  private updateLesson(path: string, notebook: INotebookContent, modified: string): void {
+    const details = readDetails(path, notebook);
+    this.detailsByPath.set(path, { modified, details });
     const lesson = this.list.find(candidate => candidate.path === path);
-    const updated = { progress: progress ?? lesson?.progress, exercises: exercises ?? lesson?.exercises };
-    if (lesson && JSON.stringify(updated) !== JSON.stringify({ progress: lesson.progress, exercises: lesson.exercises })) {
-      Object.assign(lesson, updated);
+    if (lesson) {
+      Object.assign(lesson, details, { title: lesson.outline?.title ?? details.title, usedAt: this.ranAt.get(path) ?? lesson.usedAt });
       this._changed.emit();
     }
   }
@@ -171,9 +200,7 @@ export class Lessons {
     if (!metadata.ran?.includes(id)) {
       model.setMetadata(METADATA_KEY, { ...metadata, ran: [...(metadata.ran ?? []), id] });
     }
-    const folder = folderOf(panel.context.path);
-    if (this.folder === null || folder === this.folder) {
-      this.updateLesson(panel.context.path, progressOf(model.toJSON() as unknown as INotebookContent, panel.context.path));
-    }
+    this.ranAt.set(panel.context.path, Date.now());
+    this.updateLesson(panel.context.path, model.toJSON() as unknown as INotebookContent, ''); // not saved yet
   }
 }

@@ -2,6 +2,7 @@
 // them.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
+import { sourceOf } from './progress';
 
 export const PROGRESS_FILE = 'natslab-progress.jsonl';
 
@@ -17,19 +18,24 @@ export interface Exercise {
 
 const EXERCISE_CELL = /^%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)/;
 
+/** Return the question of a `predict` cell: the last sentence before its options. A dot within a subject ends no sentence. */
+function questionOf(source: string): string {
+  const [text] = source.slice(source.indexOf('\n') + 1).split(/^\s*(?:[-*]|\d+[.)])\s+\S/m);
+  return text.trim().replace(/\s+/g, ' ').split(/(?<=[.?!:]) /).pop() ?? '';
+}
+
 /** Return the bets and tasks of a lesson, in order. */
 export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exercise[] {
   const exercises: Exercise[] = [];
   let heading = '';
   for (const cell of cells) {
-    const source = Array.isArray(cell.source) ? cell.source.join('') : cell.source;
+    const source = sourceOf(cell);
     const match = cell.cell_type === 'code' ? EXERCISE_CELL.exec(source) : null;
     if (cell.cell_type === 'markdown') {
       heading = [...source.matchAll(/^#+ (.+)$/gm)].pop()?.[1] ?? heading;
     } else if (match) {
       const isBet = match[1] === 'predict';
-      const question = /([^.?!:]*\?)\s*(?:\n|$)/.exec(source.slice(source.indexOf('\n') + 1))?.[1].trim();
-      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], about: (isBet && question) || heading });
+      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], about: ((isBet && questionOf(source)) || heading).replace(/`/g, '') });
     }
   }
   return exercises;

@@ -1,6 +1,7 @@
 // Parses the durations that natslab/learning/sections.py writes below the headings in a learner's copy of a lesson.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
+import { sourceOf } from './progress';
 
 export interface TimedSection {
   title: string;
@@ -14,6 +15,6 @@ const TIMED_HEADING = /^#{1,2} +(.+)\n\n\*About (\d+) min( · can be skipped)?.*
 export function findSections({ cells }: Pick<INotebookContent, 'cells'>): TimedSection[] {
   return cells
     .filter(cell => cell.cell_type === 'markdown')
-    .flatMap(({ source }) => [...(Array.isArray(source) ? source.join('') : source).matchAll(TIMED_HEADING)])
+    .flatMap(cell => [...sourceOf(cell).matchAll(TIMED_HEADING)])
     .map(([, title, minutes, skippable]) => ({ title, minutes: Number(minutes), skippable: !!skippable }));
 }

@@ -1,10 +1,25 @@
 // A lesson's progress: how many of its code cells have run successfully, according to the notebook's metadata.
 
-import type { INotebookContent } from '@jupyterlab/nbformat';
+import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 
 export interface Progress {
   done: number;
   total: number;
+}
+
+/** How far a learner has come in a lesson. */
+export interface Position {
+  /** The id of the last of the lesson's own cells that has run; '' if none has. */
+  lastRun: string;
+  /** Whether that is its last code cell, and at least half of all have run. */
+  finished: boolean;
+}
+
+type Notebook = Pick<INotebookContent, 'cells' | 'metadata'>;
+
+/** Return the text of a cell, which a file may store as one string or as a list of lines. */
+export function sourceOf({ source }: Pick<ICell, 'source'>): string {
+  return Array.isArray(source) ? source.join('') : source;
 }
 
 /** Return whether a path names a lesson: a notebook whose file name starts with two digits and a hyphen. */
@@ -12,11 +27,11 @@ export function isLesson(path: string): boolean {
   return /(^|\/)\d\d-[\w-]+\.ipynb$/.test(path);
 }
 
-/** Return the title for a lesson's file name: "01-publish-subscribe.ipynb" gives "01 Publish subscribe". */
-export function lessonTitle(name: string): string {
-  const [number, ...nameParts] = name.replace(/\.ipynb$/, '').split('-');
-  const text = nameParts.join(' ');
-  return `${number} ${text.charAt(0).toUpperCase()}${text.slice(1)}`;
+/** Return a lesson's first heading or, without one, the words of its file name: "Key value" for "19-key-value.ipynb". */
+export function lessonTitle(name: string, cells: ICell[] = []): string {
+  const markdown = cells.filter(({ cell_type }) => cell_type === 'markdown').map(sourceOf);
+  const text = name.slice(3).replace(/\.ipynb$/, '').replace(/-/g, ' ');
+  return /^#{1,2} +(\S.*)$/m.exec(markdown.join('\n'))?.[1].trim() ?? text.charAt(0).toUpperCase() + text.slice(1);
 }
 
 /** Return the folder of a path with its trailing slash; '' at the root. */
@@ -29,16 +44,29 @@ export function ranAsExpected(success: boolean, tags: unknown): boolean {
   return success || (Array.isArray(tags) && tags.includes('raises-exception'));
 }
 
+/** Return how many of a lesson's original code cells have run, and how many there are. */
+export function progressOf(notebook: Notebook, path: string): Progress {
+  const { ids, ran } = originalCells(notebook, path);
+  return { done: ran.length, total: ids.length };
+}
+
+/** Return how far the learner has come in a lesson. */
+export function positionOf(notebook: Notebook, path: string): Position {
+  const { ids, ran } = originalCells(notebook, path);
+  const lastRun = ran[ran.length - 1] ?? '';
+  return { lastRun, finished: lastRun === ids[ids.length - 1] && 2 * ran.length >= ids.length };
+}
+
 /**
- * Return how many of a lesson's original code cells have run, and how many there are. Their ids start with the lesson's
+ * Return the ids of a lesson's original code cells, and of those that have run, in order. They start with the lesson's
  * number; cells that the learner adds get ids from Jupyter, and do not count.
  */
-export function progressOf(notebook: Pick<INotebookContent, 'cells' | 'metadata'>, path: string): Progress {
+function originalCells(notebook: Notebook, path: string): { ids: string[]; ran: string[] } {
   const idPrefix = `${path.slice(folderOf(path).length).slice(0, 2)}-`;
   const ids = notebook.cells
     .filter(({ cell_type, id }) => cell_type === 'code' && String(id).startsWith(idPrefix))
-    .map(cell => cell.id);
+    .map(cell => String(cell.id));
   const recorded = (notebook.metadata as { natslab?: { ran?: unknown } }).natslab?.ran;
   const ran = new Set(Array.isArray(recorded) ? recorded : []);
-  return { done: ids.filter(id => ran.has(id)).length, total: ids.length };
+  return { ids, ran: ids.filter(id => ran.has(id)) };
 }

@@ -35,13 +35,14 @@ _INSTRUCTIONS = {
 
 
 class BetCard(Card):
-    """The card of a bet. It shows the question and, once answered, the prediction beside the result."""
+    """The card of a bet. It shows the question until the bet is answered; then an AnswerCard takes over."""
 
     def __init__(self, bet: Bet, place: str = "") -> None:
         """Create the card; `place` gives its position, such as "2 of 3 in this lesson"."""
         super().__init__()
         self.bet, self.place = bet, place
         self.answer: Answer | None = None
+        self.has_answer_card = False
         self._poll: Poll | None = None
 
     def poll(self) -> Poll | None:
@@ -87,26 +88,32 @@ class BetCard(Card):
     def html(self, live: bool) -> str:
         """Return the card's HTML; a teacher's live card also has the votes of the class.
 
-        Does not create the poll.
+        Once an AnswerCard shows the question, the live card only points to it. Does not create the poll.
         """
-        return self.without_votes(live) + (self._poll.html() if self._poll and live else "")
+        votes = self._poll.html() if self._poll and live else ""
+        if live and self.has_answer_card:
+            return f'{self._title_html()}<p class="nl-soft">The question and its result are below.</p>{votes}'
+        return self.without_votes(live) + votes
 
     def without_votes(self, live: bool) -> str:
         """Return the HTML of the question and options; a live, answered card adds verdict and reasons."""
-        bet, answer = self.bet, self.answer
+        bet, answer, mark = self.bet, self.answer, ""
         if answer is not None and live:
-            intro, headline = bet.question, answer.verdict()
+            intro, headline = bet.text, answer.verdict()
+            if bet.guess:
+                outcome, state = ("Correct.", "right") if answer.right else ("Incorrect.", "wrong")
+                mark = f'<strong class="nl-outcome nl-{state}">{outcome}</strong> '
             footer = "".join(f"<p>{inline_markdown(reason)}</p>" for reason in answer.explanations())
         else:
             intro, headline = bet.setting, bet.question
             footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
         intro_html = f'<p class="nl-soft">{inline_markdown(intro)}</p>' if intro else ""
-        question = f'<p class="nl-main">{inline_markdown(headline)}</p>'
+        question = f'<p class="nl-main">{mark}{inline_markdown(headline)}</p>'
         return f"{self._title_html()}{intro_html}{question}{self._options_html(live)}{footer}"
 
     def _title_html(self) -> str:
-        """Return the HTML of the card's heading: "Bet" and its position in the lesson."""
-        return heading_html("Bet", self.place)
+        """Return the HTML of the card's heading: "Prediction" and its position in the lesson."""
+        return heading_html("Prediction", self.place)
 
     def _instructions(self) -> str:
         """Return the HTML that tells the learner what to do next: choose, or run the next cell."""
@@ -138,12 +145,15 @@ class BetCard(Card):
         bet, answer, option = self.bet, self.answer, self.bet.options[i]
         all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
         chosen, observed = option in bet.guess, answer is not None and option in answer.seen
-        classes = {"nl-figure": all_numeric, "nl-said": chosen, "nl-seen": observed}
+        missed = answer is not None and chosen and not observed and not answer.right
+        if answer is not None and bet.kind == "order" and chosen:  # every option occurs, so compare positions
+            missed = answer.seen[bet.guess.index(option) :][:1] != [option]
+        classes = {"nl-figure": all_numeric, "nl-said": chosen, "nl-seen": observed, "nl-missed": missed}
         position = f"{bet.guess.index(option) + 1}." if bet.kind == "order" and chosen else str(i + 1)
         key = "" if all_numeric or (answer is not None and bet.kind != "order") else f"<kbd>{position}</kbd>"
         caption = ""
         if answer is not None and bet.guess and (chosen or observed):
-            label = "said and seen" if chosen and observed else "you said" if chosen else "seen"
+            label = "✗ your prediction" if missed else "✓ your prediction" if chosen else "✓ actual result"
             caption = f"<small>{label}</small>"
         return (
             f'<li><button class="{" ".join(name for name, applies in classes.items() if applies)}" '
@@ -249,6 +259,7 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
             f"The answer of {name} has no value.", f"Write what was seen: %%natslab answer {name} {{=count}}"
         )
     card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
+    card.has_answer_card = True
     card.again()
     result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))
     if card.bet.guess and (lesson := progress.current_lesson()) is not None:

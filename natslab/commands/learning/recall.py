@@ -30,10 +30,13 @@ class RecallQuestion(BetCard):
 
     def __init__(self, note: Record) -> None:
         """Choose the next variant of the bet in `note`. Raises CommandError if its lesson lacks it."""
+        notebook = lessons.lesson_with_bet(note.lesson, note.id, lesson_folder())
+        self.original, *variants = again.questions(notebook, note.id)
+        options = self.original.bet.options
+        if options and not self.original.band and not set(note.values) <= set(options):
+            # The result was recorded with an edition of the lesson that worded its options differently.
+            note = replace(note, values=again.stored_result(notebook, self.original) or note.values)
         self.note = note
-        self.original, *variants = again.questions(
-            lessons.lesson_with_bet(note.lesson, note.id, lesson_folder()), note.id
-        )
         # Use the variant after the one that was asked last.
         last = next((i for i, variant in enumerate(variants, 1) if variant.bet.text == note.about), 0)
         self.question = variants[last % len(variants)] if variants else self.original

@@ -25,6 +25,12 @@ from natslab.session import current_session
 
 _SETTLE_TIMEOUT = 3.0  # seconds to wait for messages in transit
 
+# Only the workbench can restart the kernel, so it alone shows this button and handles its click.
+_RESET = (
+    '<button class="nl-reset" title="Restart the kernel, and rerun the cells that set up this task. '
+    'Your code stays.">Reset this task</button>'
+)
+
 _RING = '<circle cx="9" cy="9" r="8" class="edge" stroke-width="1.5"/>'
 #: The SVG icon for each state of a verdict.
 _ICONS = {
@@ -101,22 +107,19 @@ class TaskCard(Card):
         return "".join(parts)
 
     def _buttons(self) -> list[str]:
-        """Return the HTML of each button that applies now: start the lab, next hint, show a solution."""
+        """Return the HTML of each button that applies now: start the lab, hint, solution, reset."""
         task, state = self.task, self.verdict.state
         if state == "no lab":
-            return (
-                [command_button("Start the lab", "%natslab up")]
-                if self._current_verdict() is self.verdict
-                else []
-            )
+            is_down = self._current_verdict() is self.verdict
+            return [command_button("Start the lab", "%natslab up"), _RESET] if is_down else [_RESET]
         buttons = []
         if state != "done" and task.hints_shown < len(task.hints):
             buttons.append(
                 command_button("Next hint" if task.hints_shown else "First hint", f"%natslab hint {task.id}")
             )
         if not self.solution and (state == "done" or task.tries >= tasks.TRIES_BEFORE_SOLUTION):
-            buttons.append(command_button("A solution beside mine", f"%natslab solution {task.id}"))
-        return buttons
+            buttons.append(command_button("Show solution", f"%natslab solution {task.id}"))
+        return buttons if state == "done" else [*buttons, _RESET]
 
 
 class TaskCards(dict[str, TaskCard]):

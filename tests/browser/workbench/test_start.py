@@ -43,7 +43,7 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     b.nb.command("launcher:create")
     section = page.locator(".jp-Launcher-section", has=page.get_by_role("heading", name="NATS"))
     expect(section.locator(".jp-LauncherCard")).to_have_text(
-        ["NATS lessons", "Empty lab notebook", "Cluster lab notebook"]
+        ["NATS course", "Empty lab notebook", "Cluster lab notebook"]
     )
     section.get_by_text("Empty lab notebook").click()
     page.wait_for_function(
@@ -88,7 +88,7 @@ def test_panel_copies_lessons_when_there_are_none(
         b.panel.get_by_role("button", name="Copy the lessons into a folder here").click()
         b.page.wait_for_function(
             "p => window.jupyterapp.shell.currentWidget?.context?.path === p",
-            arg="natslab-lessons/00-meet-the-lab.ipynb",
+            arg="natslab-lessons/course.natslab",
         )
         expect(b.row("lesson-00")).to_contain_text("Meet the lab")
         assert len(list((jupyter.docs / "natslab-lessons").glob("*.ipynb"))) == len(lessons)
@@ -110,12 +110,12 @@ def test_panel_finds_a_distributed_course_folder(
             jupyter.docs / "workshop", ["03"], [skeleton.write_skeleton(tmp_path / "30-parking-garage")], []
         )
         b = bench("hub.ipynb", ["1"])
-        expect(b.panel.locator(".nlp-lesson .nlp-name")).to_have_text(["Request reply", "Parking garage"])
+        expect(b.panel.locator(".nlp-lesson .nlp-name")).to_have_text(["Request and reply", "Parking garage"])
         expect(b.row("lesson-30").locator(".nlp-pip")).to_have_count(2)
         b.page.evaluate("async () => { await window.jupyterapp.commands.execute('natslab:open-lessons') }")
         b.page.wait_for_function(
             "p => window.jupyterapp.shell.currentWidget?.context?.path === p",
-            arg="workshop/03-request-reply.ipynb",
+            arg="workshop/course.natslab",
         )
     finally:
         shutil.rmtree(jupyter.docs / "workshop", ignore_errors=True)

@@ -2,6 +2,7 @@
 
 import * as React from 'react';
 import { runInBackground } from '../../background';
+import { COMMANDS } from '../../ids';
 import { EmptyNote, Section, TextButton } from '../components';
 import { usePanel, type PanelContext } from '../context';
 import type { Exercise, Mastery } from '../mastery';
@@ -36,25 +37,18 @@ async function startOver({ runner, links }: PanelContext): Promise<void> {
 function LessonItem({ lesson }: { lesson: Lesson }) {
   const context = usePanel();
   const { trans, execute, links, lessons } = context;
-  const { progress, title, path, exercises } = lesson;
+  const { progress, number, title, path, exercises, sections } = lesson;
   const started = !!progress && progress.done > 0;
   const fraction = started ? progress.done / progress.total : 0;
   const progressText = !started ? '' : fraction === 1 ? trans.__('all cells run') : trans.__('%1 of %2 cells', progress.done, progress.total);
-  const masteryLabels: Record<Mastery, string> = { sure: trans.__('sure'), shaky: trans.__('shaky'), new: trans.__('new') };
+  const masteryLabels: Record<Mastery, string> = { sure: trans.__('correct'), shaky: trans.__('to review'), new: trans.__('new') };
   const isActive = links.panel?.context.path === path;
-  const number = title.slice(0, 2);
-  const sections = lessons.sections(lesson);
   const minutes = sections.reduce((sum, section) => sum + section.minutes, 0);
   return (
     <li className="nlp-lesson" data-testid={`lesson-${number}`}>
       <button type="button" className="nlp-open" onClick={() => execute('docmanager:open', { path })} title={path}>
         <span className="nlp-number">{number}</span>
-        <span className="nlp-name">{title.slice(3)}</span>
-        <span className="nlp-right">
-          {exercises.map(exercise => (
-            <MasteryIcon key={`${exercise.kind}/${exercise.id}`} kind={exercise.kind} mastery={lessons.masteryOf(lesson, exercise)} />
-          ))}
-        </span>
+        <span className="nlp-name">{title}</span>
       </button>
       {started && (
         <svg className="nlp-bar" viewBox="0 0 100 2" preserveAspectRatio="none" aria-hidden="true">
@@ -62,10 +56,15 @@ function LessonItem({ lesson }: { lesson: Lesson }) {
           <path d={`M0 1H${(100 * fraction).toFixed(1)}`} className="nlp-part" />
         </svg>
       )}
-      {(minutes > 0 || progressText) && (
+      {(minutes > 0 || progressText || exercises.length > 0) && (
         <div className="nlp-under">
           {minutes > 0 && <span>{trans.__('about %1 min', minutes)}</span>}
           {progressText && <span>{progressText}</span>}
+          <span className="nlp-pips">
+            {exercises.map(exercise => (
+              <MasteryIcon key={`${exercise.kind}/${exercise.id}`} kind={exercise.kind} mastery={lessons.masteryOf(lesson, exercise)} />
+            ))}
+          </span>
         </div>
       )}
       {isActive && sections.length > 0 && (
@@ -99,7 +98,7 @@ function LessonItem({ lesson }: { lesson: Lesson }) {
           <TextButton title={asMagic(START_OVER)} onClick={() => runInBackground(startOver(context))}>
             {trans.__('Start over')}
           </TextButton>
-          {trans.__('your lines are kept')}
+          {trans.__('your work is kept in a copy')}
         </p>
       )}
     </li>
@@ -109,15 +108,13 @@ function LessonItem({ lesson }: { lesson: Lesson }) {
 /** Render the section that lists the lessons, or a link that copies them here if there are none. */
 export function LessonList() {
   const { trans, lessons, execute } = usePanel();
-  const startedCount = lessons.list.filter(
-    lesson => (lesson.progress?.done ?? 0) > 0 || lesson.exercises.some(exercise => lessons.masteryOf(lesson, exercise) !== 'new')
-  ).length;
+  const chapterOf = (lesson: Lesson): string => lesson.outline?.chapter ?? '';
   return (
     <Section id="lessons" title={trans.__('Lessons')} total={lessons.list.length}>
       {lessons.list.length === 0 && (
         <EmptyNote>
           {lessons.ready ? (
-            <button type="button" className="nlp-link" onClick={() => execute('natslab:open-lessons')}>
+            <button type="button" className="nlp-link" onClick={() => execute(COMMANDS.lessons)}>
               {trans.__('Copy the lessons into a folder here')}
             </button>
           ) : (
@@ -125,14 +122,25 @@ export function LessonList() {
           )}
         </EmptyNote>
       )}
-      {startedCount === 0 && lessons.list.length > 0 && (
-        <p className="nlp-rest">{trans.__('Nothing begun yet: the first one is a good start.')}</p>
+      {lessons.outline && (
+        <p className="nlp-rest">
+          <button type="button" className="nlp-link" onClick={() => execute(COMMANDS.lessons)}>
+            {trans.__('Open the course page')}
+          </button>
+        </p>
       )}
-      <ul className="nlp-list">
-        {lessons.list.map(lesson => (
-          <LessonItem key={lesson.path} lesson={lesson} />
-        ))}
-      </ul>
+      {[...new Set(lessons.list.map(chapterOf))].map(chapter => (
+        <React.Fragment key={chapter}>
+          {lessons.outline && <h3>{chapter || trans.__('Other lessons')}</h3>}
+          <ul className="nlp-list">
+            {lessons.list
+              .filter(lesson => chapterOf(lesson) === chapter)
+              .map(lesson => (
+                <LessonItem key={lesson.path} lesson={lesson} />
+              ))}
+          </ul>
+        </React.Fragment>
+      ))}
     </Section>
   );
 }

@@ -1,0 +1,207 @@
+// The course page: what NATS is for, where to continue, the tracks, and the lessons with a search by term.
+
+import * as React from 'react';
+import { useState } from 'react';
+import type { TranslationBundle } from '@jupyterlab/translation';
+import type { Lesson, Lessons } from '../panel/lessons';
+import { matchLesson, type Match, type Track } from './outline';
+
+export interface PageProps {
+  trans: TranslationBundle;
+  lessons: Lessons;
+  /** Open a lesson; with `resume`, at the cell after the last one that ran. */
+  open(lesson: Lesson, resume: boolean): void;
+}
+
+/** Format the time for some lessons, without and with their optional sections: "20–30 min", or "4–5.5 hours". */
+function formatDuration(members: Lesson[], trans: TranslationBundle): string {
+  const sum = (field: 'core_minutes' | 'minutes'): number => members.reduce((total, { outline }) => total + (outline?.[field] ?? 0), 0);
+  const range = (values: number[]): string => [...new Set(values)].join('–');
+  const minutes = [sum('core_minutes'), sum('minutes')];
+  return minutes[1] < 120 ? trans.__('%1 min', range(minutes)) : trans.__('%1 hours', range(minutes.map(value => Math.round(value / 30) / 2)));
+}
+
+/** Render text in which `backticks` mark code. */
+function Inline({ text }: { text: string }) {
+  return <>{text.split('`').map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part.replace(/\*\*(.+?)\*\*/g, '$1')))}</>;
+}
+
+/** Render a thin bar that is filled to `fraction`. */
+function ProgressBar({ fraction }: { fraction: number }) {
+  return (
+    <span className="nlc-bar" aria-hidden="true">
+      <span style={{ width: `${Math.round(100 * fraction)}%` }} />
+    </span>
+  );
+}
+
+/** Render the main button: continue the latest lesson, or start the next one of `candidates`. */
+function NextStep({ trans, lessons, open, candidates }: PageProps & { candidates: Lesson[] }) {
+  const [latest] = candidates.filter(({ position }) => position.lastRun).sort((a, b) => b.usedAt - a.usedAt);
+  const later = candidates.slice(latest ? candidates.indexOf(latest) : 0);
+  const next = [...later, ...candidates].find(({ position }) => !position.finished);
+  if (!next) {
+    return <p className="nlc-next">{lessons.list.length > 0 && trans.__('You have finished these lessons.')}</p>;
+  }
+  const started = !!next.position.lastRun;
+  return (
+    <p className="nlc-next">
+      <button type="button" className="nlc-primary" onClick={() => open(next, started)}>
+        {started ? trans.__('Continue where I left off') : latest ? trans.__('Start the next lesson') : trans.__('Start the first lesson')}
+      </button>
+      <span>
+        {next.number} {next.title}
+      </span>
+    </p>
+  );
+}
+
+/** Render a track as a toggle button, with its duration, prerequisite and progress. */
+function TrackCard(props: { trans: TranslationBundle; track: Track; members: Lesson[]; selected: boolean; toggle(): void }) {
+  const { trans, track, members, selected, toggle } = props;
+  const finished = members.filter(({ position }) => position.finished).length;
+  return (
+    <button type="button" className="nlc-track" aria-pressed={selected} onClick={toggle}>
+      <strong>{track.title}</strong>
+      <span className="nlc-about">{track.about}</span>
+      <small>
+        {trans._n('%1 lesson', '%1 lessons', members.length)} · {formatDuration(members, trans)}
+        <br />
+        {track.after ? trans.__('After “%1”', track.after) : trans.__('No prerequisites')}
+      </small>
+      <ProgressBar fraction={finished / (members.length || 1)} />
+      <small>{trans.__('%1 of %2 finished', finished, members.length)}</small>
+    </button>
+  );
+}
+
+/** Render a lesson with its summary, prerequisites, duration and progress, and why it matches the search. */
+function LessonRow({ trans, lessons, open, lesson, match }: PageProps & { lesson: Lesson; match?: Match }) {
+  const { outline, progress, position } = lesson;
+  const prerequisites = lessons.list.filter(({ file }) => outline?.after.includes(file));
+  const started = !!progress?.done;
+  const solved = lesson.exercises.filter(exercise => lessons.masteryOf(lesson, exercise) === 'sure').length;
+  return (
+    <li className="nlc-lesson" data-testid={lesson.file}>
+      <span className="nlc-number">{lesson.number}</span>
+      <div>
+        <button type="button" className="nlc-title" onClick={() => open(lesson, false)}>
+          {lesson.title}
+        </button>
+        {outline?.about && <p>{outline.about}</p>}
+        {match?.terms.map(([term, definition]) => (
+          <p key={term} className="nlc-match">
+            <strong>
+              <Inline text={term} />
+            </strong>
+            : <Inline text={definition} />
+          </p>
+        ))}
+        {!!match?.sections.length && <small>{trans.__('Sections: %1', match.sections.join(' · ').replace(/`/g, ''))}</small>}
+        {!match && prerequisites.length > 0 && (
+          <small>{trans.__('Builds on: %1', prerequisites.map(({ title, position }) => (position.finished ? `${title} ✓` : title)).join(' · '))}</small>
+        )}
+      </div>
+      <div className="nlc-status">
+        {outline && <span>{formatDuration([lesson], trans)}</span>}
+        {started && <ProgressBar fraction={position.finished ? 1 : progress.done / progress.total} />}
+        {started && <small>{position.finished ? trans.__('finished') : trans.__('%1 of %2 cells', progress.done, progress.total)}</small>}
+        {started && lesson.exercises.length > 0 && <small>{trans.__('%1 of %2 correct', solved, lesson.exercises.length)}</small>}
+      </div>
+    </li>
+  );
+}
+
+/** Render the lessons of the whole course that match `query`, the best first. */
+function SearchResults(props: PageProps & { query: string }) {
+  const { trans, lessons, query } = props;
+  const results = lessons.list
+    .flatMap(lesson => {
+      const match = matchLesson(lesson.outline ?? { title: lesson.title, about: '', sections: [], terms: {} }, query);
+      return match ? [{ lesson, match }] : [];
+    })
+    .sort((a, b) => a.match.rank - b.match.rank);
+  return (
+    <>
+      <h3 role="status">
+        {results.length ? trans._n('%1 lesson matches', '%1 lessons match', results.length) : trans.__('No lesson matches “%1”. Try a shorter term.', query)}
+      </h3>
+      <ul>
+        {results.map(({ lesson, match }) => (
+          <LessonRow key={lesson.path} {...props} lesson={lesson} match={match} />
+        ))}
+      </ul>
+    </>
+  );
+}
+
+/** Render `members` under the headings of their chapters. */
+function Chapters(props: PageProps & { members: Lesson[] }) {
+  const chapterOf = (lesson: Lesson): string => lesson.outline?.chapter || props.trans.__('Other lessons');
+  return (
+    <>
+      {[...new Set(props.members.map(chapterOf))].map(chapter => (
+        <section key={chapter}>
+          <h3>{chapter}</h3>
+          <ul>
+            {props.members
+              .filter(lesson => chapterOf(lesson) === chapter)
+              .map(lesson => (
+                <LessonRow key={lesson.path} {...props} lesson={lesson} />
+              ))}
+          </ul>
+        </section>
+      ))}
+    </>
+  );
+}
+
+/** Render the whole page. Selecting a track narrows the list of lessons and the main button to it. */
+export function CoursePage(props: PageProps & { track: string; selectTrack(title: string): void }) {
+  const { trans, lessons, selectTrack } = props;
+  const [query, setQuery] = useState('');
+  const tracks = lessons.outline?.tracks ?? [];
+  const membersOf = (track: Track): Lesson[] => lessons.list.filter(({ file }) => track.lessons.includes(file));
+  const selected = tracks.find(({ title }) => title === props.track);
+  const members = selected ? membersOf(selected) : lessons.list;
+  return (
+    <div className="nlc-page">
+      <h1>{trans.__('Learn NATS by running it')}</h1>
+      <p className="nlc-lead">{lessons.outline?.introduction}</p>
+      {lessons.ready && !lessons.outline && (
+        <p role="alert">{trans.__('The course outline cannot be read. To write it again, run %1 for this folder.', 'natslab lessons')}</p>
+      )}
+      <NextStep {...props} candidates={members} />
+      {tracks.length > 0 && <h2>{trans.__('Choose a track')}</h2>}
+      <div className="nlc-tracks">
+        {tracks.map(track => (
+          <TrackCard
+            key={track.title}
+            trans={trans}
+            track={track}
+            members={membersOf(track)}
+            selected={track === selected}
+            toggle={() => selectTrack(track === selected ? '' : track.title)}
+          />
+        ))}
+      </div>
+      {tracks.length > 0 && <small className="nlc-note">{trans.__('Times are estimates, without and with the optional sections.')}</small>}
+      <div className="nlc-heading">
+        <h2>{query.trim() ? trans.__('Search results') : selected ? trans.__('Lessons in “%1”', selected.title) : trans.__('All lessons')}</h2>
+        {selected && !query.trim() && (
+          <button type="button" className="nlc-link" onClick={() => selectTrack('')}>
+            {trans.__('Show all lessons')}
+          </button>
+        )}
+        <input
+          type="search"
+          value={query}
+          aria-label={trans.__('Search the lessons')}
+          placeholder={trans.__('Search for a term, such as redelivery')}
+          onChange={event => setQuery(event.target.value)}
+        />
+      </div>
+      {query.trim() ? <SearchResults {...props} query={query.trim()} /> : <Chapters {...props} members={members} />}
+    </div>
+  );
+}

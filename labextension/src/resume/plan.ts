@@ -1,0 +1,53 @@
+// Decides which cells of a lesson a new kernel has to run before a given cell can run.
+
+import type { ICell } from '@jupyterlab/nbformat';
+import { sourceOf } from '../panel/progress';
+
+const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
+const RECALL = /^%natslab recall\b/;
+const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
+
+/** Return whether a cell has a heading of level 1 or 2, which begins a section. */
+function beginsSection(cell: ICell): boolean {
+  return cell.cell_type === 'markdown' && /^#{1,2} +\S/m.test(sourceOf(cell).replace(FENCED, ''));
+}
+
+/** Return whether a cell holds a task's gap or solution. */
+export function isSolution(cell: ICell): boolean {
+  return cell.cell_type === 'code' && (cell.metadata.nbgrader as { solution?: unknown } | undefined)?.solution === true;
+}
+
+/** Return the index of the solution cell for the check at `index`; `index` itself if its section has none. */
+export function solutionIndex(cells: ICell[], index: number): number {
+  for (let i = index; i >= 0 && !beginsSection(cells[i]); i--) {
+    if (isSolution(cells[i])) {
+      return i;
+    }
+  }
+  return index;
+}
+
+/**
+ * Return the indexes of the code cells to run, in order, before the cell at `target`.
+ *
+ * These are the cells that the heading of its section lists as `natslab.needs` or, without that list, those of all
+ * earlier sections that cannot be skipped; then the section's own. Predictions and checks change nothing, so only a
+ * prediction whose answer is still to come is included.
+ */
+export function neededCells(cells: ICell[], target: number): number[] {
+  const start = cells.slice(0, target + 1).map(beginsSection).lastIndexOf(true);
+  const needs = (cells[start]?.metadata.natslab as { needs?: unknown } | undefined)?.needs;
+  // The learner may have deleted or replaced one of the listed cells.
+  const listed = Array.isArray(needs) && needs.every(id => cells.some(cell => cell.id === id)) ? needs : null;
+  const exerciseOf = (cell: ICell): string[] => EXERCISE.exec(sourceOf(cell))?.slice(1) ?? [];
+  const unanswered = cells.slice(target).map(exerciseOf).flatMap(([kind, id]) => (kind === 'answer' ? [id] : []));
+  let skippable = false;
+  return cells.slice(0, target).flatMap((cell, i) => {
+    if (beginsSection(cell)) {
+      skippable = Array.isArray(cell.metadata.tags) && cell.metadata.tags.includes('skippable');
+    }
+    const [kind, id] = exerciseOf(cell);
+    const needed = kind ? kind === 'predict' && unanswered.includes(id) : i > start || (listed ? listed.includes(cell.id) : !skippable);
+    return cell.cell_type === 'code' && needed && !RECALL.test(sourceOf(cell)) ? [i] : [];
+  });
+}

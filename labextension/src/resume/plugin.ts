@@ -1,0 +1,148 @@
+// "Resume here", which a lesson offers when its kernel has lost the lab, and "Reset this task".
+
+import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
+import { ICommandPalette, Notification } from '@jupyterlab/apputils';
+import type { Cell } from '@jupyterlab/cells';
+import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { BoxPanel, Widget } from '@lumino/widgets';
+import { runInBackground } from '../background';
+import { CATEGORY, COMMANDS } from '../ids';
+import { isLesson } from '../panel/progress';
+import { h } from '../stage/dom';
+import { IWorkbench } from '../tokens';
+import { solutionIndex } from './plan';
+import { cellsOf, resumeIndex, runUpTo } from './run';
+
+const BAR_HEIGHT = 44; // pixels
+
+/** The bar above a lesson that offers to resume it, and shows the progress of resuming. */
+class ResumeBar extends Widget {
+  private text = h('span', { role: 'status' });
+  private button: HTMLElement;
+  private hasStarted = false; // until then, a missing kernel is one that is still starting
+  private progress = ''; // while cells are being rerun
+  /** The cell that has just failed, and the one that was selected then: Shift+Enter has moved on. */
+  private failure: { cell: Cell; selected: Cell | null } | null = null;
+
+  constructor(
+    private panel: NotebookPanel,
+    private workbench: IWorkbench
+  ) {
+    super();
+    this.addClass('natslab-resume');
+    this.button = h('button', { type: 'button', class: 'jp-mod-styled jp-mod-accept' }, workbench.trans.__('Resume here'));
+    this.button.addEventListener('click', () => this.resume());
+    this.node.append(this.text, this.button);
+    this.hide();
+    workbench.links.kernelsChanged.connect(this.refresh, this);
+    NotebookActions.executed.connect((_, { notebook, cell, success }) => {
+      if (notebook === panel.content) {
+        this.failure = success ? null : { cell, selected: notebook.activeCell };
+        this.refresh();
+      }
+    }, this);
+    panel.node.addEventListener('click', ({ target }) => {
+      if (target instanceof Element && target.closest('.nl-reset')) {
+        this.reset(panel.content.widgets.findIndex(({ node }) => node.contains(target)));
+      }
+    });
+    runInBackground(
+      panel.sessionContext.ready.then(() => {
+        this.hasStarted = true;
+        this.refresh();
+      })
+    );
+  }
+
+  /** Rerun what the selected cell needs; at the top of the notebook, what the cell at which the learner stopped needs. */
+  resume(): void {
+    const { content } = this.panel;
+    const failed = this.failure?.selected === content.activeCell ? content.widgets.indexOf(this.failure.cell) : -1;
+    const selected = failed >= 0 ? failed : content.activeCellIndex;
+    const isAtTop = selected <= content.widgets.findIndex(({ model }) => model.type === 'code');
+    this.rerun(isAtTop ? resumeIndex(this.panel) : selected, !this.needsKernel);
+  }
+
+  /** Restart the kernel, and rerun what the task around the cell at `index` needs. The learner's code stays. */
+  reset(index: number): void {
+    this.rerun(solutionIndex(cellsOf(this.panel), index), true);
+  }
+
+  /** Whether the notebook has no kernel, or one in which natslab is not loaded. */
+  private get needsKernel(): boolean {
+    const link = this.workbench.links.linkFor(this.panel);
+    return link ? link.phase === 'absent' || link.phase === 'dead' : this.hasStarted;
+  }
+
+  /** Run the cells that the cell at `target` needs, unless that is already in progress, and report a failure. */
+  private rerun(target: number, restart: boolean): void {
+    if (this.progress) {
+      return;
+    }
+    const { trans } = this.workbench;
+    const run = async (): Promise<void> => {
+      try {
+        const ready = await runUpTo(this.panel, target, restart, (done, total) => {
+          this.progress = trans.__('Rerunning the cells that this section needs: %1 of %2', done, total);
+          this.refresh();
+        });
+        if (!ready && !this.isDisposed) {
+          Notification.error(trans.__('The selected cell failed, so the cells after it were not run.'), { autoClose: 10_000 });
+        }
+      } finally {
+        this.progress = '';
+        this.failure = null;
+        this.refresh();
+      }
+    };
+    runInBackground(run(), trans.__('Resume here'));
+  }
+
+  /** Show the bar while resuming, or if a lesson that was begun has no lab to continue with. */
+  private refresh(): void {
+    const { panel, progress } = this;
+    if (panel.isDisposed || !panel.context.isReady) {
+      return;
+    }
+    const lesson = isLesson(panel.context.path);
+    panel.toggleClass('natslab-lesson', lesson);
+    const offer = lesson && this.needsKernel && (!!this.failure || resumeIndex(panel) > 0);
+    this.text.textContent = progress || this.workbench.trans.__('The lab and your variables are gone. Select the cell at which you want to continue.');
+    this.button.hidden = !!progress;
+    const visible = offer || !!progress;
+    if (visible === this.isHidden) {
+      this.setHidden(!visible);
+      BoxPanel.setSizeBasis(this, BAR_HEIGHT);
+      panel.contentHeader.fit();
+    }
+  }
+}
+
+export const resumePlugin: JupyterFrontEndPlugin<void> = {
+  id: 'natslab:resume',
+  description: 'Resumes a lesson in a new kernel, and resets a task.',
+  autoStart: true,
+  requires: [IWorkbench, INotebookTracker],
+  optional: [ICommandPalette],
+  activate: ({ commands }: JupyterFrontEnd, workbench: IWorkbench, tracker: INotebookTracker, palette: ICommandPalette | null) => {
+    const { trans } = workbench;
+    const bars = new WeakMap<NotebookPanel, ResumeBar>();
+    const addBar = (panel: NotebookPanel): void => {
+      const bar = new ResumeBar(panel, workbench);
+      bars.set(panel, bar);
+      panel.contentHeader.addWidget(bar);
+    };
+    tracker.forEach(addBar);
+    tracker.widgetAdded.connect((_, panel) => addBar(panel));
+
+    commands.addCommand(COMMANDS.resume, {
+      label: trans.__('Resume here'),
+      caption: trans.__('Restart the kernel, and rerun the cells that the selected cell needs'),
+      describedBy: { args: null },
+      isEnabled: () => isLesson(tracker.currentWidget?.context.path ?? ''),
+      execute: () => tracker.currentWidget && bars.get(tracker.currentWidget)?.resume()
+    });
+    tracker.currentChanged.connect(() => commands.notifyCommandChanged(COMMANDS.resume));
+    palette?.addItem({ command: COMMANDS.resume, category: CATEGORY });
+  }
+};

@@ -1,0 +1,67 @@
+// Brings a lesson's kernel into the state that a cell needs.
+
+import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
+import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { positionOf, ranAsExpected } from '../panel/progress';
+import { isSolution, neededCells } from './plan';
+
+/** Return a notebook's cells without their outputs, which may be large. */
+export function cellsOf({ content }: NotebookPanel): ICell[] {
+  return content.widgets.map(({ model }) => ({
+    id: model.id,
+    cell_type: model.type,
+    source: model.sharedModel.getSource(),
+    metadata: model.metadata
+  })) as ICell[];
+}
+
+/** Return the index of the cell after the last one that the learner has run in this lesson; 0 if none has run. */
+export function resumeIndex(panel: NotebookPanel): number {
+  const cells = cellsOf(panel);
+  const { lastRun } = positionOf({ cells, metadata: panel.context.model.metadata } as INotebookContent, panel.context.path);
+  return Math.min(cells.findIndex(({ id }) => id === lastRun) + 1, cells.length - 1);
+}
+
+/** Select a cell and scroll to it. */
+async function selectCell({ content }: NotebookPanel, index: number): Promise<void> {
+  content.deselectAll();
+  content.activeCellIndex = index;
+  await content.scrollToItem(index, 'center');
+}
+
+/** Select the cell at which the learner stopped, and scroll to it. */
+export async function selectResumeCell(panel: NotebookPanel): Promise<void> {
+  await selectCell(panel, resumeIndex(panel));
+}
+
+/**
+ * Run the cells that the cell at `target` needs, then select it and return true. With `restart`, restart the kernel
+ * first; a missing kernel is started. If a cell fails, select that one and return false. Errors in the learner's own
+ * solutions are ignored.
+ */
+export async function runUpTo(panel: NotebookPanel, target: number, restart: boolean, onProgress: (done: number, total: number) => void): Promise<boolean> {
+  const { content, sessionContext, context } = panel;
+  const cells = cellsOf(panel);
+  const steps = neededCells(cells, target).map(i => ({ cell: cells[i], widget: content.widgets[i] }));
+  const targetWidget = content.widgets[target];
+  onProgress(0, steps.length);
+  const kernel = sessionContext.session?.kernel;
+  if (!kernel || kernel.status === 'dead') {
+    await sessionContext.changeKernel({ name: context.model.defaultKernelName || undefined });
+  } else if (restart) {
+    await sessionContext.restartKernel();
+  }
+  for (const [done, { cell, widget }] of steps.entries()) {
+    onProgress(done, steps.length);
+    const success = await NotebookActions.runCells(content, [widget], sessionContext);
+    if (panel.isDisposed) {
+      return false;
+    }
+    if (!ranAsExpected(success, cell.metadata.tags) && !isSolution(cell)) {
+      await selectCell(panel, content.widgets.indexOf(widget));
+      return false;
+    }
+  }
+  await selectCell(panel, content.widgets.indexOf(targetWidget));
+  return true;
+}

@@ -1,0 +1,105 @@
+"""The outline of a course: its tracks, and each lesson's title, duration, prerequisites and key terms.
+
+It combines `course.toml` with what the notebooks contain. The course page and the panel read it from the
+file `course.natslab` in a learner's folder, and docs/lessons.md is generated from it.
+"""
+
+from __future__ import annotations
+
+import re
+import tomllib
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from natslab.learning.editions import RECALL, source_of
+from natslab.learning.sections import sections
+
+FILE = "course.natslab"  # JupyterLab opens this extension as the course page
+DESCRIPTION = "course.toml"
+FORMAT = 1
+
+_KEY_TERMS = re.compile(r"^## Key terms\n(.*?)(?=^##? |\Z)", re.DOTALL | re.MULTILINE)
+_TERM = re.compile(r"^- \*\*(.+?)\*\*: *(.+(?:\n +\S.*)*)", re.MULTILINE)
+
+
+class Lesson(msgspec.Struct):
+    """One lesson. A teacher's own has no chapter, summary or prerequisites."""
+
+    file: str
+    title: str
+    minutes: int
+    core_minutes: int  # without the sections that can be skipped
+    sections: list[str]
+    terms: dict[str, str]  # term -> definition
+    chapter: str = ""
+    about: str = ""
+    after: list[str] = []  # the file names of its prerequisites
+
+
+class Track(msgspec.Struct):
+    """A sequence of lessons for one kind of learner."""
+
+    title: str
+    about: str
+    lessons: list[str]  # file names
+    after: str = ""  # the title of the track to take first
+
+
+class Outline(msgspec.Struct):
+    """The tracks and lessons of one folder."""
+
+    introduction: str
+    tracks: list[Track]
+    lessons: list[Lesson]
+    format: int = FORMAT
+
+
+def build_outline(source: Path, notebooks: Mapping[str, dict[str, Any]]) -> Outline:
+    """Return the outline of `notebooks` (either edition, by file name), as described in the folder `source`.
+
+    Tracks and prerequisites name only these lessons. A track that lacks any of its lessons is left out.
+    """
+    path = source / DESCRIPTION
+    description = tomllib.loads(path.read_text(encoding="utf-8")) if path.is_file() else {}
+    lessons = {name: _read_lesson(name, notebook) for name, notebook in sorted(notebooks.items())}
+    for chapter in description.get("chapters", []):
+        for stem, fields in chapter["lessons"].items():
+            if lesson := lessons.get(f"{stem}.ipynb"):
+                lesson.chapter, lesson.about = chapter["title"], fields["about"]
+                lesson.after = [name for name in _file_names(fields.get("after", [])) if name in lessons]
+    tracks = [
+        Track(**{**fields, "lessons": _file_names(fields["lessons"])})
+        for fields in description.get("tracks", [])
+    ]
+    complete = [track for track in tracks if set(track.lessons) <= set(lessons)]
+    return Outline(description.get("introduction", ""), complete, list(lessons.values()))
+
+
+def title_of(name: str, notebook: dict[str, Any]) -> str:
+    """Return a lesson's first heading or, if it has none, the words of its file name `name`."""
+    parts = sections(notebook)
+    return parts[0].title if parts else name[3:].removesuffix(".ipynb").replace("-", " ").capitalize()
+
+
+def _read_lesson(name: str, notebook: dict[str, Any]) -> Lesson:
+    """Return the part of a lesson's outline that its notebook determines."""
+    cells = [cell for cell in notebook["cells"] if source_of(cell) != RECALL]
+    parts = sections({"cells": cells})
+    text = "\n\n".join(source_of(cell) for cell in cells if cell["cell_type"] == "markdown")
+    terms = _TERM.findall("\n".join(_KEY_TERMS.findall(text)))
+    return Lesson(
+        name,
+        title_of(name, notebook),
+        minutes=sum(part.minutes for part in parts),
+        core_minutes=sum(part.minutes for part in parts if not part.skippable),
+        sections=[part.title for part in parts[1:]],
+        terms={term: " ".join(definition.split()) for term, definition in terms},
+    )
+
+
+def _file_names(stems: list[str]) -> list[str]:
+    """Return the notebooks' file names for names without an extension."""
+    return [f"{stem}.ipynb" for stem in stems]

@@ -1,0 +1,105 @@
+"""The course page, "Resume here" and "Reset this task", on a learner's folder."""
+
+import shutil
+
+import nbformat
+import pytest
+from nbformat.v4 import new_code_cell, new_markdown_cell
+from playwright.sync_api import expect
+
+from natslab.authoring.outputs import KERNEL_METADATA
+from natslab.learning import lessons, outline
+from tests.browser.jupyter import close_notebook, open_notebook
+
+CURRENT = "window.jupyterapp.shell.currentWidget"
+SLOW = 60_000  # milliseconds, for what starts a kernel
+
+
+@pytest.fixture
+def folder(jupyter):
+    path = jupyter.docs / "learner-course"
+    path.mkdir()
+    yield path
+    shutil.rmtree(path)
+
+
+def wait_until_selected(page, cell_id):
+    page.wait_for_function(f"id => {CURRENT}.content.activeCell?.model.id === id", arg=cell_id, timeout=SLOW)
+
+
+def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, folder):
+    lessons.lay_out(lessons.shipped(), folder)
+    notebooks = {path.name[:2]: path for path in folder.glob("*.ipynb")}
+    for number, count in (("00", None), ("03", 3)):
+        notebook = nbformat.read(notebooks[number], as_version=4)
+        ran = [cell.id for cell in notebook.cells if cell.cell_type == "code"][:count]
+        notebook.metadata.natslab.ran = ran
+        nbformat.write(notebook, notebooks[number])
+    ids = [cell.id for cell in notebook.cells]
+
+    page = browser.new_page(viewport={"width": 1000, "height": 900})
+    page.goto(f"{jupyter.url}/lab/tree/{folder.name}/{outline.FILE}?reset&token={jupyter.token}")
+    course = page.locator(".natslab-course")
+    titles, first_hour = course.locator(".nlc-title"), course.locator(".nlc-track").first
+    expect(titles).to_have_count(len(list(folder.glob("*.ipynb"))), timeout=SLOW)
+    expect(course.get_by_test_id(notebooks["33"].name)).to_contain_text("Decentralized JWT")
+    expect(page.locator(".natslab-panel")).to_be_visible()
+    expect(first_hour).to_contain_text("1 of 3", timeout=SLOW)
+    first_hour.click()
+    expect(titles).to_have_text(["Meet the lab", "Publish and subscribe", "Request and reply"])
+    course.get_by_role("searchbox").fill("queue groups")  # searches outside the track too
+    expect(titles.first).to_have_text("Queue groups")
+
+    course.get_by_role("button", name="Continue").click()
+    wait_until_selected(page, ids[ids.index(ran[-1]) + 1])
+    expect(page.get_by_role("button", name="Resume here")).to_be_visible(timeout=SLOW)
+    page.evaluate(f"() => {CURRENT}.sessionContext.shutdown()")
+    page.close()
+
+
+def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, folder):
+    cells = [
+        new_markdown_cell("# Orders", id="70-title"),
+        new_code_cell("%load_ext natslab\n%natslab up", id="70-up"),
+        new_code_cell("unrelated = 1", id="70-unrelated"),
+        new_markdown_cell("## Your turn", id="70-task", metadata={"natslab": {"needs": ["70-up"]}}),
+        new_code_cell("%js stream add ORDERS --subjects a --defaults\n%nats pub a 1 -J", id="70-setup"),
+        new_code_cell("%js stream purge ORDERS -f", id="70-gap", metadata={"nbgrader": {"solution": True}}),
+        new_code_cell("%%natslab check orders\nassert False, 'no'", id="70-check"),
+        new_code_cell(
+            "info = %js stream info ORDERS\nprint('state', info.state.messages, 'unrelated' in globals())",
+            id="70-look",
+        ),
+    ]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells, metadata=KERNEL_METADATA), folder / "70-a.ipynb")
+    lesson = open_notebook(browser, jupyter, f"{folder.name}/70-a.ipynb")
+    page, bar = lesson.page, lesson.page.locator(".natslab-resume")
+    resume = bar.get_by_role("button", name="Resume here")
+
+    def assert_task_is_set_up():
+        expect(bar).to_be_hidden(timeout=SLOW)
+        wait_until_selected(page, "70-gap")
+        lesson.run(7)
+        expect(lesson.cell(7)).to_contain_text("state 1 False")
+
+    expect(bar).to_be_hidden()
+    lesson.run(5)  # fails: natslab is not loaded
+    resume.click()
+    expect(resume).to_be_hidden()
+    assert_task_is_set_up()
+
+    for index in (2, 5, 6):
+        lesson.run(index)
+    lesson.cell(6).get_by_role("button", name="Reset this task").click()
+    expect(bar).to_be_visible()
+    assert_task_is_set_up()
+    expect(lesson.cell(5)).to_contain_text("stream purge")
+
+    # Binder stops an idle kernel altogether.
+    page.evaluate(f"() => {{ {CURRENT}.content.activeCellIndex = 5 }}")
+    kernel = page.evaluate(f"() => {CURRENT}.sessionContext.session.kernel.id")
+    assert page.request.delete(f"{jupyter.url}/api/kernels/{kernel}?token={jupyter.token}").ok
+    resume.click(timeout=SLOW)
+    assert_task_is_set_up()
+    assert lesson.faults == []
+    close_notebook(lesson)

@@ -1,0 +1,71 @@
+"""The course's outline: its description agrees with the lessons, and a learner's folder gets its part."""
+
+import re
+import tomllib
+
+import msgspec
+import pytest
+
+from natslab.authoring import handout, skeleton
+from natslab.learning import lessons, outline, reference
+
+COURSE = reference.shipped_outline()
+BY_FILE = {lesson.file: lesson for lesson in COURSE.lessons}
+
+
+def read(folder):
+    return msgspec.json.decode((folder / outline.FILE).read_bytes(), type=outline.Outline)
+
+
+def test_description_names_each_lesson_once_and_no_other():
+    description = tomllib.loads((lessons.shipped() / outline.DESCRIPTION).read_text(encoding="utf-8"))
+    entries = [entry for chapter in description["chapters"] for entry in chapter["lessons"].items()]
+    assert [f"{stem}.ipynb" for stem, _ in entries] == list(BY_FILE)
+    for stem, fields in entries:
+        assert all(f"{name}.ipynb" in BY_FILE and name < stem for name in fields.get("after", []))
+    assert [track.title for track in COURSE.tracks] == [track["title"] for track in description["tracks"]]
+
+
+@pytest.mark.parametrize("track", COURSE.tracks, ids=lambda track: track.title)
+def test_track_teaches_prerequisites_first(track):
+    assert track.lessons == sorted(track.lessons)  # the course page lists them by number
+    (taught,) = [list(other.lessons) for other in COURSE.tracks if other.title == track.after] or [[]]
+    for name in track.lessons:
+        assert set(BY_FILE[name].after) <= set(taught), name
+        taught.append(name)
+
+
+def test_every_lesson_is_in_a_track():
+    assert {name for track in COURSE.tracks for name in track.lessons} == set(BY_FILE)
+
+
+def test_learners_folder_has_the_same_outline_as_the_docs(tmp_path):
+    lessons.lay_out(lessons.shipped(), tmp_path)
+    assert read(tmp_path) == COURSE
+
+
+def test_outline_of_a_selection_has_its_lessons_and_only_complete_tracks(tmp_path):
+    own = skeleton.write_skeleton(tmp_path / "60-parking-garage")
+    handout.hand_out(tmp_path / "class", ["00", "01", "03", "33"], [own], [])
+    course = read(tmp_path / "class")
+    assert [lesson.file[:2] for lesson in course.lessons] == ["00", "01", "03", "33", "60"]
+    assert [track.title for track in course.tracks] == [COURSE.tracks[0].title]
+    *_, jwt, garage = course.lessons
+    assert jwt.after == [] != BY_FILE[jwt.file].after
+    assert (garage.title, garage.chapter) == ("Parking garage", "") and garage.minutes > 0
+
+
+def test_next_link_in_a_selection_has_the_lessons_title(tmp_path):
+    handout.hand_out(tmp_path, ["00", "33"], [], [])
+    text = (tmp_path / "00-meet-the-lab.ipynb").read_text(encoding="utf-8")
+    assert re.findall(r"\[([^][]*)\]\(33-", text)[-1] == "33 Decentralized JWT"
+    assert lessons.reset_lesson(tmp_path / "00-meet-the-lab.ipynb") is None, "a reset writes the same copy"
+
+
+def test_key_terms_may_span_lines_and_end_at_the_next_heading(tmp_path):
+    text = (
+        "# A\n- **x**: no\n## Key terms\n\n- **ack**: A reply\n  to a delivery.\n\nLinks\n## B\n- **y**: no"
+    )
+    notebook = {"cells": [{"cell_type": "markdown", "source": text}]}
+    (lesson,) = outline.build_outline(tmp_path, {"01-a.ipynb": notebook}).lessons
+    assert lesson.terms == {"ack": "A reply to a delivery."}
