@@ -42,7 +42,7 @@ from natslab.drawing.text import sanitize_text, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
 
-REPORT_SOURCES = "seen in the servers' reports"  # SOURCES of a view of an attached NATS
+REPORT_SOURCES = "from the servers' monitoring data"  # SOURCES of a view of an attached NATS
 _MAX_TENANTS = 2_000  # clients whose account is remembered
 
 
@@ -107,7 +107,7 @@ def describe_outage(state: ViewState) -> str:
     frozen = [name for name, s in state.servers.items() if s == "frozen"]
     if len(frozen) == len(state.servers):
         return f"{frozen[0]} is frozen." if len(frozen) == 1 else "All servers are frozen."
-    return "No server is up."
+    return "No server is running."
 
 
 def find_leaderless(state: ViewState, names: Iterable[str]) -> list[str]:
@@ -125,16 +125,16 @@ def describe_staleness(state: ViewState, places: Iterable[str] = (), names: Iter
     outage = describe_outage(state)
     if not outage and (leaderless := find_leaderless(state, names)):
         name = short_name(leaderless[0].rpartition("/")[2])
-        return f"Nobody leads {name}: nothing comes or goes, and this is what was said last."
+        return f"{name} has no leader, so no messages go in or out. This is its last reported state."
     if outage and len(state.servers) > 1:
-        return f"{outage[:-1]}: this is what they said last."
+        return f"{outage[:-1]}, so this is the last reported state."
     reporters = state.servers if outage or not state.servers else sorted(set(filter(None, places)))
     offline = {name: state.servers.get(name, "no longer in this lab") for name in reporters}
     offline = {name: status for name, status in offline.items() if status not in ("up", "lame duck")}
     if not offline:
         return ""
     causes = " and ".join(f"{name} is {status}" for name, status in offline.items())
-    return f"{causes}: this is what {'it' if len(offline) == 1 else 'they'} said last."
+    return f"{causes}, so this is the last reported state."
 
 
 def stream_add_command(name: str, replicas: int = 1) -> str:
@@ -237,7 +237,7 @@ def list_views() -> list[str]:
 def load_view(name: str) -> Any:
     """Import and return the view module `name`; raise CommandError with a suggestion if it is unknown."""
     if name not in list_views():
-        hint = did_you_mean(name, list_views()) or f"There are {', '.join(list_views())}."
+        hint = did_you_mean(name, list_views()) or f"The available views are {', '.join(list_views())}."
         raise CommandError(f"There is no view called {name!r}.", hint)
     module: types.ModuleType = importlib.import_module(f"natslab.views.{name}")
     return module

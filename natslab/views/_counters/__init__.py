@@ -32,7 +32,7 @@ SHEETS: dict[str, Callable[[state.State], Sheet]] = {
 class CounterView:
     """A counter-based substitute for the view module `name`; it implements the view contract."""
 
-    SOURCES = "seen in counters; no message is read"
+    SOURCES = "from counters; no messages are read"
     State = state.State
     fold = staticmethod(state.fold)
 
@@ -75,14 +75,14 @@ class CounterView:
         Until the first polling round ends, the sheet has only a placeholder headline.
         """
         if not state.rounds:
-            return Sheet("The first reports are on their way.")
+            return Sheet("Waiting for the first reports from the servers.")
         sheet = SHEETS[self.name](state)
         if not sheet.rows:
             sheet.note = next(iter(state.scrape.gaps), sheet.note)
             if not state.scrape.complete:
-                sheet.sentence = "There is no report to draw from."
+                sheet.sentence = "The servers have not reported anything that this view can show."
         elif not state.scrape.complete:
-            sheet.sentence = "Reports are missing: this is what was said last."
+            sheet.sentence = "Some server reports are missing, so this is the last reported state."
         elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
             name = short_name(first.name, 24)
             sheet.sentence = first_fitting(

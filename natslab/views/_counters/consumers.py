@@ -20,10 +20,10 @@ from natslab.views._counters.sheet import (
 from natslab.views._counters.state import State, matches_name
 
 LEGEND = {
-    DONE: "settled or passed",
-    FLIGHT: "acks are pending in here",
-    KEPT: "not reached yet",
-    DEAD: "given up",
+    DONE: "acked or skipped",
+    FLIGHT: "range with pending acks",
+    KEPT: "not yet delivered",
+    DEAD: "reached max_deliver",
 }
 
 
@@ -33,22 +33,28 @@ def acks_sheet(state: State) -> Sheet:
     if not consumers:
         return empty_sheet("consumer", state.of, missing)
     pending, unprocessed = sum(c.num_ack_pending for c in consumers), sum(c.num_pending for c in consumers)
-    note = "Counters do not tell which messages are pending, who has them, or what was a nak."
+    note = (
+        "Counters do not show which messages are pending, which clients have them, or which received a nak."
+    )
     sheet = Sheet("", missing or note, legend=LEGEND)
     add_rows(state, consumers, sheet)
     backlog, many = (
         f"{pluralize(pending, 'ack')} pending, {format_int(unprocessed)} unprocessed",
         len(consumers) > 1,
     )
-    order = many and "those in trouble first, then by backlog"
+    order = many and "sorted by problems first, then by backlog"
     sheet.total = join_parts(pluralize(len(consumers), "consumer"), backlog, order)
     first = min(consumers, key=lambda consumer: _urgency(state, consumer))
     name = short_name(base_name(first.name))
     headline = f"{f'{format_int(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
     if leaderless := sum(not c.leader for c in consumers):
-        sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
+        sheet.sentence = (
+            f"No leader is responding for {name}{' and other consumers' if leaderless > 1 else ''}."
+        )
     elif _is_blocked(first):
-        sheet.sentence = f"{name} is at max_ack_pending: nothing new goes out until an ack comes."
+        sheet.sentence = (
+            f"{name} has reached max_ack_pending and delivers no new messages until one is acked."
+        )
     else:
         sheet.sentence = first_fitting(headline, f"{backlog}.")
     return sheet
@@ -70,7 +76,7 @@ def _missing_note(state: State) -> str:
     complete = sum(stream.consumer_count for stream in streams) <= len(state.consumers)
     if complete and all(stream.counted for stream in streams):
         return ""
-    return "Not every stream has told of all its consumers."
+    return "Some streams have not reported all of their consumers."
 
 
 def _is_blocked(consumer: Consumer) -> bool:
@@ -112,7 +118,7 @@ def _position_row(state: State, consumer: Consumer) -> Row:
     ]
     row.left = f"ack floor {format_int(floor)} · delivered {format_int(delivered)}"
     if dead:
-        row.right = f"at least {format_int(dead)} given up"
+        row.right = f"{format_int(dead)}+ reached max_deliver"
     elif consumer.num_redelivered:
         row.right = f"{format_int(consumer.num_redelivered)} redelivered"
     elif consumer.last_ack:
@@ -133,20 +139,28 @@ def _position_row(state: State, consumer: Consumer) -> Row:
 
 def deadletters_sheet(state: State) -> Sheet:
     """Return the sheet of the deadletters view: consumers that have max_deliver or redeliveries."""
-    note = "There may be more: only advisories name what is given up or terminated, and they are not read."
+    note = (
+        "There may be more: only advisories identify messages that were terminated or reached "
+        "max_deliver, and none are read."
+    )
     consumers = [c for c in state.chosen() if c.max_deliver or c.num_redelivered]
     if not consumers:
-        return empty_sheet("redelivery and no max_deliver", state.of, _missing_note(state) or note)
+        return empty_sheet(
+            "consumer with redeliveries or max_deliver", state.of, _missing_note(state) or note
+        )
     dead, scale = sum(map(_count_exhausted, consumers)), max(c.num_redelivered for c in consumers)
-    given_up = f"{pluralize(dead, 'message')} given up"
+    given_up = f"{pluralize(dead, 'message')} reached max_deliver"
     sheet = Sheet(
-        f"The counters show at least {given_up}." if dead else "The counters prove no dead letter.", note
+        f"The counters show that at least {given_up}."
+        if dead
+        else "The counters show no evidence of dead letters.",
+        note,
     )
     sheet.total = join_parts(
         f"{pluralize(len(consumers), 'consumer')} with max_deliver or redeliveries",
         dead and f"at least {given_up}",
     )
-    sheet.legend = {DEAD: "given up", RETRY: "redelivered, and not acked"}
+    sheet.legend = {DEAD: "reached max_deliver", RETRY: "redelivered, not yet acked"}
     sheet.add_ranked(
         consumers,
         lambda c: (-_count_exhausted(c), -c.num_redelivered, c.name),
@@ -169,9 +183,11 @@ def _deadletter_row(state: State, consumer: Consumer, scale: int) -> Row:
     row.bar = [(dead, DEAD), (consumer.num_redelivered - dead, RETRY), (scale - consumer.num_redelivered, "")]
     pending = pluralize(consumer.num_ack_pending, "ack")
     row.left = f"{format_int(consumer.num_redelivered)} redelivered · {pending} pending"
-    row.figure = f"at least {format_int(dead)} given up" if dead else "none proven"
+    row.figure = f"at least {format_int(dead)} reached max_deliver" if dead else "none confirmed"
     if consumer.max_deliver:
         row.detail = f"max_deliver {consumer.max_deliver}"
     else:
-        row.detail = "no max_deliver: never gives up" if consumer.configured else "limits are not known yet"
+        row.detail = (
+            "no max_deliver: unlimited attempts" if consumer.configured else "limits not yet reported"
+        )
     return row.annotate(state, consumer)

@@ -58,20 +58,21 @@ def mirrors_sheet(state: State) -> Sheet:
     )
     copy, origin = short_name(base_name(first.copy.name)), short_name(first.origin.stream)
     if not first.copy.leader:
-        headline = f"No leader answers for {copy}: how far it is now is not known."
+        headline = f"No leader is responding for {copy}, so its current position is unknown."
     elif first.origin.error:
-        headline = f"{copy} copies nothing from {origin}."
+        headline = f"{copy} is not receiving messages from {origin}."
     else:
         headline = (
-            f"{copy} is {format_int(first.behind)} behind {origin}."
+            f"{copy} is {pluralize(first.behind, 'message')} behind {origin}."
             if first.behind
-            else "No copy reports a lag."
+            else "No mirror or source reports any lag."
         )
     sheet = Sheet(
-        headline, "Behind a slow line a copy may report no lag: the age of its newest message tells more."
+        headline,
+        "Over a slow link a copy may report no lag. The age of its newest message is a better measure.",
     )
     sheet.total = join_parts(pluralize(count, "mirror"), pluralize(len(links) - count, "source"))
-    sheet.legend = {KEPT: "kept by the copy", LACKING: "not copied yet"}
+    sheet.legend = {KEPT: "stored in the copy", LACKING: "not copied yet"}
     sheet.add_ranked(links, lambda link: _urgency(state, link), lambda link: _link_row(state, link))
     return sheet
 
@@ -90,17 +91,21 @@ def _link_row(state: State, link: Link) -> Row:
     kind = join_parts(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
     row = Row(f"link/{copy.name}/{link.number}", base_name(copy.name), kind, alarm=bool(origin.error))
     row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
-    kept = f"at {format_int(copy.last_seq)}" if origin.mirror else f"keeps {format_int(copy.messages)} in all"
-    row.left = origin.error or join_parts(kept, origin.filters and f"takes {' '.join(origin.filters)}")
+    kept = (
+        f"at seq {format_int(copy.last_seq)}"
+        if origin.mirror
+        else f"stores {format_int(copy.messages)} in total"
+    )
+    row.left = origin.error or join_parts(kept, origin.filters and f"filter {' '.join(origin.filters)}")
     if link.upstream and link.upstream.leader:
-        row.detail = f"origin at {format_int(link.upstream.last_seq)}"
+        row.detail = f"origin at seq {format_int(link.upstream.last_seq)}"
     else:
-        row.detail = "origin not seen"
+        row.detail = "origin not reported"
     no_lag = "no lag reported" if link.target_seq != copy.last_seq else "caught up"
     row.figure = (
-        "copies nothing" if origin.error else f"{format_int(link.behind)} behind" if link.behind else no_lag
+        "not copying" if origin.error else f"{format_int(link.behind)} behind" if link.behind else no_lag
     )
     if copy.messages:  # a mirror keeps the original timestamp; a source sets a new one
         age = state.since(copy.last_ts)
-        row.timed = f"newest copy is {age} old" if origin.mirror else f"last stored {age} ago"
+        row.timed = f"newest message is {age} old" if origin.mirror else f"last stored {age} ago"
     return row.annotate(state, copy)

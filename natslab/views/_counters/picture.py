@@ -26,9 +26,7 @@ def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
         scene.marks.append(_draw_row(row, scene.width, y))
         y += 54 if scene.width == WIDTH else 92
     if rest := len(sheet.rows) - len(shown) + sheet.unlisted:
-        text = (
-            f"and {format_int(rest)} more: open the table, or narrow the view by a name or a pattern with *"
-        )
+        text = f"and {format_int(rest)} more: open the table, or filter the view by a name or a * pattern"
         y = _draw_paragraph(scene, "more", text, "t12 ink2", y)
     for i, gap in enumerate(gaps[:3]):
         y = _draw_paragraph(scene, f"gap/{i}", gap, "t12 ink2", y)

@@ -20,7 +20,7 @@ from natslab.views._counters.sheet import (
 )
 from natslab.views._counters.state import State, matches_name
 
-LEGEND = {USED: "leader", DONE: "current", RETRY: "not current", DEAD: "unheard", LACKING: "not known"}
+LEGEND = {USED: "leader", DONE: "current", RETRY: "not current", DEAD: "not responding", LACKING: "unknown"}
 MAX_LEADERS = 9  # servers whose number of leaderships is listed
 
 
@@ -35,9 +35,15 @@ def raft_sheet(state: State) -> Sheet:
     ]
     groups = [*meta, *filter(_may_be_replicated, (*streams, *state.chosen()))]
     if not groups:
-        note = "A single replica needs none. Only the system account is told of the meta group."
+        note = (
+            "A single replica needs no RAFT group, and the meta group is visible only to the system account."
+        )
         return empty_sheet("RAFT group", state.of, note)
-    sheet = Sheet("", "These are the leaders' reports: terms, votes and logs are not seen.", legend=LEGEND)
+    sheet = Sheet(
+        "",
+        "This data comes from the leaders' reports, which do not include terms, votes or logs.",
+        legend=LEGEND,
+    )
     sheet.add_ranked(groups, _urgency, lambda group: _group_row(state, group))
     leads = Counter(group.leader for group in groups)
     leaderless, degraded = leads.pop("", 0), sum(bool(g.leader and (g.lagging or g.unheard)) for g in groups)
@@ -46,18 +52,18 @@ def raft_sheet(state: State) -> Sheet:
     sheet.total = join_parts(
         count,
         leaderless and f"{format_int(leaderless)} without a leader",
-        degraded and f"{format_int(degraded)} short of a replica",
+        degraded and f"{format_int(degraded)} with a replica behind",
         *(f"{short_name(name)} leads {format_int(n)}" for name, n in top_leaders),
     )
     if leaderless:
-        sheet.sentence = f"No leader answers for {format_int(leaderless)} of {count}."
+        sheet.sentence = f"No leader is responding for {format_int(leaderless)} of {count}."
     elif degraded:
-        sheet.sentence = f"In {format_int(degraded)} of {count} a replica is not current."
+        sheet.sentence = f"A replica is not current in {format_int(degraded)} of {count}."
     elif len(groups) == 1:
         leader, name = short_name(groups[0].leader), short_name(sheet.rows[0].name)
         sheet.sentence = f"{leader} leads {name}, and every replica is current."
     else:
-        sheet.sentence = f"Each of {count} has a leader, and every replica is current."
+        sheet.sentence = f"All {count} have a leader, and every replica is current."
     return sheet
 
 
@@ -98,12 +104,14 @@ def _group_row(state: State, group: Group) -> Row:
     elif isinstance(group, Stream):
         row = Row(f"stream/{group.name}", base_name(group.name), f"stream {state.where(group.name)}".strip())
     else:
-        row = Row(f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream itself")
+        row = Row(
+            f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream metadata"
+        )
     servers = sorted(group.members, key=natural_key)
     row.members = [(name, _member_style(group, name)) for name in servers]
     if group.leader:
         lags = {name: f"{format_int(n)} behind" if n else "not current" for name, n in group.lagging.items()}
-        late = lags | dict.fromkeys(group.unheard, "unheard")
+        late = lags | dict.fromkeys(group.unheard, "not responding")
         current, quorum = len(servers) - len(late), len(servers) // 2 + 1
         row.left = join_parts(*(f"{name} is {status}" for name, status in sorted(late.items())))
         row.figure, row.detail = (

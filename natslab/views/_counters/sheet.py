@@ -50,9 +50,9 @@ class Row:
             self.alarm, self.detail, self.finding = True, finding.rule, finding.sentence
         if group.stale:
             self.right, self.timed = "", f"as of {state.since(group.stale)} ago"
-            self.kind = join_parts("old report", self.kind)
+            self.kind = join_parts("stale report", self.kind)
         if not group.leader:
-            self.alarm, self.faded, self.figure = True, True, "no word from a leader"
+            self.alarm, self.faded, self.figure = True, True, "no leader responding"
         return self
 
     def cells(self) -> list[str]:
@@ -89,7 +89,7 @@ class Sheet:
         if rows and self.total:
             rest = f"{self.unlisted} not listed" if self.unlisted else ""
             rows, keys = [["all", "", sanitize_text(self.total), "", rest], *rows], ["total", *keys]
-        return Table(["Name", "What", "Counters", "State", "More"], rows, keys, ["total"])
+        return Table(["Name", "Kind", "Counters", "State", "Details"], rows, keys, ["total"])
 
 
 def join_parts(*parts: object) -> str:
@@ -100,4 +100,4 @@ def join_parts(*parts: object) -> str:
 def empty_sheet(noun: str, filters: Iterable[str], note: str = "") -> Sheet:
     """Return a sheet without rows whose headline says that no `noun` was reported for `filters`."""
     query = short_name(" ".join(filters), 24)
-    return Sheet(f"The reports have no {noun}{f' for {query}' if query else ''}.", note)
+    return Sheet(f"The servers report no {noun}{f' matching {query}' if query else ''}.", note)

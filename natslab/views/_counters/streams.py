@@ -36,19 +36,21 @@ class Limit(NamedTuple):
 
 def stream_sheet(state: State) -> Sheet:
     """Return the sheet of the stream view; a single stream also gets its limits and consumers."""
-    note = "Counters do not tell what a message says, or why one is gone."
+    note = "Counters do not show what a message contains or why a message was removed."
     return _build_sheet(state, Kind("", "stream", "message", _describe_stream, note))
 
 
 def kv_sheet(state: State) -> Sheet:
     """Return the sheet of the kv view: one row per key-value bucket."""
-    note = "Keys and values are not read. A deleted key counts for as long as its marker is kept."
+    note = (
+        "Keys and values are not read. A deleted key is counted for as long as its delete marker is stored."
+    )
     return _build_sheet(state, Kind("KV_", "bucket", "revision", _describe_bucket, note))
 
 
 def objects_sheet(state: State) -> Sheet:
     """Return the sheet of the objects view: one row per object store."""
-    note = "Counters do not tell which objects there are, or whether they are whole."
+    note = "Counters do not show which objects exist or whether they are complete."
     return _build_sheet(
         state, Kind("OBJ_", "object store", "message", lambda _: "chunks and meta records", note)
     )
@@ -79,7 +81,7 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
     ]
     if not streams:
         return empty_sheet(kind.noun, filters)
-    sheet = Sheet("", kind.note, legend={KEPT: "kept, to scale by bytes"})
+    sheet = Sheet("", kind.note, legend={KEPT: "stored, scaled by bytes"})
     largest = max(s.bytes for s in streams)
     sheet.add_ranked(
         streams,
@@ -93,22 +95,22 @@ def _build_sheet(state: State, kind: Kind) -> Sheet:
     first = sheet.rows[0]
     name = short_name(first.name, 24)
     if len(streams) == 1:
-        headline = f"{name} keeps {contents}."
+        headline = f"{name} stores {contents}."
         _add_details(state, streams[0], sheet)
     else:
-        headline = f"{pluralize(len(streams), kind.noun)} keep {contents}."
+        headline = f"{pluralize(len(streams), kind.noun)} store {contents}."
         sheet.total = join_parts(
-            pluralize(len(streams), kind.noun), contents, "those in trouble first, then by size"
+            pluralize(len(streams), kind.noun), contents, "sorted by problems first, then by size"
         )
     if leaderless := sum(not s.leader for s in streams):
-        sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
+        sheet.sentence = f"No leader is responding for {name}{' and others' if leaderless > 1 else ''}."
     elif first.alarm and not first.finding:
-        full = f"{name} is full, and refuses more."
+        full = f"{name} is full and rejects new messages."
         sheet.sentence = first_fitting(
-            f"{headline} {full if streams[1:] else 'It is full, and refuses more.'}", full
+            f"{headline} {full if streams[1:] else 'It is full and rejects new messages.'}", full
         )
     else:
-        sheet.sentence = first_fitting(headline, f"{contents} are kept.")
+        sheet.sentence = first_fitting(headline, f"Stored in total: {contents}.")
     return sheet
 
 
@@ -164,19 +166,19 @@ def _stream_row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
         )
     else:
         row.left = (
-            f"none left, up to {format_int(stream.last_seq)}" if stream.last_seq else "nothing was stored yet"
+            f"empty, last seq {format_int(stream.last_seq)}" if stream.last_seq else "nothing stored yet"
         )
     if stream.rate and stream.leader:
         row.timed = (
-            f"{format_int(round(stream.rate)) if stream.rate >= 10 else f'{stream.rate:.2g}'} a second"
+            f"{format_int(round(stream.rate)) if stream.rate >= 10 else f'{stream.rate:.2g}'} per second"
         )
     elif stream.last_ts and stream.last_seq:
-        row.timed = f"last {state.since(stream.last_ts)} ago"
+        row.timed = f"last stored {state.since(stream.last_ts)} ago"
     if nearest := max(_limits(state, stream), default=None):
         used = "full at" if row.alarm else f"{_percent(nearest)} of"
         row.gauge, row.detail = nearest.share, f"{used} {nearest.name} {nearest.text}"
     else:
-        row.detail = "no limit of size, count or age" if stream.retention else "limits are not known yet"
+        row.detail = "no size, count or age limit" if stream.retention else "limits not yet reported"
     return row.annotate(state, stream)
 
 
@@ -191,14 +193,14 @@ def _add_details(state: State, stream: Stream, sheet: Sheet) -> None:
     sheet.total = join_parts(
         f"{pluralize(stream.messages, 'message')}, {format_size(stream.bytes)}",
         pluralize(stream.num_subjects, "subject"),
-        holes and f"{format_int(holes)} gone in between",
+        holes and f"{format_int(holes)} removed in between",
         pluralize(stream.consumer_count, "consumer"),
     )
     for limit in _limits(state, stream) if stream.leader else ():
         refuses = stream.discard == "new" and limit.name != "max_age"
         row = Row(f"limit/{limit.name}", limit.name, "limit", _percent(limit), right=limit.text)
         row.bar = [(limit.share, USED), (1 - limit.share, FREE)]
-        row.detail = f"at the limit {'more is refused' if refuses else 'the oldest go'}"
+        row.detail = f"when full, {'rejects new messages' if refuses else 'discards the oldest'}"
         sheet.rows.append(row)
-    sheet.legend = {USED: "used", **consumers.LEGEND, KEPT: "kept"}
+    sheet.legend = {USED: "used", **consumers.LEGEND, KEPT: "stored"}
     consumers.add_rows(state, list(state.consumers.values()), sheet)

@@ -13,8 +13,11 @@ from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table, ViewState, blank_scene
 from natslab.views._traffic.state import Client, Meter, Traffic
 
-SOURCES = "counted by the servers, not traced"
-UNREPORTED = "No server has reported its connections.", "What this login may see: %natslab view overview"
+SOURCES = "from server counters, not traces"
+UNREPORTED = (
+    "No server has reported its connections.",
+    "To see what these credentials can access: %natslab view overview",
+)
 STALE_AFTER = 10.0  # seconds after which a report's age is shown
 MAX_SEGMENTS = 8  # per bar
 
@@ -59,7 +62,7 @@ class Section:
             return rows, []
         rest = rows[self.max_rows :]
         idle = sum(not row.total for row in rest)
-        detail = f"{format_int(idle)} without any message" if idle else ""
+        detail = f"{format_int(idle)} with no messages" if idle else ""
         members = [member for row in rest for member in row.members]
         return rows[: self.max_rows], [Row(f"{format_int(len(rest))} more", detail, members)]
 
@@ -92,7 +95,7 @@ def format_clients(members: Members) -> str:
 
 def format_location(members: Members) -> str:
     """Return "at n1" for a single member, or a count such as "3 connections" for several."""
-    return pluralize(len(members), "connection") if members[1:] else f"at {members[0][0].place}"
+    return pluralize(len(members), "connection") if members[1:] else f"on {members[0][0].place}"
 
 
 @dataclass
@@ -126,7 +129,7 @@ class Chart:
                 continue
             pen = Pen(f"counted/{i}")
             pen.label("title", 24, y + 28, section.title, "t12 w6", max_width=right - 180)
-            pen.label("rate", right - 92, y + 28, "a second", "t11 ink3 end")
+            pen.label("rate", right - 92, y + 28, "per second", "t11 ink3 end")
             pen.label("total", right, y + 28, "messages", "t11 ink3 end")
             pen.path("rule", f"M24 {y + 36.5:g}H{right}", "edge hair")
             scene.marks.append(pen.group(sanitize_text(section.title)))
@@ -190,19 +193,19 @@ class Chart:
         """
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
-            f"Bars: the rate over {format_elapsed(window)}"
+            f"Bars show the rate over the last {format_elapsed(window)}"
             if window
-            else "Bars: all messages, until there is a rate"
+            else "Bars show total messages until a rate is available"
         )
         age = now - self.traffic.t
         lines = [f"{bars}." + f" Reported {format_elapsed(age, hours=True)} ago." * (age > STALE_AFTER)]
-        return lines + [f"{pluralize(left_out, 'more subscription')} not followed: too many."] * bool(
+        return lines + [f"Too many subscriptions to track: {format_int(left_out)} not shown."] * bool(
             left_out
         )
 
     def table(self) -> Table:
         """Return the chart as a table: each non-empty section's total, followed by its drawn rows."""
-        table = Table(["what", "who", "a second", "messages"], [], [])
+        table = Table(["name", "details", "per second", "messages"], [], [])
         for i, section in enumerate(self.sections):
             if section.rows:
                 total = Row(section.title, "", [member for row in section.rows for member in row.members])

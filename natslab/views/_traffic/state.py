@@ -28,7 +28,7 @@ class Client(msgspec.Struct, array_like=True):
     @property
     def name(self) -> str:
         """The label without its "#n" suffix, shared by a program's instances; or "without a name"."""
-        return "without a name" if self.label.startswith("cid ") else self.label.partition("#")[0]
+        return "unnamed" if self.label.startswith("cid ") else self.label.partition("#")[0]
 
 
 class Traffic(msgspec.Struct):

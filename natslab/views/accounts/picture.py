@@ -14,7 +14,7 @@ from natslab.views.accounts import summary
 from natslab.views.accounts.state import Import, State, Stop, select_rows
 
 TITLE = "Accounts"
-SOURCES = "seen by the server's message trace"
+SOURCES = "from the server's message traces"
 
 TOP, GAP = 136, 15  # baseline of the first names; half the height of a gap in the wall
 ICON_CLASSES = "edge ink base-ground"
@@ -75,7 +75,7 @@ def _draw_border(
         frame.label(
             str(side.away), side.text, top, name or "other accounts", classes, max_width=plan.text_width - 20
         )
-    frame.label("word", plan.wall, top, "border", "t11 ink3 middle")
+    frame.label("word", plan.wall, top, "boundary", "t11 ink3 middle")
     wall, y = f"M{plan.wall} {top + 10}", top - 14
     for row in rows:
         y += plan.pitch

@@ -6,7 +6,15 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views.accounts.fold import stop_reason
-from natslab.views.accounts.state import Import, State, Stop, select_rows
+from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, select_rows
+
+#: Labels for the reasons in `Stop.why` that are not displayed as they are.
+REASON_LABELS = {
+    UNIMPORTED: "exported but not imported",
+    "no importer subscribes": "no subscriber in importing accounts",
+    "a service export sends nothing": "exported as a service, not a stream",
+    "a stream flows one way": "a stream import is one-way",
+}
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -17,23 +25,38 @@ def describe(state: State) -> tuple[str, str]:
     if not state.exports and (offline := describe_outage(state)):
         return offline, ""
     if state.foreign:
-        return "Only a lab shows what crosses its accounts.", "Follow one message here: %nats trace SUBJECT"
+        return (
+            "Traffic between accounts can only be shown for a lab.",
+            "To follow a single message on this system: %nats trace SUBJECT",
+        )
     if not state.exports:
-        return "This lab has one account, and so no border.", "Add one: %natslab account add SHOP"
+        return (
+            "This lab has only one account, so there is no account boundary to show.",
+            "To add an account: %natslab account add SHOP",
+        )
     if not set(state.of or state.exports) & set(state.exports):
-        return "There is no such account.", "See: %natslab account ls"
+        return "There is no such account.", "To list the accounts: %natslab account ls"
     rows = select_rows(state).rows
     newest = next((row for row in rows if row.key == state.newest), None)
     if newest is None:
         if any(isinstance(row, Import) for row in rows):
-            return "Messages cross a border only through these imports.", describe_staleness(state)
-        return "No account imports anything: nothing can cross.", describe_staleness(state)
+            return "Messages can cross between accounts only through these imports.", describe_staleness(
+                state
+            )
+        return "No account has any imports, so no messages can cross between accounts.", describe_staleness(
+            state
+        )
     if isinstance(newest, Stop):
-        note = "The border raises no error. Subscribers in the same account get it as always."
+        note = (
+            "The publisher gets no error, and subscribers in the same account receive the message as usual."
+        )
     elif newest.kind == "stream":
-        note = "A stream export flows one way, and only while the importer subscribes. It stores nothing."
+        note = (
+            "A stream export carries messages one way, and only while the importing account "
+            "subscribes. It stores nothing."
+        )
     else:
-        note = "Requests go to the exporter. The server brings each reply back."
+        note = "Requests go to the exporting account, and the server routes each reply back."
     return describe_row(state, newest), describe_staleness(state) or note
 
 
@@ -51,7 +74,8 @@ def describe_row(state: State, row: Import | Stop) -> str:
 def format_reason(state: State, stop: Stop) -> str:
     """Return why messages stayed, with " (earlier)" if the exports or imports have changed since."""
     holds = not stop.count or stop_reason(state, stop.account, stop.subject) == stop.why
-    return stop.why if holds else f"{stop.why} (earlier)"
+    reason = REASON_LABELS.get(stop.why, stop.why)
+    return reason if holds else f"{reason} (earlier)"
 
 
 def flow_direction(imp: Import) -> tuple[str, str]:
@@ -63,15 +87,15 @@ def build_footnotes(state: State) -> dict[str, str]:
     """Return notes about omitted rows and untraced messages, by mark key; {} if there are none."""
     notes = {}
     if omitted := select_rows(state).more:
-        notes["more"] = f"{format_int(omitted)} more: %natslab view accounts NAME"
+        notes["more"] = f"{format_int(omitted)} more; to filter by account: %natslab view accounts NAME"
     if state.untraced:
-        notes["untraced"] = f"not counted: {pluralize(state.untraced, 'message')} without a trace"
+        notes["untraced"] = f"not counted: {pluralize(state.untraced, 'untraced message')}"
     return notes
 
 
 def table(state: State) -> Table:
     """Return a table with a row per import, per subject that stayed, and per footnote."""
-    result = Table(["from", "subject", "border", "to", "as", "crossed", "stayed"], [], [])
+    result = Table(["from", "subject", "boundary", "to", "as", "crossed", "stayed"], [], [])
     for row in select_rows(state).rows:
         if isinstance(row, Stop):
             cells = [row.account, row.subject, format_reason(state, row), "", "", "0", format_int(row.count)]

@@ -17,7 +17,7 @@ LEFT, X0 = 24.0, 44.0  # left edges of the card and of its text
 RIGHT_PAD = 104.0  # from the end of the timeline to the card's right edge
 BUTTON_ROW, SUBJECT_ROW = 28.0, 40.0  # extra rows in a narrow scene
 TOOTH_HEIGHT = 30.0  # with the whole ack wait remaining
-TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "stored at, ns", "to come")
+TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "timestamp, ns", "pending")
 
 
 class Card:
@@ -101,10 +101,10 @@ class Card:
                 flags="--hold",
             )
             width = text_width(line, "mono t11")
-            hint_width = text_width("to answer it yourself: ", "t11")
+            hint_width = text_width("to ack it yourself: ", "t11")
             if width + hint_width < 420:
                 x = self.right - 20 - width
-                pen.label("hint", x - hint_width, y - 1, "to answer it yourself: ", "t11 ink3")
+                pen.label("hint", x - hint_width, y - 1, "to ack it yourself: ", "t11 ink3")
                 pen.label("hint/line", x, y - 1, line, "mono t11 ink2")
                 x -= hint_width
         title = f"Message {format_int(self.seq)} for {short_name(self.consumer.name)}"
@@ -124,13 +124,14 @@ class Card:
         if cell is not None:
             text = STATE_LABELS[self.consumer.shown(cell, self.state.now)]
             return (
-                f"It is {text}; only the server’s counters told of it, so who got it and when is not known."
+                f"Status: {text}. It was seen only in the server’s counters, so the client and time "
+                "are unknown."
             )
         if status == "stored":
-            return f"It is stored: {name} has not handed it out yet."
+            return f"The message is stored, but {name} has not delivered it yet."
         if status == "settled":
-            return f"It is settled: at or below {name}’s ack floor. Nobody saw how."
-        return f"It is not one of {name}’s messages."
+            return f"The message is at or below {name}’s ack floor. Its ack was not observed."
+        return f"{name} does not deliver this message."
 
     # --- the timeline ----------------------------------------------------------------------------
 
@@ -156,14 +157,14 @@ class Card:
         for i, (a, stop, _) in enumerate(spans):
             pen.add(*self.draw_sawtooth(a, stop, scale, base))
             key = f"{self.key}/{a.n}"
-            verb = "delivered" if a.n == 1 else "delivered again"
+            verb = "delivered" if a.n == 1 else "redelivered"
             to = f" to {short_name(a.client)}" if a.client else ""
-            wait = f": {consumer.wait(a.n):g} s to answer" if i == 0 and consumer.ack != "none" else ""
+            wait = f": {consumer.wait(a.n):g} s to ack" if i == 0 and consumer.ack != "none" else ""
             above.append((scale(a.t), [(verb, "t12 w6"), (to + wait, "t12 ink3")], f"{key}/verb"))
             below.append((scale(a.t), f"{a.t:.2f}", "t11 ink3 num", f"{key}/at"))
             for k, t in enumerate(a.wpi):
                 above.append(
-                    (scale(t), [("+WPI", "mono t12 w6"), (" refills", "t12 ink3")], f"{key}/wpi/{k}")
+                    (scale(t), [("+WPI", "mono t12 w6"), (" resets the timer", "t12 ink3")], f"{key}/wpi/{k}")
                 )
                 if scale(t) - scale(a.t) > 30:
                     below.append((scale(t), f"{t:.2f}", "t11 ink3 middle num", f"{key}/wpi/{k}/at"))
@@ -190,15 +191,15 @@ class Card:
                 "coming", f"M{px(x)} {px(base - height)}L{px(mx)} {px(base)}", "edge flight none dash", 1.75
             )
             below.append((mx, f"{deadline:.2f}", "t11 ink3 middle num", f"{self.key}/deadline"))
-            outcome = "gives up" if consumer.last_chance(cell) else f"attempt {cell.attempt + 1}"
+            outcome = "max_deliver" if consumer.last_chance(cell) else f"attempt {cell.attempt + 1}"
             if mx + 12 + text_width(outcome, "t12") < self.right - 8:
                 pen.label("then", mx + 12, base + 4, outcome, "t12 ink3")
         if waiting and cell.last is not None:
             due = cell.last.ended + cell.last.delay
             mx = scale(due)
             below.append((mx, f"{due:.2f}", "t11 ink3 middle num", f"{self.key}/due"))
-            if mx + 12 + text_width("again", "t12") < self.right - 8:
-                pen.label("then", mx + 12, base + 4, "again", "t12 ink3")
+            if mx + 12 + text_width("redelivery", "t12") < self.right - 8:
+                pen.label("then", mx + 12, base + 4, "redelivery", "t12 ink3")
         if cell.waits:
             x = scale(now)
             pen.path("now", f"M{px(x)} {px(base - 34)}V{px(base + 5)}", "edge ink none", 2)
@@ -206,8 +207,8 @@ class Card:
         if cell.state == "exhausted":
             x = max(scale(end) + 22, X0)
             pen.add(*glyphs.message(f"{self.key}/dead", "exhausted", x, base - 9.5, 7))
-            if x + 14 + text_width("never again", "t12") < self.right - 8:
-                pen.label("never", x + 14, base - 5, "never again", "t12 ink3")
+            if x + 14 + text_width("no redelivery", "t12") < self.right - 8:
+                pen.label("never", x + 14, base - 5, "no redelivery", "t12 ink3")
         pen.add(
             *_place_above(above, self.inner + 66, self.right),
             *_place_below(below, self.inner + 125, self.right),
@@ -248,7 +249,7 @@ class Card:
     def format_timeout(self, a: Attempt) -> str:
         """Return the timeline label that says when the attempt's ack_wait or backoff ran out."""
         setting = "backoff" if self.consumer.backoff else "ack_wait"
-        return f"{setting} ends in silence\u2002≈ {a.since + self.consumer.wait(a.n):.2f}"
+        return f"{setting} expired\u2002≈ {a.since + self.consumer.wait(a.n):.2f}"
 
     def format_ending(self, a: Attempt) -> str:
         """Return the timeline label for how and when an attempt ended, e.g. "+ACK by w1 3.20"."""
@@ -257,7 +258,7 @@ class Card:
         if a.end == "expired":
             return self.format_timeout(a)
         if a.end == "nak":
-            delay = f", {a.delay:g} s later" if a.delay else ""
+            delay = f", delay {a.delay:g} s" if a.delay else ""
             return f"-NAK{by}{delay} {at}"
         if a.end == "removed":
             return f"removed from the stream {at}"
@@ -276,7 +277,7 @@ class Card:
         last = next((a for a in reversed(cell.attempts) if a.reply), None)
         parts = last.reply.split(".") if last is not None else []
         if len(parts) != 9:
-            note = "Its ack subject was not seen: it went to a client that is not the lab’s."
+            note = "The ack subject is unknown because the message went to an external client."
             max_width = self.right - X0 if self.narrow else 0
             return [label(f"{self.key}/unseen", X0, y + 8, note, "t12 ink3", max_width=max_width)]
         tokens = [f"{parts[0]}.{parts[1]}", *parts[2:]]
@@ -307,7 +308,7 @@ class Card:
                 "mono t12 ink3"
                 if i == 0
                 else "mono t12 w6"
-                if caption in ("attempt", "sequence", "delivery", "to come")
+                if caption in ("attempt", "sequence", "delivery", "pending")
                 else "mono t12"
             )
             runs = [(fit(token, max_width, "mono t12"), classes)]

@@ -14,7 +14,7 @@ def dot(state: State) -> str:
         graph.node(stream_node, stream.name, shape="cylinder", style="solid")
         for consumer in state.of_stream(stream.name):
             totals, name = compute_totals(state, consumer), f"consumer/{consumer.key}"
-            graph.node(name, consumer.name, f"floor {consumer.floor}, {totals.ack_pending} ack pending")
+            graph.node(name, consumer.name, f"ack floor {consumer.floor}, {totals.ack_pending} ack pending")
             graph.edge(stream_node, name, label=totals.stored)
             for client, count in consumer.clients.items():
                 graph.edge(name, f"client/{client}", label=count)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from natslab._util.text import command, format_elapsed, format_int
+from natslab._util.text import command, format_elapsed, format_int, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.layout import Box, overlaps_any
 from natslab.drawing.pen import Pen, label, path, rect
@@ -117,9 +117,9 @@ class Lanes:
             thick += f"V{px(self.step_y(i, 0))}H{px(floors[i])}"
             thin += f"V{px(self.step_y(i, 1))}H{px(ends[i])}"
         pen, low = Pen(), px(self.bottom)
-        title = "The thin line stands after the last message that each consumer has handed out."
+        title = "The thin line marks the last message that each consumer has delivered."
         pen.path("delivered", f"{thin}V{low}", "edge ink3 none", title=title)
-        title = "The thick line is the ack floor: all left of it is settled for that consumer."
+        title = "The thick line is the ack floor: the consumer has finished with every message to its left."
         pen.path("floor", f"{thick}V{low}", "edge ink none", 3, title=title)
         return pen.marks
 
@@ -171,7 +171,7 @@ class Lanes:
                     f"{format_int(column.b - column.a + 1)} messages, {format_int(column.a)} "
                     f"to {format_int(column.b)}, "
                 )
-                title += "are left out: nothing happens there."
+                title += "are hidden because they have no activity."
                 pen.label(f"gap/{column.a}", column.middle, 136, "…", "t11 ink3 middle", title=title)
         return pen.marks
 
@@ -218,8 +218,10 @@ class Lanes:
         pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
         if clients:
             shared = len(clients) > 1
-            title += f" Handed to {', '.join(short_name(client) for client in clients[:6])}" + (
-                ": they share it, each message goes to one of them." if shared else "."
+            title += f" It delivers to {', '.join(short_name(client) for client in clients[:6])}" + (
+                ". These clients share the consumer, so each message goes to only one of them."
+                if shared
+                else "."
             )
             text = ("shared: " if shared else "to ") + ", ".join(clients)
             if shared and text_width(text, "t11") > 88:
@@ -227,9 +229,11 @@ class Lanes:
             if consumer not in self.plan.bands:
                 pen.label("who", 24, y + 14, text, "t11 ink3", max_width=88)
         if consumer.filters:
-            title += f" It wants {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
+            title += f" It filters on {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
         if consumer.reconstructed:
-            title += " Reconstructed from events: a memory consumer has no state file."
+            title += (
+                " Its state is reconstructed from events because an in-memory consumer has no state file."
+            )
         if consumer.paused:
             title += " It is paused."
         totals = compute_totals(self.state, consumer)
@@ -271,7 +275,9 @@ class Lanes:
         pen = Pen("more")
         pen.label("words", 24, y, f"{format_int(len(self.plan.more))} more", "t12 ink3")
         pen.add(margin.draw_row("more/pending", y, "ack pending", format_int(pending)))
-        return pen.group(f"{format_overflow(self.state, self.plan)}. They are only counted.")
+        return pen.group(
+            f"{format_overflow(self.state, self.plan)}. These consumers are counted but not drawn."
+        )
 
     def draw_lane(self, consumer: Consumer) -> list[Mark]:
         """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters.
@@ -306,7 +312,7 @@ class Lanes:
                     if i + 1 == consumer.max_deliver:
                         text += f" of {consumer.max_deliver}"
                     elif i + 1 == MAX_ROWS:
-                        text += " and on"
+                        text += "+"
                     marks.append(label(f"{key}/row/{i + 1}", 24, row + 4, text, "t11 ink3"))
             else:
                 marks.append(label(f"{key}/row", 24, rows[0] + 4, "all attempts", "t11 ink3"))
@@ -358,8 +364,8 @@ class Lanes:
         if pip:
             x = left + text_width(text, "t12") + 10
             pen.add(*glyphs.pips(f"{pen.key}/pip", x, y - 9, count, limit, 10))
-        title = f"{format_int(count)} delivered and not acked"
-        title += f"; at {format_int(limit)} nothing new is handed out." if limit > 0 else "."
+        title = f"{pluralize(count, 'message')} delivered but not yet acked"
+        title += f"; delivery of new messages stops at {format_int(limit)}." if limit > 0 else "."
         return [pen.group(title, state={"ack pending": count, "max_ack_pending": limit})]
 
     # --- cells -----------------------------------------------------------------------------------
@@ -424,9 +430,9 @@ class Lanes:
         state = "unseen" if attempt is None else attempt.end or "expired"
         title = f"Message {format_int(seq)}, attempt {i}: "
         if attempt is None:
-            title += "nobody saw it."
+            title += "not observed."
         else:
-            title += f"handed to {short_name(attempt.client)}, " if attempt.client else ""
+            title += f"delivered to {short_name(attempt.client)}, " if attempt.client else ""
             title += f"{STATE_LABELS[state]}."
         return Group(key=key, marks=glyphs.message(key, state, x, y, r), title=title)
 
@@ -473,8 +479,8 @@ class Lanes:
         message = f"Message {format_int(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
         if cell is None:
             if status == "stored":
-                return f"{message} is stored; {name} has not handed it out yet."
-            return f"{message} is settled for {name}."
+                return f"{message} is stored, but {name} has not delivered it yet."
+            return f"{message} is at or below the ack floor of {name}."
         last, to = cell.last, ""
         if last is not None and last.client:
             to = f" to {short_name(last.client)}"
@@ -484,11 +490,11 @@ class Lanes:
         if status == "flight" and end is not None:
             text += f", {format_elapsed(end - self.state.now)} left"
         if status == "nak" and last is not None and last.delay:
-            text += f", again in {format_elapsed(last.ended + last.delay - self.state.now)}"
+            text += f", redelivery in {format_elapsed(last.ended + last.delay - self.state.now)}"
         if status == "expired":
-            text += " (≈ inferred: the server tells nobody)"
+            text += " (≈ inferred, because the server does not report ack timeouts)"
         if status == "exhausted":
-            text += "; it stays stored and is never delivered again"
+            text += "; it remains in the stream but will not be redelivered"
         if last is not None and last.reason:
             text += f" ({short_name(last.reason, 60)})"
         return text + "."
@@ -630,7 +636,7 @@ class Lanes:
                 pen.path(f"{key}/span", d, "edge ink3 none")
             pen.label(key, middle, row + 28, text, "t11 ink2 middle")
         if pen.marks and not any(c.waits for c in consumer.cells.values()):
-            pen.label(f"lane/{consumer.key}/to", 24, row + 28, "handed to", "t11 ink3")
+            pen.label(f"lane/{consumer.key}/to", 24, row + 28, "delivered to", "t11 ink3")
         return pen.marks
 
     def _x(self, seq: int) -> float:
@@ -652,7 +658,7 @@ class Lanes:
             )
             if seq == consumer.floor + 1 and place is not None and place[1] > rows[0] and not crossed:
                 x = self.plan.edge(consumer.floor) - 9
-                pen.label("blocks", x, place[1] + 4, "blocks the floor", "t11 ink2 end")
+                pen.label("blocks", x, place[1] + 4, "blocks ack floor", "t11 ink2 end")
         labelled = False
         for cell in analysis.stuck_cells(self.state, consumer):
             place = self.places.get(self.key(consumer, cell.seq))
@@ -664,7 +670,7 @@ class Lanes:
                 continue
             key = self.key(consumer, cell.seq)
             pen.path(f"{key}/wait", f"M{px(x)} {px(y + 13)}V{px(after - 9)}", "edge ink3 none dots")
-            text = "waits for a pull"
+            text = "waiting for a pull"
             width = text_width(text, "t11")
             for left in (x, x - width / 2, x - width) if not labelled else ():
                 box = (left - 3, after - 6, left + width + 3, after + 6)
@@ -688,7 +694,7 @@ class Lanes:
             status = self.state.status(consumer, middle)
             ink = {"stored": "stored", "settled": "done", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
-            text = STATE_LABELS.get(status, "not its own")
+            text = STATE_LABELS.get(status, "not for this consumer")
             title = (
                 f"{format_int(column.a)} to {format_int(column.b)} for {short_name(consumer.name)}: {text}."
             )

@@ -20,7 +20,7 @@ def draw_heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: 
     """Return the marks of the "server says" heading, with the time of the consumers' latest report."""
     at = max((c.says_t for c in consumers), default=-1.0)
     pen = Pen()
-    pen.label("says/name", x, y, "server says", "t11 w6")
+    pen.label("says/name", x, y, "server stats", "t11 w6")
     pen.path("says/line", f"M{x:g} {y + 13:g}H{x + COUNTER_WIDTH:g}", "edge line")
     if at >= 0:
         text = f"at {at:.1f} s" if at < 100 else f"at {at:.0f} s" if at < 1000 else f"{at:.0f} s"
@@ -69,7 +69,7 @@ def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, exp
     """
     key = f"says/{consumer.key}"
     if consumer.says_t < 0:
-        return [label(f"{key}/none", MARGIN, y, "not heard yet", "t12 ink3")]
+        return [label(f"{key}/none", MARGIN, y, "no report yet", "t12 ink3")]
     mismatches = analysis.find_mismatches(state, consumer)
     rows: list[tuple[str, str, int | None]] = []
     for counter, name in analysis.COUNTERS.items():
@@ -142,6 +142,6 @@ def _draw_mismatch(key: str, y: float, cells: str) -> list[Mark]:
     pen, x, low = Pen(key), MARGIN + 5, px(y - 0.69)
     triangle = f"M{px(x)} {px(y - 8.6)}L{px(x + 4.6)} {low}L{px(x - 4.6)} {low}Z"
     pen.path("sign", triangle, "edge dead none round", 1.75)
-    pen.label("word", MARGIN + 17, y, "the cells say", "t12")
+    pen.label("word", MARGIN + 17, y, "this view", "t12")
     pen.label("n", END, y, cells, "t12 w6 end num")
     return pen.marks

@@ -18,7 +18,8 @@ _CATEGORY = {
     "nak": "retry", "expired": "retry", "flight": "flight", "stored": "stored",
 }  # fmt: skip
 LABELS = {
-    "done": "acked", "line": "removed from the stream", "dead": "given up", "retry": "due again",
+    "done": "acked", "line": "removed from the stream", "dead": ("terminated or "
+"at max_deliver"), "retry": "awaiting redelivery",
     "flight": "delivered", "stored": "stored",
 }  # fmt: skip
 

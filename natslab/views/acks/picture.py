@@ -22,7 +22,7 @@ from natslab.views.acks.summary import (
 )
 
 TITLE = "Acks"
-SOURCES = "seen in state file, advisories and acks"
+SOURCES = "from the state file, advisories and acks"
 
 
 @with_render_scope
@@ -32,7 +32,7 @@ def draw(state: State) -> Scene:
     sentence = describe(state)[0]
     plan = build_plan(state)
     rebuilt = plan is not None and all(c.reconstructed for c in [*plan.lanes, *plan.bands])
-    sources = "reconstructed from events: a memory consumer has no state file" if rebuilt else SOURCES
+    sources = "reconstructed from events (in-memory consumer)" if rebuilt else SOURCES
     scene = blank_scene(state, "acks", TITLE, sources, sentence, note)
     scene.width = state.width if plan is None else plan.width
     if plan is None:
@@ -82,26 +82,28 @@ def describe_omissions(state: State, plan: Plan) -> str:
     parts = []
     if plan.before:
         first = max(1, min(plan.stream.first, plan.before))
-        parts.append(f"{format_int(first)} to {format_int(plan.before)} are settled and not shown")
+        parts.append(
+            f"messages {format_int(first)} to {format_int(plan.before)} are below the ack floor and not shown"
+        )
     gaps = [c for c in plan.columns if c.a != c.b] if plan.how == "cells" else []
     if gaps:
         ranges = ", ".join(f"{format_int(c.a)} to {format_int(c.b)}" for c in gaps[:4])
         parts.append(f"… stands for {ranges}" + (" and more" if len(gaps) > 4 else ""))
     if plan.how == "mosaic" and plan.size > 1:
-        parts.append(f"each column is {format_int(plan.size)} sequences")
+        parts.append(f"each column covers {format_int(plan.size)} sequence numbers")
     rebuilt = [c for c in plan.lanes if c.reconstructed]
     if rebuilt and len(rebuilt) < len(plan.lanes):
         parts.append(
-            f"{', '.join(short_name(c.name) for c in rebuilt)}: reconstructed from events, in memory"
+            f"{', '.join(short_name(c.name) for c in rebuilt)}: in memory, reconstructed from events"
         )
     return "; ".join(parts)
 
 
 def _draw_other_stream(state: State, width: int, name: str, y: float) -> Mark:
     """Return the one-line "Also …" mark for a stream that is not in focus."""
-    pen, text = Pen(f"stream/{name}"), f"Also {short_name(name, 30)}: {format_stream_counts(state, name)}"
+    pen, text = Pen(f"stream/{name}"), f"Stream {short_name(name, 30)}: {format_stream_counts(state, name)}"
     pen.label("words", 24, y, shorten(text, min(700, width - 48), "t12"), "t12 ink3")
-    return pen.group(f"{text}. See it: {command('%natslab view acks', short_name(name, 60))}")
+    return pen.group(f"{text}. To show it: {command('%natslab view acks', short_name(name, 60))}")
 
 
 def legend(state: State, plan: Plan) -> list[Legend]:
@@ -118,9 +120,10 @@ def legend(state: State, plan: Plan) -> list[Legend]:
     retry = sum(t.retry for t in totals) or naks or inferred
     entries = [
         Legend("done fill", "tick", "acked", sum(t.acked for t in totals)),
-        Legend("flight fill", "half", "delivered, draining", sum(t.flight for t in totals)),
-        Legend("retry fill", "triangle", "nak or time-out", retry),
-        Legend("dead fill", "cross", "given up", sum(t.terminated + t.exhausted for t in totals)),
+        Legend("flight fill", "half", "ack pending", sum(t.flight for t in totals)),
+        Legend("retry fill", "triangle", "nak or timeout", retry),
+        Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),
+        Legend("dead fill", "square", "reached max_deliver", sum(t.exhausted for t in totals)),
         Legend("line fill", "circle", "removed", sum(t.removed for t in totals)),
         Legend("stored edge none", "ring", "stored", sum(t.stored for t in totals)),
         Legend("retry fill inferred", "triangle", "≈ inferred", inferred),

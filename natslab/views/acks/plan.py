@@ -243,7 +243,7 @@ def floor_label_width(plan: Plan, consumer: Consumer) -> float:
         and consumer is plan.expanded
         and any(s == consumer.floor + 1 for s in blocking_seqs(consumer))
     ):
-        width = max(width, text_width("blocks the floor", "t11") + 14)
+        width = max(width, text_width("blocks ack floor", "t11") + 14)
     return width
 
 

@@ -11,13 +11,13 @@ from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals
 
 STATE_LABELS = {
-    "flight": "delivered, not acked",
-    "nak": "nak: comes again",
-    "expired": "not answered in time",
+    "flight": "ack pending",
+    "nak": "nak, awaiting redelivery",
+    "expired": "ack wait expired",
     "acked": "acked",
     "terminated": "terminated",
     "removed": "removed from the stream",
-    "exhausted": "exhausted: all attempts used",
+    "exhausted": "reached max_deliver",
     "stored": "stored",
     "settled": "acked",
 }
@@ -82,21 +82,25 @@ def _describe_blocked(state: State, consumer: Consumer) -> tuple[str, str] | Non
         return None
     name, single = short_name(consumer.name), len(seqs) == 1
     used = {consumer.cells[s].attempt for s in seqs}
-    attempts = f"all {max(used)} attempts" if len(used) == 1 and max(used) > 1 else "the only attempt"
+    attempts = (
+        f"all {max(used)} delivery attempts"
+        if len(used) == 1 and max(used) > 1
+        else "the only delivery attempt"
+    )
     if len(used) > 1:
-        attempts = "all attempts"
-    it, stays = ("it", "it stays") if single else ("them", "they stay")
+        attempts = "all delivery attempts"
+    it, stays = ("it", "it remains") if single else ("them", "they remain")
     lead = f"{format_messages(seqs)} used {attempts}"
     sentence = first_fitting(
-        f"{lead}: {stays} stored, but {name} will never get {it} again.",
-        f"{lead}: {name} will never get {it} again.",
-        f"{lead} of {name}.",
+        f"{lead}: {stays} in the stream, but {name} will not redeliver {it}.",
+        f"{lead}, so {name} will not redeliver {it}.",
+        f"{lead} on {name}.",
     )
     ahead = analysis.count_acked_ahead(consumer)
     if seqs[0] != consumer.floor + 1:
         return sentence, ""
     blocker = "It" if single else f"Message {format_int(seqs[0])}"
-    note = f"{blocker} also holds {name}’s ack floor at {format_int(consumer.floor)}"
+    note = f"{blocker} also keeps {name}’s ack floor at {format_int(consumer.floor)}"
     if ahead:
         note += f", although {pluralize(ahead, 'later message is', 'later messages are')} acked"
     return sentence, note + "."
@@ -109,9 +113,9 @@ def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | No
         return None
     key, (server, cells) = next(iter(mismatches.items()))
     return (
-        f"The server counts {format_int(server)} {analysis.COUNTERS[key]} for {short_name(consumer.name)}, "
-        f"the cells say {format_int(cells)}.",
-        "Something was not seen; the server’s counter is right.",
+        f"The server reports {format_int(server)} {analysis.COUNTERS[key]} for "
+        f"{short_name(consumer.name)}, but this view counts {format_int(cells)}.",
+        "The view missed some events, so trust the server’s counter.",
     )
 
 
@@ -123,17 +127,22 @@ def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
     name, seqs = short_name(consumer.name), [c.seq for c in cells]
     single = len(seqs) == 1
     if all(consumer.last_chance(c) for c in cells):
-        outcome = f"{name} gives {'it' if single else 'them'} up at its next pull."
-        attempts = "the only attempt" if cells[0].attempt == 1 else f"all {cells[0].attempt} attempts"
+        outcome = f"{name} will report max_deliver at the next pull."
+        attempts = (
+            "the only delivery attempt"
+            if cells[0].attempt == 1
+            else f"all {cells[0].attempt} delivery attempts"
+        )
         lead = f"{format_messages(seqs)} used {attempts} without an ack"
         sentence = first_fitting(f"{lead}; {outcome}", f"{lead}.")
         return sentence, "" if sentence.endswith(outcome) else outcome
     timed_out = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
-        f"{format_messages(seqs)} {'is' if single else 'are'} due again, but nobody pulls from {name}.",
-        "ack_wait ended in silence, and the next attempt waits for a pull."
+        f"{format_messages(seqs)} {'is' if single else 'are'} due for redelivery, but no client is pulling "
+        f"from {name}.",
+        "ack_wait expired without an ack. Redelivery happens at the next pull request."
         if timed_out
-        else "The next attempt waits for a pull.",
+        else "Redelivery happens at the next pull request.",
     )
 
 
@@ -142,18 +151,19 @@ def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
     if not analysis.is_full(consumer):
         return None
     waiting = compute_totals(state, consumer).stored
-    backlog = f"; {pluralize(waiting, 'message waits', 'messages wait')}" if waiting else ""
+    backlog = f"; {pluralize(waiting, 'message is', 'messages are')} waiting" if waiting else ""
     needed = consumer.pending - consumer.limit + 1
     if needed > 1:
         return (
-            f"{short_name(consumer.name)} is over its limit: {format_int(consumer.pending)} "
-            f"messages wait for an ack, {format_int(consumer.limit)} may.",
-            f"Nothing new is handed out until {format_int(needed)} of them are acked{backlog}.",
+            f"{short_name(consumer.name)} is over max_ack_pending: {format_int(consumer.pending)} acks are "
+            f"pending, and the limit is {format_int(consumer.limit)}.",
+            f"No new messages are delivered until {format_int(needed)} of the pending messages are "
+            f"acked{backlog}.",
         )
     return (
-        f"{short_name(consumer.name)} is full: {format_int(consumer.pending)} of "
-        f"{format_int(consumer.limit)} messages wait for an ack.",
-        f"Nothing new is handed out until one is acked{backlog}.",
+        f"{short_name(consumer.name)} has reached max_ack_pending, with {format_int(consumer.pending)} of "
+        f"{pluralize(consumer.limit, 'ack')} pending.",
+        f"No new messages are delivered until a pending message is acked{backlog}.",
     )
 
 
@@ -167,17 +177,19 @@ def _describe_deadline(state: State, consumers: list[Consumer], timed: bool) -> 
     if not ends:
         return ""
     end, consumer, cell = min(ends, key=lambda e: (e[0], e[2].seq))
-    owner = f" of {short_name(consumer.name)}" if len(consumers) > 1 and consumer is not consumers[0] else ""
+    owner = f" on {short_name(consumer.name)}" if len(consumers) > 1 and consumer is not consumers[0] else ""
     when = f" in {format_elapsed(end - state.now)}" if timed and end - state.now >= 0.05 else ""
-    return f"Next deadline: message {format_int(cell.seq)}{owner}{when}."
+    return f"Next ack deadline: message {format_int(cell.seq)}{owner}{when}."
 
 
 def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed: bool) -> tuple[str, str]:
     """Return (headline, note) for consumers without problems: acks pending, nothing delivered, or done."""
     waiting = [c for c in consumers if c.pending]
     if waiting:
-        parts = [f"{short_name(c.name)} waits for {pluralize(c.pending, 'ack')}" for c in waiting]
-        variants = [[*parts[:k], *(["others wait too"] if len(parts) > k else [])] for k in (3, 2, 1)]
+        parts = [f"{short_name(c.name)} is waiting for {pluralize(c.pending, 'ack')}" for c in waiting]
+        variants = [
+            [*parts[:k], *(["other consumers are waiting too"] if len(parts) > k else [])] for k in (3, 2, 1)
+        ]
         delayed = [
             c.seq
             for c in waiting[0].cells.values()
@@ -185,7 +197,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
         ]
         note = _describe_deadline(state, consumers, timed)
         if not note and delayed:
-            note = f"{format_messages(sorted(delayed))} comes again when its delay is over."
+            note = f"{format_messages(sorted(delayed))} will be redelivered after the nak delay."
         return first_fitting(*(f"{join_names(variant)}." for variant in variants)), note
     totals = [(c, compute_totals(state, c)) for c in consumers]
     exhausted = [c for c, t in totals if t.exhausted]
@@ -207,33 +219,34 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
         held = plan.stream.messages
         # With a filter, not all of them belong to the consumer.
         quantity = pluralize(held, "message") if any(t.stored == held for _, t in totals) else "messages"
-        owner = short_name(first.name) if len(consumers) == 1 else "each consumer"
+        owner = short_name(first.name)
         return (
-            f"{stream} has {quantity}; {owner} has handed out none yet.",
+            f"{stream} has {quantity}, but "
+            f"{f'{owner} has not' if len(consumers) == 1 else 'no consumer has'} delivered any yet.",
             _explain_no_match(consumers, totals)
-            or f"Fetch some: {command('%js consumer next', first.stream, first.name)}"
+            or f"To fetch messages: {command('%js consumer next', first.stream, first.name)}"
             if not first.push
-            else "It hands them out as soon as somebody subscribes.",
+            else "Delivery starts as soon as a client subscribes.",
         )
     names = [short_name(c.name) for c in consumers]
-    owner = join_names(names) if len(names) <= 3 else "all consumers"
+    owner = join_names(names) if len(names) <= 3 else "the consumers"
     if len(owner) > 45:
-        owner = "all consumers"
+        owner = "the consumers"
     if all(c.ack == "none" for c in consumers):
-        sentence = f"{owner} {'asks' if len(consumers) == 1 else 'ask'} for no ack: handed out is done."
+        sentence = f"No acks are required by {owner}, so a message is done as soon as it is delivered."
     elif exhausted:
         seqs = analysis.exhausted_seqs(exhausted[0])
         sentence = (
-            f"{format_messages(seqs)} used all attempts of {short_name(exhausted[0].name)}; "
-            f"everything else that was handed out is {done}."
+            f"{format_messages(seqs)} reached max_deliver on {short_name(exhausted[0].name)}; all "
+            f"other delivered messages were {done}."
         )
     else:
-        sentence = f"Everything that {owner} handed out is {done}."
+        sentence = f"Every message delivered by {owner} was {done}."
     notes = [
-        f"{pluralize(t.stored, 'message waits', 'messages wait')} for {short_name(c.name)}"
+        f"{pluralize(t.stored, 'message is', 'messages are')} waiting for {short_name(c.name)}"
         for c, t in backlogged[:2]
     ]
-    note = f"{join_names(notes)}." if notes else "Nothing waits."
+    note = f"{join_names(notes)}." if notes else "No messages are waiting."
     return sentence, note
 
 
@@ -243,26 +256,30 @@ def _explain_no_match(consumers: list[Consumer], totals: list[tuple[Consumer, To
         return ""
     consumer = consumers[0]
     if len(consumers) > 1:
-        return "No message that is stored is for one of them."
+        return "None of the stored messages will be delivered by any of these consumers."
     if consumer.filters:
         filters = join_names([short_name(f, 24) for f in consumer.filters[:3]])
-        return f"No message that is stored matches its filter, {filters}."
-    return "What is stored came before it begins; it takes what comes from now on."
+        return f"No stored message matches the consumer’s filter ({filters})."
+    return (
+        "The stored messages are older than the consumer’s start position, so it delivers only new messages."
+    )
 
 
 def _describe_empty(state: State) -> tuple[str, str]:
     """Return (headline, hint) for when there are no lanes: no server, stream, consumer or message."""
     if describe_outage(state):
-        return describe_outage(state), "What consumers wait for appears here when one is up."
+        return describe_outage(
+            state
+        ), "Consumers and their pending acks appear here once a server is running."
     if not state.streams:
         if state.of:
             return (
-                f"There is no stream {short_name(state.of[0], 40)}.",
-                f"Make one: {stream_add_command(state.of[0])}",
+                f"There is no stream named {short_name(state.of[0], 40)}.",
+                f"To create it: {stream_add_command(state.of[0])}",
             )
         return (
-            "There is no stream yet.",
-            "A stream keeps messages: %js stream add ORDERS --subjects 'orders.>' --defaults",
+            "There are no streams yet.",
+            "To create one: %js stream add ORDERS --subjects 'orders.>' --defaults",
         )
     name = analysis.focused_stream(state)
     stream, title = state.streams[name], short_name(name, 40)
@@ -270,27 +287,28 @@ def _describe_empty(state: State) -> tuple[str, str]:
     if not consumers:
         if len(state.of) > 1:
             return (
-                f"Stream {title} has no consumer {short_name(state.of[1], 40)}.",
-                "Make it: "
+                f"Stream {title} has no consumer named {short_name(state.of[1], 40)}.",
+                "To create it: "
                 + command("%js consumer add", title, short_name(state.of[1], 40), flags="--pull --defaults"),
             )
         gone = state.deleted.get(name)
         if gone:
             return (
-                f"Consumer {short_name(gone)} is deleted: nobody is asked to ack {title} any more.",
-                "The messages stay where the stream keeps them.",
+                f"Consumer {short_name(gone)} was deleted, so {title} has no consumers left.",
+                "Its messages remain subject to the stream’s retention policy.",
             )
         return (
-            f"Stream {title} has {pluralize(stream.messages, 'message')} and no consumer.",
-            "A consumer remembers what was acked: "
+            f"Stream {title} has {pluralize(stream.messages, 'message')} and no consumers.",
+            "A consumer tracks which messages were acked. To create one: "
             + command("%js consumer add", title, "billing", flags="--pull --defaults"),
         )
     names = [short_name(c.name) for c in consumers[:3]]
     return (
         first_fitting(
-            f"Stream {title} is empty: there is nothing for {join_names(names)}.", f"Stream {title} is empty."
+            f"Stream {title} is empty, so there is nothing for {join_names(names)} to deliver.",
+            f"Stream {title} is empty.",
         ),
-        "Publish something, and it appears here.",
+        "Messages appear here when you publish them.",
     )
 
 
@@ -308,16 +326,16 @@ def format_counts(state: State, consumer: Consumer, totals: Totals | None = None
         (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
         (totals.redelivered, "redelivered"),
         (totals.stored, "stored"),
-        (analysis.count_acked_ahead(consumer), "acked above the floor"),
+        (analysis.count_acked_ahead(consumer), "acked above the ack floor"),
         (totals.acked, "acked"),
         (totals.terminated, "terminated"),
         (totals.removed, "removed from the stream"),
-        (totals.exhausted, "exhausted"),
+        (totals.exhausted, "reached max_deliver"),
     ):
         if count:
             parts.append(f"{format_int(count)} {name}")
     for key, (server, _) in analysis.find_mismatches(state, consumer).items():
-        parts.append(f"the server says {format_int(server)} {analysis.COUNTERS[key]}")
+        parts.append(f"the server reports {format_int(server)} {analysis.COUNTERS[key]}")
     return ", ".join(parts)
 
 

@@ -11,7 +11,7 @@ from natslab.views.alerts import summary
 from natslab.views.alerts.state import Row, State
 
 TITLE = "Alerts"
-SOURCES = "seen in the servers' reports"
+SOURCES = "from the servers' monitoring data"
 
 HEAD, ROW, GAP = 136, 30, 10
 LIMIT = 15  # px from a row's baseline up to its threshold line
@@ -40,7 +40,7 @@ def draw(state: State) -> Scene:
     scene = blank_scene(state, "alerts", TITLE, SOURCES, *summary.describe(state))
     scene.width = state.width
     if not state.rows:
-        scene.controls = [Action("natslab metrics", "Start the rules", reads=True)]
+        scene.controls = [Action("natslab metrics", "Start the alert rules", reads=True)]
         return scene
     axis = _Axis(state)
     baselines = [HEAD + 42 + ROW * i + GAP * (i // 4) for i in range(len(state.rows))]
@@ -50,7 +50,12 @@ def draw(state: State) -> Scene:
     alerts = [episode for row in state.rows.values() for episode in row.alerts]
     scene.height = bottom + 30
     scene.legend = [
-        Legend("retry fill", "square", "pending", title="The condition holds, but not yet for long enough."),
+        Legend(
+            "retry fill",
+            "square",
+            "pending",
+            title="The condition is true, but has not lasted long enough to fire.",
+        ),
         Legend("dead fill", "cross", "fired", len(alerts)),
         Legend("done fill", "tick", "cleared", sum(episode.ended is not None for episode in alerts)),
         Legend("edge ink3 dots", "line", "threshold"),
@@ -67,10 +72,10 @@ def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     pen.label("rule", 24, HEAD, "rule", "t11 ink3")
     pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t11 ink3 end")
     if axis.wide:
-        pen.label("above", axis.left - 12, HEAD, "above", "t11 ink3 end")
-        pen.label("for", axis.edge, HEAD, "for", "t11 ink3 end")
+        pen.label("above", axis.left - 12, HEAD, "threshold", "t11 ink3 end")
+        pen.label("for", axis.edge, HEAD, "lasted", "t11 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
-    pace = f"; rules at {state.speed:g} times their speed" if state.speed != 1 else ""
+    pace = f"; rules run at {state.speed:g}× speed" if state.speed != 1 else ""
     pen.label("span", axis.right, bottom + 18, format_elapsed(axis.last - axis.first) + pace, "t11 ink3 end")
     return pen.marks
 
@@ -116,13 +121,15 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
                 )
     _draw_timings(pen, row, axis)
     status = f"{rule.name} is {summary.format_status(row)} {summary.format_targets(row)}".strip()
-    return pen.group(f"{status}. It fires after {format_elapsed(rule.hold)} above {threshold}.", y=y)
+    return pen.group(
+        f"{status}. It fires when the value stays above {threshold} for {format_elapsed(rule.hold)}.", y=y
+    )
 
 
 def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
     if not row.episodes:
-        peak = f"at most {summary.format_value(row.reading, row.peak)}"
+        peak = f"peak {summary.format_value(row.reading, row.peak)}"
         pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", max_width=axis.edge - axis.right - 10)
         return
     episode = (row.alerts or row.episodes)[-1]

@@ -27,15 +27,19 @@ def format_targets(row: Row) -> str:
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on which alerts are firing, and a note on those that have cleared."""
     if not state.rows:
-        return describe_outage(state) or "No rules are evaluated.", "Start them: %natslab metrics"
+        return describe_outage(
+            state
+        ) or "No alert rules are being evaluated.", "To start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
     note = f"Fired and cleared: {join_names(cleared)}." if cleared else ""
     if state.firing:
         return f"{join_names(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
     if state.troubles:  # the rules see only exported metrics, and wait for minutes
-        sentence = f"No alert is firing, but the doctor reports {short_name(state.troubles[0], 24)}."
-        return sentence, note or "See: %natslab view overview"
-    return "All is clear again." if cleared else "No alert has fired.", note
+        sentence = (
+            f"No alert is firing, but the doctor reports a problem with {short_name(state.troubles[0], 24)}."
+        )
+        return sentence, note or "For details: %natslab view overview"
+    return "All alerts have cleared." if cleared else "No alert has fired.", note
 
 
 def table(state: State) -> Table:
@@ -44,4 +48,4 @@ def table(state: State) -> Table:
         [name, format_value(row.reading, row.reading.threshold), format_status(row), format_targets(row)]
         for name, row in state.rows.items()
     ]
-    return Table(["rule", "above", "state", "for whom"], rows, [f"rule/{name}" for name in state.rows])
+    return Table(["rule", "threshold", "state", "firing for"], rows, [f"rule/{name}" for name in state.rows])

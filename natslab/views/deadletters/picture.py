@@ -15,20 +15,20 @@ from natslab.views.deadletters.state import Message, State, Trail, select_trails
 from natslab.views.deadletters.summary import STATUS, describe, format_cause, format_presence, format_redrive
 
 TITLE = "Dead letters"
-SOURCES = "seen in acks, advisories and streams"
+SOURCES = "from acks, advisories and streams"
 MAX_ICONS = 6  # attempts drawn, the newest ones
 DEAD, DONE = "dead edge base-ground", "done edge base-ground"
 LEGEND = {
     "nak": Legend("retry fill", "triangle", "nak"),
-    "expired": Legend("retry fill inferred", "triangle", "no ack in time"),
-    "unseen": Legend("edge ink3 none dots", "ring", "not seen"),
+    "expired": Legend("retry fill inferred", "triangle", "ack timeout"),
+    "unseen": Legend("edge ink3 none dots", "ring", "not observed"),
     "acked": Legend("done fill", "tick", "acked late"),
-    "exhausted": Legend("dead fill", "square", "given up"),
+    "exhausted": Legend("dead fill", "square", "reached max_deliver"),
     "terminated": Legend("dead fill", "cross", "terminated"),
-    DEAD: Legend(DEAD, "square", "lies here"),
+    DEAD: Legend(DEAD, "square", "current location"),
     KEPT: Legend(KEPT, "square", "stored"),
-    DONE: Legend(DONE, "square", "done"),
-    GONE: Legend(GONE, "square", "gone"),
+    DONE: Legend(DONE, "square", "acked"),
+    GONE: Legend(GONE, "square", "removed"),
 }
 
 
@@ -48,7 +48,7 @@ def draw(state: State) -> Scene:
         y += 12
     omitted = f"{format_int(state.total - len(rows))} more not shown. " * (state.total > len(rows))
     scene.marks.append(
-        label("letters", LEFT, y + 4, f"{omitted}≈ inferred from an equal payload", "t11 ink3")
+        label("letters", LEFT, y + 4, f"{omitted}≈ inferred from an identical payload", "t11 ink3")
     )
     scene.height = y + 18
     used = {sign for trail in rows for sign in _attempt_icons(trail)}
@@ -67,12 +67,12 @@ def _draw_heading(stream: str, consumer: str, width: int, y: float) -> Group:
     pen = Pen(f"consumer/{stream}/{consumer}")
     runs = [(fit(stream, 200, "t14 w6"), "t14 w6"), (f"\u2002{fit(consumer, 200, 't13')}", "t13 ink2")]
     pen.label("name", LEFT, 14, runs)
-    heads = dict(zip(_column_xs(width), ("in its stream", "≈ copy", "≈ redrive"), strict=True))
+    heads = dict(zip(_column_xs(width), ("original", "≈ copy", "≈ redrive"), strict=True))
     if width == WIDTH:
         heads |= {LEFT: "message", 204: "attempts"}
     for x, head in heads.items():
         pen.label(head, x, 38, head, "t11 ink3")
-    return pen.group(f"The dead letters of {short_name(consumer, 60)}.", y=y)
+    return pen.group(f"Dead letters of consumer {short_name(consumer, 60)}.", y=y)
 
 
 def _attempt_icons(trail: Trail) -> list[str]:
@@ -131,5 +131,5 @@ def _draw_trail(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) 
         )
         end = x + SLOT_WIDTH + 14 + min(92, max(text_width(lines[0], "t13 w6"), text_width(lines[1], "t12")))
     if not trail.followed:
-        reason = "others have this payload" if trail.original.digest else "no payload to know it by"
-        pen.label("unfollowed", places[1], y + 4, f"not followed: {reason}", "t12 ink3")
+        reason = "its payload is not unique" if trail.original.digest else "no payload to match"
+        pen.label("unfollowed", places[1], y + 4, f"not tracked: {reason}", "t12 ink3")

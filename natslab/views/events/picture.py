@@ -23,7 +23,7 @@ from natslab.views.events.summary import count_older, describe, entry_key, visib
 from natslab.views.events.text import Run, entry_runs, format_detail, format_sentence, importance_of
 
 TITLE = "Events"
-SOURCES = "told by servers, clients and wires"
+SOURCES = "from servers, clients and links"
 ROW, GAP_HEIGHT = 24.0, 26.0  # row pitch; extra height of an idle gap
 MIN_GAP = 5.0  # idle seconds that are drawn as a gap
 RELATIVE_WITHIN = 1.0  # seconds; a row this close to the previous one shows a relative time
@@ -39,7 +39,7 @@ def draw(state: State) -> Scene:
     shown = visible_entries(state)
     if not shown:
         if state.of:
-            kinds = f"kinds of things: {', '.join(KINDS.values())}; or a name"
+            kinds = f"filter by a name or by kind: {', '.join(KINDS.values())}"
             scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", max_width=cols.end - 24)]
         return scene
     lanes, left = build_lanes(state)
@@ -51,14 +51,14 @@ def draw(state: State) -> Scene:
     pen = Pen()
     pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
     pen.add(*draw_headings(state, lanes, head))
-    total = f"{format_int(state.total)} {f'about {filters}' if filters else 'in all'}"
+    total = f"{format_int(state.total)} {f'matching {filters}' if filters else 'in total'}"
     pen.label("total/", cols.end, head, total, "t11 ink3 end num")
     first, top = top, top - 16
     pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
     x = max(left, cols.axis + 8) + cols.gap
     if count_older(state):
-        pen.label("more/", x + 16, first + 4, f"{format_int(count_older(state))} before", "t12 ink3")
+        pen.label("more/", x + 16, first + 4, f"{format_int(count_older(state))} earlier", "t12 ink3")
     for key, row_y, seconds in gaps:
         pen.add(_draw_gap(key, cols, row_y, seconds))
     previous: Entry | None = None
@@ -118,7 +118,7 @@ def _draw_gap(key: str, cols: Columns, y: float, seconds: float) -> Mark:
     pen.path("ground", f"M{x:g} {y - 11:g}V{y + 11:g}", "edge ground", 9)
     pen.path("zigzag", f"M{zig}", "edge ink3 round none")
     pen.label("words", cols.time, y + 4, text, "t11 ink3 end")
-    return pen.group(f"{text} in which nothing happened.", state={"seconds": round(seconds, 1)})
+    return pen.group(f"No events for {text}.", state={"seconds": round(seconds, 1)})
 
 
 def _draw_entry(entry: Entry, cols: Columns, y: float, x: float, time_text: str, dots: list[Mark]) -> Mark:
@@ -132,12 +132,12 @@ def _draw_entry(entry: Entry, cols: Columns, y: float, x: float, time_text: str,
     pen.label("text", x + 16, y + 4.5, _fit_runs(entry, cols, x + 20, importance_of(entry)))
     details: dict[str, object] = {"kind": entry.kind}
     if entry.count > 1:
-        details["how many"] = entry.count
+        details["count"] = entry.count
     if entry.places:
         details["where"] = ", ".join(entry.places)
     if format_detail(entry):
         details["detail"] = format_detail(entry)
-    guess = " Nobody said so: it follows from other events." if entry.guess else ""
+    guess = " This was inferred from other events, not reported." if entry.guess else ""
     return pen.group(f"{format_sentence(entry)}{guess}", state=details)
 
 

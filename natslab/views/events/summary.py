@@ -10,7 +10,8 @@ from natslab.views.events.text import format_entry, format_sentence, importance_
 
 MAX_ROWS = 18  # entries that are drawn
 POLLING_NOTE = (
-    "What changed from one report to the next, at the time of the report. Advisories are not heard."
+    "Events are the differences between consecutive reports and carry the report's time. Advisories "
+    "are not received."
 )
 
 
@@ -32,16 +33,21 @@ def describe(state: State) -> tuple[str, str]:
     shown = visible_entries(state)
     if not shown:
         if describe_outage(state):
-            return describe_outage(state), "What happens appears here when one is up."
+            return describe_outage(state), "Events appear here once a server is running."
         if state.foreign:
-            return "No such change was reported." if state.of else "No change was reported.", POLLING_NOTE
+            return (
+                "No matching changes were reported." if state.of else "No changes were reported.",
+                POLLING_NOTE,
+            )
         if state.of:
             return (
-                f"Nothing happened yet that concerns "
-                f"{join_names([short_name(o, 30) for o in state.of[:3]])}.",
+                f"There are no events for {join_names([short_name(o, 30) for o in state.of[:3]])} yet.",
                 "",
             )
-        return "Nothing happened yet.", "Servers, clients, streams, faults: whatever happens appears here."
+        return (
+            "There are no events yet.",
+            "Events for servers, clients, streams and faults appear here as they happen.",
+        )
     notable = [e for e in shown if importance_of(e)] or shown
     headline = format_sentence(notable[-1])
     if len(headline) > SENTENCE:
@@ -52,10 +58,10 @@ def describe(state: State) -> tuple[str, str]:
 def _describe_counts(state: State) -> str:
     """Return a sentence with the total number of events and, if it fits, the counts per kind."""
     if state.total == 1:
-        return "One thing happened so far."
+        return "There has been one event so far."
     counts = sorted(state.counts.items(), key=lambda c: (-c[1], list(KINDS).index(c[0])))
     parts = [f"{KINDS[kind]} {format_int(n)}" for kind, n in counts]
-    total = f"{pluralize(state.total, 'thing')} happened"
+    total = f"{pluralize(state.total, 'event')} so far"
     note = f"{total}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
     return note if len(note) <= NOTE else f"{total}."
 
@@ -65,7 +71,7 @@ def table(state: State) -> Table:
 
     Without entries it is empty, or has one row that names the filter.
     """
-    result = Table(columns=["kind", "where", "what"], rows=[], keys=[])
+    result = Table(columns=["kind", "server", "event"], rows=[], keys=[])
     shown = visible_entries(state)
     if not shown:
         if state.of:
@@ -73,14 +79,14 @@ def table(state: State) -> Table:
                 [
                     "",
                     "",
-                    f"nothing about {sanitize_text(join_names(list(state.of)))}. "
+                    f"no events for {sanitize_text(join_names(list(state.of)))}. "
                     f"{describe_outage(state)}".strip(),
                 ]
             )
             result.keys.append("nothing/")
         return result
     if count_older(state):
-        result.rows.append(["", "", f"{format_int(count_older(state))} before"])
+        result.rows.append(["", "", f"{format_int(count_older(state))} earlier"])
         result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.guess else ""

@@ -36,9 +36,9 @@ def format_sentence(entry: Entry) -> str:
 def format_detail(entry: Entry) -> str:
     """Return the reason, version or explanation shown beside an entry's line; "" if there is none."""
     if entry.kind == "wire" and entry.verb == "delayed":
-        return "each way"
+        return "in each direction"
     if entry.verb == "stood down":
-        return f"too few of its servers were in reach; {short_name(entry.about, 20)} leads it"
+        return f"it could not reach a quorum; {short_name(entry.about, 20)} is now the leader"
     if (entry.kind, entry.verb) in _EXPLANATIONS:
         return _EXPLANATIONS[entry.kind, entry.verb]
     if entry.kind in ("message", "stream") and entry.verb in ("exhausted", "purged"):
@@ -51,12 +51,12 @@ def format_detail(entry: Entry) -> str:
 
 
 _EXPLANATIONS = {
-    ("server", "frozen"): "its connections stay open, nothing answers",
-    ("wire", "held"): "its connections stay open, nothing passes",
-    ("message", "expired"): "nobody tells; from the consumer's ack_wait",
-    ("message", "nak"): "to be delivered again",
-    ("leader", "quorum lost"): "too few of its servers are in reach",
-    ("health", "stalled"): "clients read too slowly",
+    ("server", "frozen"): "connections stay open, but the server does not respond",
+    ("wire", "held"): "connections stay open, but no data passes",
+    ("message", "expired"): "inferred from the consumer's ack_wait",
+    ("message", "nak"): "will be redelivered",
+    ("leader", "quorum lost"): "too few replicas are reachable",
+    ("health", "stalled"): "clients are reading too slowly",
 }
 
 
@@ -81,16 +81,15 @@ def _was_or_were(entry: Entry) -> str:
 
 def _server_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a server entry, e.g. "n1 was killed"."""
-    single = len(entry.items) == 1
     down = {"killed": f" {_was_or_were(entry)} killed", "stopped": f" {_was_or_were(entry)} stopped"}
     phrases = {
         "up": f" {_is_or_are(entry)} up",
         "again": f" {_is_or_are(entry)} up again",
-        "goes on": " goes on" if single else " go on",
+        "goes on": " resumed",
         "frozen": f" {_is_or_are(entry)} frozen",
         "down": down.get(entry.note, f" {_is_or_are(entry)} down"),
-        "lame duck": " sends its clients away" if single else " send their clients away",
-        "removed": f" {_was_or_were(entry)} taken out of the lab",
+        "lame duck": " entered lame duck mode",
+        "removed": f" {_was_or_were(entry)} removed from the lab",
     }
     return [_names_run(entry), (phrases.get(entry.verb, f" {_is_or_are(entry)} {entry.verb}"), "")]
 
@@ -102,23 +101,23 @@ def _format_link(key: str) -> str:
 
 
 def _wire_runs(entry: Entry) -> list[Run]:
-    """Return the text runs for a link entry, e.g. "the wire n1–n2 was cut"."""
+    """Return the text runs for a link entry, e.g. "the link n1–n2 was cut"."""
     single = len(entry.items) == 1
     if entry.verb in ("connected", "lost"):
         kind = LINK_NOUNS.get(entry.about, "link")
-        phrase = "connects" if entry.verb == "connected" else "has no connection any more"
+        phrase = "was established" if entry.verb == "connected" else "was lost"
         if single:
             return [(f"the {kind} ", ""), _names_run(entry, _format_link), (f" {phrase}", "")]
-        phrase = "connect" if entry.verb == "connected" else "have no connection any more"
+        phrase = "were established" if entry.verb == "connected" else "were lost"
         return [(f"{pluralize(len(entry.items), kind)} {phrase}: ", ""), _names_run(entry, _format_link, 6)]
     phrase = {
         "cut": f"{_was_or_were(entry)} cut",
         "held": f"{_is_or_are(entry)} held",
-        "healed": f"{_is_or_are(entry)} whole again",
-        "delayed": f"{'takes' if single else 'take'} {entry.note} longer",
+        "healed": f"{_was_or_were(entry)} healed",
+        "delayed": f"{_is_or_are(entry)} delayed by {entry.note}",
     }.get(entry.verb, entry.verb)
     return [
-        ("the wire " if single else "the wires ", ""),
+        ("the link " if single else "the links ", ""),
         _names_run(entry, _format_link, 6),
         (f" {phrase}", ""),
     ]
@@ -134,15 +133,13 @@ def _client_runs(entry: Entry) -> list[Run]:
         count = pluralize(entry.count, "message")
         clients = join_names([short_name(item, 24) for item in entry.items[:4]])
         handler = "its handler is" if len(entry.items) == 1 else "their handlers are"
-        return [(clients, NAME), (f" threw {count} away: {handler} too slow", "")]
+        return [(clients, NAME), (f" dropped {count} because {handler} too slow", "")]
     phrases = {
         "connected": f" connected to {servers}" if servers else " connected",
-        "found": f" {_was_or_were(entry)} already at {servers}",
-        "moved": f" {_is_or_are(entry)} connected again, now to {servers}"
-        if servers
-        else f" {_is_or_are(entry)} connected again",
+        "found": f" {_was_or_were(entry)} already connected to {servers}",
+        "moved": f" reconnected to {servers}" if servers else " reconnected",
         "lost": " lost its connection" if single else " lost their connections",
-        "closed": f" left {servers}" if servers else " left",
+        "closed": f" disconnected from {servers}" if servers else " disconnected",
     }
     if entry.verb == "lost" and servers:
         phrases["lost"] += f" to {servers}"
@@ -154,10 +151,10 @@ def _client_runs(entry: Entry) -> list[Run]:
 
 
 def _format_asset(item: str, kind: str) -> str:
-    """Return "STREAM", or "CONSUMER of STREAM" for a consumer, from the item "STREAM [CONSUMER]"."""
+    """Return "STREAM", or "CONSUMER on STREAM" for a consumer, from the item "STREAM [CONSUMER]"."""
     stream, _, consumer = item.partition(" ")
     if kind == "consumer" and consumer:
-        return f"{short_name(consumer, 24)} of {short_name(stream, 24)}"
+        return f"{short_name(consumer, 24)} on {short_name(stream, 24)}"
     return short_name(stream, 24)
 
 
@@ -167,28 +164,28 @@ def _asset_runs(entry: Entry) -> list[Run]:
     if entry.verb == "purged" and single:
         count = int(entry.note) if entry.note.isdecimal() else 0
         return [
-            (f"{pluralize(count, 'message')} of ", ""),
+            (f"{pluralize(count, 'message')} in ", ""),
             _names_run(entry),
             (" were purged" if count != 1 else " was purged", ""),
         ]
     if entry.verb == "message deleted":
         messages = "a message" if entry.count == 1 else pluralize(entry.count, "message")
         stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names_run(entry)
-        return [(f"{messages} of ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
+        return [(f"{messages} in ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
     phrase = {
         "created": f"{_was_or_were(entry)} created",
         "deleted": f"{_was_or_were(entry)} deleted",
-        "changed": f"{_was_or_were(entry)} changed",
+        "changed": f"{_was_or_were(entry)} updated",
         "paused": f"{_was_or_were(entry)} paused",
-        "goes on": "goes on" if single else "go on",
-        "backup begun": "is being backed up",
-        "backup made": "was backed up",
-        "restore begun": "is being restored",
-        "restored": "was restored",
+        "goes on": f"{_was_or_were(entry)} resumed",
+        "backup begun": f"{_is_or_are(entry)} being backed up",
+        "backup made": f"{_was_or_were(entry)} backed up",
+        "restore begun": f"{_is_or_are(entry)} being restored",
+        "restored": f"{_was_or_were(entry)} restored",
         "replica removed": "lost a replica",
-        "batch abandoned": "gave up an atomic batch",
-        "pinned": "is pinned to one client",
-        "unpinned": "is pinned to no client any more",
+        "batch abandoned": "abandoned an atomic batch",
+        "pinned": f"{_was_or_were(entry)} pinned to one client",
+        "unpinned": f"{_was_or_were(entry)} unpinned",
         "purged": f"{_was_or_were(entry)} purged",
     }.get(entry.verb, entry.verb)
     if single:
@@ -204,7 +201,7 @@ def _asset_runs(entry: Entry) -> list[Run]:
 
 
 def format_group(title: str) -> str:
-    """Return a RAFT group's title for a sentence, e.g. "the meta group" or "consumer billing of ORDERS"."""
+    """Return a RAFT group's title for a sentence, e.g. "the meta group" or "consumer billing on ORDERS"."""
     kind, _, rest = title.partition(" ")
     if title == "meta":
         return "the meta group"
@@ -216,21 +213,21 @@ def format_group(title: str) -> str:
 
 
 def _leader_runs(entry: Entry) -> list[Run]:
-    """Return the text runs for a leader or quorum entry, e.g. "n2 leads stream ORDERS"."""
+    """Return the text runs for a leader or quorum entry, e.g. "stream ORDERS lost quorum"."""
     groups = join_names([format_group(item) for item in entry.items[:3]])
     omitted = len(entry.items) - 3
     groups += f" and {format_int(omitted)} more" if omitted > 0 else ""
     if entry.verb == "leads":
         if entry.places:
-            return [(short_name(entry.places[0], 20), NAME), (f" leads {groups}", "")]
-        return [("a server", NAME), (f" leads {groups}", "")]
+            return [(short_name(entry.places[0], 20), NAME), (f" became the leader of {groups}", "")]
+        return [("a server", NAME), (f" became the leader of {groups}", "")]
     if entry.verb == "stood down":
-        server = (short_name(entry.places[0], 20), NAME) if entry.places else ("an old leader", "")
-        return [server, (f" gave up leading {groups}", "")]
+        server = (short_name(entry.places[0], 20), NAME) if entry.places else ("a former leader", "")
+        return [server, (f" stepped down as the leader of {groups}", "")]
     runs = {
-        "nobody": (f"nobody leads {groups}", ""),
-        "quorum lost": (f"{groups} lost {'its' if len(entry.items) == 1 else 'their'} quorum", ""),
-        "quorum back": (f"{groups} {'has its' if len(entry.items) == 1 else 'have their'} quorum again", ""),
+        "nobody": (f"{groups} {'has' if len(entry.items) == 1 else 'have'} no leader", ""),
+        "quorum lost": (f"{groups} lost quorum", ""),
+        "quorum back": (f"{groups} regained quorum", ""),
     }
     if entry.verb == "asked to step down":
         return [("the leader of ", ""), (groups, NAME), (" was asked to step down", "")]
@@ -245,37 +242,38 @@ def _message_runs(entry: Entry) -> list[Run]:
         if entry.count == 1
         else (f"{format_int(entry.count)} messages", NAME)
     )
-    suffix = f" of {short_name(stream, 24)}"
+    suffix = f" in {short_name(stream, 24)}"
     if entry.count > 1:
         shown = entry.items[:5]
         suffix += f" ({', '.join(shown)}{', …' if entry.count > len(shown) else ''})"
     consumer_run = (short_name(consumer, 24), NAME)
     if entry.verb == "nak":
-        return [consumer_run, (" said nak to ", ""), messages, (suffix, "")]
+        return [consumer_run, (" sent a nak for ", ""), messages, (suffix, "")]
     if entry.verb == "term":
-        return [consumer_run, (" gave up ", ""), messages, (suffix, "")]
+        return [consumer_run, (" terminated ", ""), messages, (suffix, "")]
     if entry.verb == "expired":
-        return [consumer_run, (" did not answer in time for ", ""), messages, (suffix, "")]
-    tries = f"{entry.note} times" if entry.note not in ("", "1") else "once"
+        return [consumer_run, (" timed out waiting for the ack of ", ""), messages, (suffix, "")]
+    tries = f"{entry.note} attempts" if entry.note not in ("", "1") else "1 attempt"
     return [
         messages,
-        (f"{suffix} went to ", ""),
+        (f"{suffix} reached max_deliver on ", ""),
         consumer_run,
-        (f" {tries} and {'comes' if entry.count == 1 else 'come'} no more", ""),
+        (f" after {tries}", ""),
     ]
 
 
 def _health_runs(entry: Entry) -> list[Run]:
-    """Return the text runs for a server health entry, e.g. "n1 cut off a slow consumer"."""
+    """Return the text runs for a server health entry, e.g. "n1 disconnected a slow consumer"."""
     server = (short_name(entry.items[0], 24), NAME)
     slow = "a slow consumer" if entry.count == 1 else f"{format_int(entry.count)} slow consumers"
     phrases = {
-        "slow consumer": f" cut off {slow}",
-        "stalled": f" made a publisher wait "
-        f"{'once' if entry.count == 1 else f'{format_int(entry.count)} times'}",
-        "stale": f" closed {pluralize(entry.count, 'connection')} that did not answer its pings",
-        "out of storage": " has no storage left",
-        "busy": " refuses API requests: there are too many at once",
+        "slow consumer": f" disconnected {slow}",
+        "stalled": (
+            f" stalled a publisher {'once' if entry.count == 1 else f'{format_int(entry.count)} times'}"
+        ),
+        "stale": f" closed {pluralize(entry.count, 'connection')} that did not respond to pings",
+        "out of storage": " ran out of storage",
+        "busy": " is rejecting API requests because too many are pending",
     }
     return [server, (phrases.get(entry.verb, f" {entry.verb}"), "")]
 
@@ -287,7 +285,7 @@ def _fault_runs(entry: Entry) -> list[Run]:
 
 def _check_runs(entry: Entry) -> list[Run]:
     """Return the text runs for a passed or failed check, or for a bet."""
-    prefix = {"check": "a check passed: ", "bet": "a bet: "}.get(entry.verb, "a check failed: ")
+    prefix = {"check": "check passed: ", "bet": "prediction: "}.get(entry.verb, "check failed: ")
     return [(prefix, ""), (short_name(entry.items[0], 80), NAME)]
 
 

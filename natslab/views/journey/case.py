@@ -9,10 +9,10 @@ Suspect = Literal["mapping", "account", "interest", "permission"]
 
 #: Each possible cause of loss -> (its question, the evidence that is examined).
 SUSPECTS: dict[Suspect, tuple[str, str]] = {
-    "mapping": ("a mapping?", "the subject it has"),
-    "account": ("another account?", "the account it is in"),
-    "interest": ("nobody there?", "who gets it next"),
-    "permission": ("a permission?", "the server's errors"),
+    "mapping": ("subject mapping?", "its current subject"),
+    "account": ("wrong account?", "its current account"),
+    "interest": ("no subscriber?", "its next recipients"),
+    "permission": ("permission denied?", "the server's errors"),
 }
 
 

@@ -38,10 +38,10 @@ def _diagnose_untraced(state: State, publish: Untraced) -> Case:
     if publish.refusal:
         _blame_refusal(state, case, column, pub.client, publish.refusal)
     elif ack is not None:
-        column.findings["permission"] = Finding("cleared", "may publish", "a stream answered")
-        column.findings["interest"] = Finding("cleared", "a stream takes it", ack.stream)
-        case.told = "got the stream's answer"
-        _record_store(case, column, ack.stream, ack.error, "had it already" if ack.duplicate else "stored it")
+        column.findings["permission"] = Finding("cleared", "publish allowed", "a stream replied")
+        column.findings["interest"] = Finding("cleared", "matches stream", ack.stream)
+        case.told = "received a reply from the stream"
+        _record_store(case, column, ack.stream, ack.error, "duplicate" if ack.duplicate else "stored it")
     else:
         case.gap = "it was not traced"
     return case
@@ -62,15 +62,15 @@ def _diagnose_traced(state: State, message: Message) -> Case:
     for egress in sent.values():
         if case.column(egress.client) is None:
             case.columns.append(Column(egress.client, "silent", egress.place, egress.via))
-        case.gap = f"{short_name(egress.client)} has sent no trace"
+        case.gap = f"{short_name(egress.client)} has not sent a trace"
     if len(message.hops) >= state.most_hops:
-        case.gap = "its trace is too long to keep"
+        case.gap = "its trace is too long to store"
     elif message.id in state.pending:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
         _explain_absent(state, case, message)
     if case.losses and not case.told and not message.reply and not state.foreign:
-        case.told = "got no error"
+        case.told = "received no error"
     case.columns = [c for root in case.columns if not root.parent for c in _order_columns(case, root)]
     return case
 
@@ -97,10 +97,10 @@ def _apply_hops(state: State, case: Case, column: Column, hops: list[Hop]) -> No
     ingress, findings = hops[0], column.findings
     findings["mapping"] = Finding("cleared", "not mapped", ingress.subject)
     findings["account"] = Finding("cleared", "stays in account", ingress.account)
-    findings["permission"] = Finding("cleared", "nothing refused")
+    findings["permission"] = Finding("cleared", "nothing denied")
     outgoing = [h for h in hops if h.step in ("egress", "store") and "no echo" not in h.error]
     if names := sorted({h.client or h.stream for h in outgoing}, key=natural_key):
-        interested = f"{join_names(names) if len(names) < 3 else len(names)} {'ask' if names[1:] else 'asks'}"
+        interested = f"for {join_names(names)}" if len(names) < 3 else f"for {len(names)} recipients"
         findings["interest"] = Finding(
             "cleared", interested, ", ".join(sorted({h.sub for h in outgoing if h.sub}))
         )
@@ -109,24 +109,27 @@ def _apply_hops(state: State, case: Case, column: Column, hops: list[Hop]) -> No
     for hop in hops:
         if hop.step == "map" and hop.to:
             findings["mapping"] = Finding(
-                "cleared", "kept as" if hop.to == hop.subject else "mapped to", hop.to
+                "cleared", "unchanged" if hop.to == hop.subject else "mapped to", hop.to
             )
         elif hop.step == "map":
-            evidence = "The trace has a mapping step without a new subject."
-            advice = "A mapping that names its own subject loses what its weights leave of the whole."
+            evidence = "The trace contains a mapping step with no destination subject."
+            advice = (
+                "If a mapping lists its own subject as a destination, messages not covered by its "
+                "weights are dropped."
+            )
             loss = Loss(column.server, "mapping", "a mapping dropped it", evidence, advice)
-            case.add_loss(loss, "mapped to nothing")
+            case.add_loss(loss, "dropped by mapping")
         elif hop.step in ("export", "import"):
-            findings["account"] = Finding("cleared", "goes on into", hop.account)
+            findings["account"] = Finding("cleared", "enters account", hop.account)
             if not case.copies:
-                case.gap = f"its trace ends at the border of account {short_name(hop.account)}"
+                case.gap = f"its trace ends where it enters account {short_name(hop.account)}"
     for hop in outgoing:
         if hop.step == "store":
             _record_store(case, column, hop.stream, hop.error, "would store it" if case.dry else "stored it")
         elif hop.error:
             _blame_withheld(case, column, hop)
         elif hop.via not in LINKS:
-            caption = "would get it" if case.dry else "got it"
+            caption = "would receive it" if case.dry else "received it"
             column.listeners.append(Listener(hop.client, "delivered", caption))
 
 
@@ -135,9 +138,9 @@ def _permission_advice(state: State, client: str, refusal: str) -> str:
     for violation in reversed(state.violations):
         if violation.client == client and violation.rule and violation.said.lower() == refusal.lower():
             return sanitize_text(
-                f"The rule of {violation.user}: {violation.rule}. Smallest change: {violation.change}."
+                f"The rule for {violation.user}: {violation.rule}. Smallest fix: {violation.change}."
             )
-    return "See the permissions of its user."
+    return "Check the permissions of the client's user."
 
 
 def _blame_refusal(state: State, case: Case, column: Column, sender: str, error: str) -> None:
@@ -146,11 +149,11 @@ def _blame_refusal(state: State, case: Case, column: Column, sender: str, error:
     On the first server, also set `case.told`: the publisher got the error in its callback.
     """
     denied = "permission" in error.lower()
-    reason = f"{short_name(sender)} may not publish it" if denied else "the server refused it"
-    advice = _permission_advice(state, sender, error) if denied else "See the server's log."
-    case.add_loss(Loss(column.server, "permission", reason, error, advice, True), "refused", case.subject)
+    reason = f"{short_name(sender)} is not allowed to publish it" if denied else "the server rejected it"
+    advice = _permission_advice(state, sender, error) if denied else "Check the server's log."
+    case.add_loss(Loss(column.server, "permission", reason, error, advice, True), "rejected", case.subject)
     if not column.parent:
-        case.told = "was told, but only in its error callback"
+        case.told = "was notified, but only through its error callback"
 
 
 def _blame_withheld(case: Case, column: Column, hop: Hop) -> None:
@@ -158,14 +161,16 @@ def _blame_withheld(case: Case, column: Column, hop: Hop) -> None:
     name = short_name(hop.client)
     suspect: Suspect
     if "denie" in hop.error:
-        suspect, problem = "permission", "may not read it"
-        advice = f"See the permissions of the user that {name} logs in with."
+        suspect, problem = "permission", "is not allowed to receive it"
+        advice = f"Check the permissions of the user that {name} connects as."
     else:
-        suspect, problem = "interest", "did not take it"
-        advice = f"See whether {name} is still connected and subscribed."
-    column.listeners.append(Listener(hop.client, "lost", "waits"))
+        suspect, problem = "interest", "did not receive it"
+        advice = f"Check whether {name} is still connected and subscribed."
+    column.listeners.append(Listener(hop.client, "lost", "not delivered"))
     case.add_loss(
-        Loss(column.server, suspect, f"{name} {problem}", hop.error, advice, True), "kept from", hop.client
+        Loss(column.server, suspect, f"{name} {problem}", hop.error, advice, True),
+        "withheld from",
+        hop.client,
     )
 
 
@@ -173,8 +178,11 @@ def _record_store(case: Case, column: Column, stream: str, error: str, caption: 
     """Add a stream to the column's listeners; count a stored copy in `case`, or add a loss on an `error`."""
     stream = stream or "the stream"
     if error:
-        column.listeners.append(Listener(stream, "lost", "refused it"))
-        reason, advice = f"{short_name(stream)} did not store it", "The stream view shows its limits."
+        column.listeners.append(Listener(stream, "lost", "rejected it"))
+        reason, advice = (
+            f"{short_name(stream)} did not store it",
+            "Check the stream's limits in the stream view.",
+        )
         case.add_loss(Loss(column.server, "interest", reason, error, advice, True), "not stored", stream)
     else:
         column.listeners.append(Listener(stream, "stored", caption))
@@ -206,15 +214,22 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
         if v.account:
             caption = f"in account {v.account}"
             home = message.hops[0].account
-            evidence = f"It was published in account {home}; {name} listens in {v.account}."
-            advice = "Log both in to one account, or export the subject from one and import it in the other."
+            evidence = (
+                f"The message was published in account {home}, but {name} subscribes in account {v.account}."
+            )
+            advice = (
+                "Connect both clients to the same account, or export the subject from one account and "
+                "import it into the other."
+            )
             loss = Loss(end.server, "account", f"{name} is in another account", evidence, advice)
-            finding = "never enters", v.account
+            finding = "does not enter", v.account
         elif step and v.there and not v.matched and matches(v.sub.subject, case.subject):
             caption = "on the old subject"
-            evidence = f"It went on as {message.subject}; {name} listens to {v.sub.subject}."
+            evidence = (
+                f"The message was mapped to {message.subject}, but {name} subscribes to {v.sub.subject}."
+            )
             advice = "Subscribe to the new subject, or change the mapping."
-            loss = Loss(step.place, "mapping", "a mapping gave it another subject", evidence, advice)
+            loss = Loss(step.place, "mapping", "a mapping changed its subject", evidence, advice)
             finding = "mapped to", message.subject
         else:
             continue
@@ -222,13 +237,13 @@ def _explain_absent(state: State, case: Case, message: Message) -> None:
         if unexplained:
             case.add_loss(loss, *finding)
     if any(v.unknown for v in absent):
-        case.gap = "a trace leaves out MQTT clients"
+        case.gap = "traces do not include MQTT clients"
     elif not case.copies and not case.losses:
         _blame_no_interest(state, case, message, absent)
     for column in case.columns:
         if column.status == "told":
             column.findings.setdefault(
-                "interest", Finding("unknown", "not known" if case.gap else "nobody else asks")
+                "interest", Finding("unknown", "unknown" if case.gap else "no other subscribers")
             )
 
 
@@ -237,17 +252,20 @@ def _place_listener(state: State, case: Case, listener: Listener) -> None:
     server = state.places.get(listener.name, "")
     column = case.column(server)
     if server and column is None:
-        listener = listener._replace(words=f"at {server}, {listener.words}")
+        listener = listener._replace(words=f"on {server}, {listener.words}")
     (column or case.columns[-1]).listeners.append(listener)
 
 
 def _blame_subscription(state: State, case: Case, client: str, refusal: str) -> None:
     """Add a lost listener and a permission loss for a client whose subscription the server refused."""
     column = case.column(state.places.get(client, "")) or case.columns[-1]
-    reason, advice = f"{short_name(client)} may not subscribe", _permission_advice(state, client, refusal)
-    _place_listener(state, case, Listener(client, "lost", "waits"))
-    evidence = f"{client} had been told: {refusal}"
-    case.add_loss(Loss(column.server, "permission", reason, evidence, advice), "kept from", client)
+    reason, advice = (
+        f"{short_name(client)} is not allowed to subscribe",
+        _permission_advice(state, client, refusal),
+    )
+    _place_listener(state, case, Listener(client, "lost", "not delivered"))
+    evidence = f"{client} received this error earlier: {refusal}"
+    case.add_loss(Loss(column.server, "permission", reason, evidence, advice), "withheld from", client)
 
 
 def _blame_unreached(state: State, case: Case, message: Message, verdict: Verdict, server: str) -> None:
@@ -260,13 +278,22 @@ def _blame_unreached(state: State, case: Case, message: Message, verdict: Verdic
         wire = wires.get(frozenset((parent, server)))
         column = Column(server, "missed", parent, wire.type if wire else "")
         case.columns.append(column)
-        evidence = f"{verdict.sub.client} listens on {server}, and {parent} did not know of it."
+        evidence = (
+            f"{verdict.sub.client} is subscribed on {server}, but {parent} did not know about the "
+            "subscription."
+        )
         if wire is not None and wire.state != "open":
             evidence += f" The link between them was {wire.state}."
-        advice = "A server passes on only what another has asked for. The topology view shows their links."
-        reason = f"it was not sent on to {short_name(server)}, where {short_name(verdict.sub.client)} listens"
+        advice = (
+            "A server forwards a message only to servers that have registered interest. Check their "
+            "links in the topology view."
+        )
+        reason = (
+            f"it was not forwarded to {short_name(server)}, where {short_name(verdict.sub.client)} is "
+            "subscribed"
+        )
         case.add_loss(Loss(parent, "interest", reason, evidence, advice), "no interest from", server)
-    column.listeners.append(Listener(verdict.sub.client, "passed", "waits"))
+    column.listeners.append(Listener(verdict.sub.client, "passed", "not delivered"))
 
 
 def _blame_no_interest(state: State, case: Case, message: Message, absent: list[Verdict]) -> None:
@@ -278,19 +305,21 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
     ended = [sub_end for sub_end in state.left if sub_end.n < message.n and matches(sub_end.subject, subject)]
     late = [v.sub for v in absent if not v.there and matches(v.sub.subject, subject)]
     by_subject = {v.sub.subject.lower(): v.sub for v in absent if v.there and not v.matched}
-    reason, evidence = "nobody listened", f"No subscription matched {subject}."
-    advice = "Core NATS keeps nothing for later: subscribe first, or let a stream store it."
+    reason, evidence = "there were no subscribers", f"No subscription matched {subject}."
+    advice = (
+        "Core NATS does not store messages. Subscribe before publishing, or capture the subject in a stream."
+    )
     if ended:
         reason = f"{short_name(ended[-1].client)} {ended[-1].how}"
-        evidence += f" {ended[-1].client} had listened to {ended[-1].subject} before."
+        evidence += f" {ended[-1].client} was subscribed to {ended[-1].subject} earlier."
         _place_listener(state, case, Listener(ended[-1].client, "lost", ended[-1].how))
     elif nearest := closest(subject.lower(), by_subject, TYPO_CUTOFF):
         sub = by_subject[nearest]
-        evidence += f" The nearest is {sub.subject}, of {sub.client}."
-        advice = "If that one was meant, compare the two letter by letter."
-        _place_listener(state, case, Listener(sub.client, "passed", f"listens to {sub.subject}"))
+        evidence += f" The closest is {sub.client}'s subscription to {sub.subject}."
+        advice = "If you meant that subject, check both for a typo."
+        _place_listener(state, case, Listener(sub.client, "passed", f"subscribed to {sub.subject}"))
     elif late and not state.foreign:
         _place_listener(state, case, Listener(late[0].client, "passed", "subscribed later"))
     case.add_loss(
-        Loss(case.columns[-1].server, "interest", reason, evidence, advice), "nobody asks for", subject
+        Loss(case.columns[-1].server, "interest", reason, evidence, advice), "no subscriber for", subject
     )

@@ -16,7 +16,7 @@ from natslab.views.journey.state import State
 from natslab.views.journey.summary import finding_of, summarize
 
 TITLE = "Journey"
-SOURCES = "seen by the servers' message trace"
+SOURCES = "from the servers' message traces"
 
 DOT_PITCH = 24  # px between the dots of recent messages
 
@@ -24,7 +24,7 @@ DOT_PITCH = 24  # px between the dots of recent messages
 def draw(state: State) -> Scene:
     """Return the scene for the selected message, or else the newest: its path, findings and loss."""
     case = case_of(state)
-    sources = SOURCES if case is None or case.traced else "told by the lab's clients"
+    sources = SOURCES if case is None or case.traced else "from the lab's clients"
     scene = blank_scene(state, "journey", TITLE, sources, *summarize(state, case))
     scene.width = state.width
     if case is None:
@@ -46,7 +46,7 @@ def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float) -> float:
     wide = plan.width == WIDTH
     pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
     if wide:
-        pen.label("suspects/head", 24, y + 21, "suspect", "t11 ink3")
+        pen.label("suspects/head", 24, y + 21, "possible cause", "t11 ink3")
     for server, x in plan.x.items():
         pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", max_width=plan.pitch - 20)
     y += 48
@@ -101,7 +101,7 @@ def _draw_loss_card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
     card, height = Pen("loss"), 42 + 21 * len(lines)
     card.rect("box", 24, 0, plan.right - 24, height, "edge line base-raised", 10)
     card.path("tip", translate_path("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
-    head = f"What {server} says" if loss.quoted else f"What happened on {server}"
+    head = f"Error reported by {server}" if loss.quoted else f"What happened on {server}"
     card.label("head", 42, 26, head, "t14 w6")
     for i, line in enumerate(lines):
         card.label(f"line{i}", 42, 48 + 21 * i, line)
@@ -121,13 +121,13 @@ def _draw_recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> fl
         ring = message.id == case.id and state.selection != dot.key
         dot.circle("area", 0, 0, 9.5, "edge ink base-ground" if ring else "fill ground", 1.5)
         if message.deliveries or message.captured:
-            fate = "reached somebody"
+            fate = "delivered"
             dot.circle("dot", 0, 0, 5, "fill flight")
         elif message.verdict:
-            fate = "reached nobody"
+            fate = "not delivered"
             dot.add(*glyphs.message(f"{dot.key}/sign", "terminated", 0, 0, 5.5))
         else:
-            fate = "its end is not known"
+            fate = "outcome unknown"
             dot.add(*glyphs.message(f"{dot.key}/sign", "unseen", 0, 0, 7))
         title = f"{message.published_as}, {'a dry run ' if message.dry else ''}from {message.publisher}"
         pen.add(dot.group(f"{sanitize_text(title)}: {fate}.", x=left + DOT_PITCH * i, y=y, classes="card"))

@@ -78,7 +78,7 @@ def draw_path(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> flo
         _draw_server(pen, column, plan.x[column.server], y)
     if rest := [c for c in case.columns if c.server not in plan.x]:
         pen.label(
-            "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')}, in the table", "t11 ink3"
+            "more", 24, bottom + 4, f"and {pluralize(len(rest), 'more server')} (see the table)", "t11 ink3"
         )
         for i, column in enumerate(rest):
             x = 244 + i * min(14, 200 / len(rest))
@@ -109,9 +109,9 @@ def _draw_server(pen: Pen, column: Column, x: float, y: float) -> None:
         classes if reported else f"{classes} ink3",
     )
     tooltips = {
-        "told": "had the message",
-        "silent": "has sent no trace",
-        "missed": "was not sent the message",
+        "told": "received the message",
+        "silent": "has not sent a trace",
+        "missed": "did not receive the message",
     }
     pen.add(disc.group(f"{sanitize_text(column.server)} {tooltips[column.status]}.", x=x, y=y))
 
@@ -131,7 +131,7 @@ def _draw_link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> N
             link.label("via", middle, y + 17, column.via, "t11 ink3 middle")
         text = took if lane == y else f"{column.via} {took}"
         link.label("took", middle, lane - 7, text, "t11 ink2 num middle")
-    pen.add(link.group(sanitize_text(f"The {column.via or 'way'} from {column.parent} to {column.server}.")))
+    pen.add(link.group(sanitize_text(f"The {column.via or 'link'} from {column.parent} to {column.server}.")))
 
 
 def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> float:
@@ -141,7 +141,7 @@ def _draw_listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float
         c.status == "missed" or any(entry.fate == "lost" for entry in c.listeners) for c in case.columns
     )
     if case.loss is not None and case.loss.server == column.server and not drawn:
-        rows.append(Listener("", "lost", "it ends here"))
+        rows.append(Listener("", "lost", "lost here"))
     rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural_key(entry.name)))
     hidden = rows[MAX_LISTENERS - 1 :] if rows[MAX_LISTENERS:] else []
     x, max_width = plan.x[column.server], plan.pitch - 62

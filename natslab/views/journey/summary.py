@@ -16,49 +16,52 @@ def describe(state: State) -> tuple[str, str]:
     return summarize(state, case_of(state))
 
 
+VERDICT_LABELS = {"guilty": "the cause", "cleared": "ruled out", "unknown": "unknown"}
+
+
 def summarize(state: State, case: Case | None) -> tuple[str, str]:
     """Return the headline and note for a diagnosis, or a hint on how to trace if `case` is None."""
     if case is None:
         if state.foreign:
-            note = "A dry run: %nats trace SUBJECT. Real messages: %natslab attach … --traces SUBJECT"
-            return "natslab has seen no trace here yet.", note
+            note = "For a dry run: %nats trace SUBJECT. For real messages: %natslab attach … --traces SUBJECT"
+            return "natslab has not received any traces from this system yet.", note
         if not state.servers:
-            return "There is no server yet.", "Start one: %natslab up"
+            return "There are no servers yet.", "To start one: %natslab up"
         line = command("%nats trace", sanitize_text(example(state.of[0])) if state.of else "orders.new")
         return describe_outage(
             state
-        ) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
+        ) or "No messages have been traced yet.", f"Publish a message, or send a dry run: {line}"
     subject, loss = short_name(case.subject, 32), case.loss
     names = [short_name(name) for name in case.receivers]
     receivers = join_names([*names[:2], "others"] if names[3:] else names)
     reached = f"{'would reach' if case.dry else 'reached'} {receivers}"
-    notes = ["A dry run: a new message, delivered to nobody."] if case.dry else []
+    notes = ["This was a dry run: a test message that is traced but not delivered."] if case.dry else []
     if loss is not None:
         lost_text = f"A copy of {subject}" if names else subject
         where = f" on {short_name(loss.server)}" if case.traced else ""
         sentence = f"{lost_text} {'would be lost now' if case.dry else 'was lost'}{where}: {loss.why}."
         notes += [f"It {reached}."] if names else []
     elif case.gap:
-        sentence = f"Where {subject} ended is not known: {case.gap}."
+        sentence = f"The outcome of {subject} is unknown: {case.gap}."
         notes += [f"It {reached}."] if names else []
     else:
-        over = f", over {spell_number(len(case.columns))} servers" if case.columns[1:] else ""
+        over = f" through {spell_number(len(case.columns))} servers" if case.columns[1:] else ""
         sentence = f"{subject} {reached}{over}."
-        notes += ["No server reports a loss."] if case.traced else []
+        notes += ["No server reported a loss."] if case.traced else []
     if case.told and not case.dry:
         notes.append(f"The publisher {case.told}.")
     if not case.traced:
-        notes.append("What a stream takes, or another user sends, has no trace.")
+        notes.append("Messages captured by a stream or sent by another user are not traced.")
     return shorten(sentence, 850, "t16 w5"), join_note(notes)
 
 
 def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
     """Return the finding for a cause of loss on a server, or an "unknown" one that says why there is none."""
     if column.status == "missed":
-        return Finding("unknown", "never had it")
+        return Finding("unknown", "never received it")
     if column.status == "silent" or not case.traced:
         return column.findings.get(suspect, Finding("unknown", "no trace"))
-    return column.findings.get(suspect, Finding("unknown", "not known" if case.gap else "it ended before"))
+    return column.findings.get(suspect, Finding("unknown", "unknown" if case.gap else "step not reached"))
 
 
 def table(state: State) -> Table:
@@ -66,7 +69,7 @@ def table(state: State) -> Table:
 
     It has no rows if there is no message yet.
     """
-    result = Table(["server", "what", "verdict", "evidence"], [], [])
+    result = Table(["server", "item", "result", "evidence"], [], [])
     case = case_of(state)
     if case is None:
         return result
@@ -79,7 +82,7 @@ def table(state: State) -> Table:
     for column in case.columns:
         for suspect, (question, _) in SUSPECTS.items():
             verdict, text, evidence = finding_of(case, column, suspect)
-            add_row(column.server, question, verdict, f"{text} {evidence}".strip())
+            add_row(column.server, question, VERDICT_LABELS[verdict], f"{text} {evidence}".strip())
         for listener in sorted(column.listeners):
             add_row(
                 column.server,
@@ -88,5 +91,5 @@ def table(state: State) -> Table:
                 listener.words,
             )
     for loss in case.losses:
-        add_row(loss.server, "why", "lost", loss.evidence)
+        add_row(loss.server, "reason", "lost", loss.evidence)
     return result

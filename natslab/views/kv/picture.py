@@ -38,10 +38,10 @@ from natslab.views.kv.summary import (
 )
 
 TITLE = "Key-value"
-SOURCES = "seen in the bucket's stream and its answers"
+SOURCES = "from the bucket's stream and PubAcks"
 TOP = 122.0  # y of the first section
 #: The label under removed revisions, by reason.
-REASON_LABELS = {reason: reason for reason in REMOVAL_TEXTS} | {"history": "past history"}
+REASON_LABELS = {reason: reason for reason in REMOVAL_TEXTS} | {"history": "history limit"}
 
 
 def draw(state: State) -> Scene:
@@ -86,8 +86,8 @@ def _build_controls(state: State) -> list[Action]:
             Action(command("nats kv put", name, key.name, next_value), f"Put {short_name(key.name, 12)}")
         )
         if key.value is not None:
-            actions.append(Action(command("nats kv del", name, key.name, flags="-f"), "Delete it"))
-            actions.append(Action(command("nats kv purge", name, key.name, flags="-f"), "Purge it"))
+            actions.append(Action(command("nats kv del", name, key.name, flags="-f"), "Delete key"))
+            actions.append(Action(command("nats kv purge", name, key.name, flags="-f"), "Purge key"))
     actions.append(Action(command("nats kv watch", name), "Watch"))
     return actions
 
@@ -104,13 +104,13 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
     gone = sum(key.written - key.kept for b in sections for key in b.keys.values())
     legend = [
         Legend("stored edge base-ground", "square", "value", ops.count("put")),
-        Legend("odd fill", "square", "drains with its TTL", expiring),
+        Legend("odd fill", "square", "TTL remaining", expiring),
         Legend("edge ink2 none", "ring", "delete", ops.count("del")),
         Legend("edge ink", "line", "purge", ops.count("purge")),
         Legend("edge ink2 none", "diamond", "expiry marker", ops.count("marker")),
-        Legend("ghost", "square", "gone", 0 if all(e.kept for e in entries) else gone),
+        Legend("ghost", "square", "removed", 0 if all(e.kept for e in entries) else gone),
         Legend("done fill", "tick", "accepted", sum(t.ok for t in tries)),
-        Legend("dead fill", "cross", "refused", sum(not t.ok for t in tries)),
+        Legend("dead fill", "cross", "rejected", sum(not t.ok for t in tries)),
         Legend("edge ink", "ring", "watcher", watching),
     ]
     return [item for item in legend if item.count]
@@ -165,19 +165,22 @@ class _Section:
         pen.label("name", NAMES, self.top + 14, runs)
         pen.label("facts", self.plan.at.end, self.top + 14, counts, "t12 ink3 end num")
         full = short_name(bucket.name, 60)
-        title = f"Bucket {full} {format_settings(bucket) or 'is there'}; its stream is KV_{full}."
+        title = (
+            f"Bucket {full} ({format_settings(bucket) or 'settings unknown'}) is backed by the stream "
+            f"KV_{full}."
+        )
         if gone:
-            title = f"{sanitize_text(bucket.name)} is deleted."
+            title = f"{sanitize_text(bucket.name)} was deleted."
         light = [f"stream/KV_{bucket.name}"]
         self.pen.add(pen.group(title, state={"keys": keys, "revision": bucket.rev}, light=light))
 
     def draw_placeholder(self) -> float:
         """Draw a box that explains why the bucket has no key lanes, and return the y below it."""
-        bucket, text = self.bucket, "no key yet"
+        bucket, text = self.bucket, "no keys yet"
         if bucket.messages:
-            text = f"{pluralize(bucket.messages, 'revision')} that this lab did not see singly"
+            text = f"{pluralize(bucket.messages, 'revision')} not observed individually"
         elif bucket.counted:
-            text = f"{pluralize(bucket.counted, 'revision')} came in a rush"
+            text = f"{pluralize(bucket.counted, 'revision')} arrived too quickly to show"
         key = f"none/{bucket.name}"
         self.pen.rect(f"{key}/box", NAMES, self.top + 30, self.plan.at.end - NAMES, 44, "ghost", 8)
         self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, text, "t13 ink3 middle")
@@ -216,7 +219,7 @@ class _Section:
         if earlier:
             mark_key = f"earlier/{self.bucket.name}/{key.name}"
             count_text = pluralize(earlier, "earlier revision")
-            title = f"{count_text} of {short_name(key.name)} kept, left of the columns."
+            title = f"{count_text} of {short_name(key.name)} stored before the revisions shown here."
             self.pen.label(
                 mark_key, self.plan.at.grid, y + 4, f"+{format_int(earlier)}", "t12 ink2 num", title=title
             )
@@ -254,17 +257,17 @@ class _Section:
         x = NAMES + text_width(text, "t11 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
             pen.add(*pips(f"{pen.key}/pip", x, y + 6, kept, depth))
-        title = f"Key {short_name(key.name, 80)}: {text} revisions kept"
-        title += f", {pluralize(key.written, 'write')} seen."
+        title = f"Key {short_name(key.name, 80)}: {text} {'revision' if text == '1' else 'revisions'} stored"
+        title += f", {pluralize(key.written, 'write')} observed."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
 
     def format_tooltip(self, key: Key, entry: Entry) -> str:
         """Return a revision's tooltip: its value or operation, writer, removal reason and remaining TTL."""
         content = {
             "put": f"{short_name(format_value(entry), 60)}",
-            "del": "a delete",
-            "purge": "a purge",
-            "marker": f"a marker of the server, {entry.value}",
+            "del": "a delete marker",
+            "purge": "a purge marker",
+            "marker": f"a marker written by the server ({entry.value})",
         }[entry.op]
         writer = f", written by {short_name(entry.client)}" if entry.client else ""
         removal = "" if entry.kept else f"; {REMOVAL_TEXTS[entry.why]}"
@@ -363,7 +366,7 @@ class _Section:
         below = not plan.at.answers
         x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
         sign = icons.draw_accepted if attempt.ok else icons.draw_refused
-        head = "accepted" if attempt.ok else "refused"
+        head = "accepted" if attempt.ok else "rejected"
         text = format_verdict(attempt).split(": ", 1)[-1]
         if attempt.code and attempt.code != 10071:
             text = f"error {attempt.code}"
@@ -374,7 +377,7 @@ class _Section:
         pen.add(*sign(mark_key, x + 8, line - 1))
         pen.label("head", x + 24, line - (-3 if below else 1), head, "t13 w6")
         pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", max_width=max_width)
-        title = f"A write of {short_name(key.name, 40)}{writer} was {format_verdict(attempt)}."
+        title = f"A write to {short_name(key.name, 40)}{writer} was {format_verdict(attempt)}."
         self.pen.add(pen.group(title, state={"expected": attempt.expected, "ok": attempt.ok}))
         target = attempt.rev or attempt.actual
         if attempt.expected < 0 or (target and target not in plan.revs):
@@ -396,8 +399,8 @@ class _Section:
     def draw_hidden_keys(self, y: float) -> float:
         """Draw the count of keys without a lane and a bar strip of their writes; return the y below it."""
         rest, pen = self.plan.rest, Pen(f"more/{self.bucket.name}")
-        text = f"{format_int(len(rest))} more keys"
-        title = f"{text}; they changed less often than the ones above."
+        text = pluralize(len(rest), "more key")
+        title = f"{text} that changed less often than the keys above."
         pen.label("words", NAMES, y + 11, text, "t12 ink2")
         max_width = self.plan.at.end - self.plan.at.grid
         step = max(1, math.ceil(len(rest) / (max_width / 3)))
@@ -420,14 +423,14 @@ class _Section:
         bucket = self.bucket
         self.pen.path(f"watch/{bucket.name}/line", f"M{NAMES:g} {y:g}H{self.plan.at.end:g}", "edge hair")
         self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t11 ink3")
-        caption = "each eye stands at the last revision it was told"
+        caption = "each eye marks the last revision the watcher received"
         self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t11 ink3")
         y += 40
         for watcher in visible:
             self.draw_watcher(watcher, y)
             y += 34
         if hidden:
-            text = f"and {len(hidden)} more watchers"
+            text = f"and {pluralize(len(hidden), 'more watcher')}"
             self.pen.label(f"watchers/{bucket.name}", NAMES, y + 2, text, "t12 ink3")
             y += 22
         return y - 10
@@ -459,11 +462,11 @@ class _Section:
         rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
-        text = "gone" if gone else format_initial(watcher)
+        text = "stopped" if gone else format_initial(watcher)
         pen.label("words", text_x, y + 4.5, text, "t12 ink2", max_width=self.plan.at.end - text_x)
         late = ", behind" if is_behind(bucket, watcher) and not gone else ""
         scope = short_name(watcher.pattern, 60) or "all keys"
-        title = f"{name} watches {scope}: last told revision {watcher.rev}{late}; {text}."
+        title = f"{name} watches {scope}: last received revision {watcher.rev}{late}; {text}."
         self.pen.add(pen.group(title, state={"revision": watcher.rev, "done": watcher.done >= 0}))
         if not gone:
             self.add_delivery_flight(watcher, x, y)
@@ -482,7 +485,7 @@ class _Section:
             f"told/{self.bucket.name}/{entry.rev}@{watcher.consumer}",
             f"M{x:g} {start:g}L{x:g} {y - 15:g}",
         )
-        title = f"{name} was told revision {entry.rev}."
+        title = f"{name} received revision {entry.rev}."
         self.flights.append(
             Flight(
                 key=key_,

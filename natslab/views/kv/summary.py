@@ -13,12 +13,12 @@ from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try
 
 OPS = {"put": "put", "del": "delete", "purge": "purge", "marker": "marker"}
 REMOVAL_TEXTS = {
-    "history": "left the history",
+    "history": "removed by the history limit",
     "purged": "purged",
     "expired": "expired",
     "erased": "erased",
-    "full": "pushed out: the bucket is full",
-    "gone": "gone",
+    "full": "discarded because the bucket is full",
+    "gone": "removed",
 }
 
 
@@ -34,13 +34,13 @@ def format_settings(bucket: Bucket) -> str:
     """Return a bucket's mirror, history, TTL and marker settings as one line; "" if none is known."""
     parts = []
     if bucket.mirror:
-        parts.append(f"a mirror of {short_name(bucket.mirror)}")
+        parts.append(f"mirror of {short_name(bucket.mirror)}")
     if bucket.history:
-        parts.append(f"keeps {bucket.history} of each key")
+        parts.append(f"history {bucket.history}")
     if bucket.ttl:
-        parts.append(f"for {format_duration(bucket.ttl)}")
+        parts.append(f"TTL {format_duration(bucket.ttl)}")
     if bucket.marker:
-        parts.append(f"markers stay {format_duration(bucket.marker)}")
+        parts.append(f"marker TTL {format_duration(bucket.marker)}")
     return " · ".join(parts)
 
 
@@ -50,16 +50,16 @@ def format_kept(bucket: Bucket, key: Key) -> str:
 
 
 def format_verdict(attempt: Try) -> str:
-    """Return the outcome of a write attempt, e.g. "refused: expected 4, is 7"."""
+    """Return the outcome of a write attempt, e.g. "rejected: expected 4, found 7"."""
     if attempt.ok:
         if attempt.expected:
-            return f"accepted: expected {attempt.expected}, became {attempt.rev}"
-        return f"accepted: was new, became {attempt.rev}"
+            return f"accepted: expected {attempt.expected}, wrote {attempt.rev}"
+        return f"accepted: new key, wrote {attempt.rev}"
     if attempt.code != 10071:
-        return f"refused, error {attempt.code}: {attempt.error}"
+        return f"rejected with error {attempt.code}: {attempt.error}"
     if attempt.expected == 0:
-        return f"refused: expected none, is {attempt.actual}"
-    return f"refused: expected {attempt.expected}, is {attempt.actual}"
+        return f"rejected: expected none, found {attempt.actual}"
+    return f"rejected: expected {attempt.expected}, found {attempt.actual}"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -69,11 +69,11 @@ def describe(state: State) -> tuple[str, str]:
     """
     if not state.buckets:
         if describe_outage(state):
-            return describe_outage(state), "Buckets appear here when one is up."
+            return describe_outage(state), "Buckets appear here once a server is running."
         if state.of:
             name = state.of[0].split("/", 1)[0]
-            return f"There is no bucket {short_name(name, 30)} yet.", _create_hint(name)
-        return "There is no key-value bucket yet.", _create_hint("CFG")
+            return f"There is no bucket named {short_name(name, 30)} yet.", _create_hint(name)
+        return "There are no key-value buckets yet.", _create_hint("CFG")
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     note = join_note(_notes(state, bucket))
     return _headline(bucket), note
@@ -81,7 +81,7 @@ def describe(state: State) -> tuple[str, str]:
 
 def _create_hint(name: str) -> str:
     """Return a hint with the command that creates bucket `name`, or CFG if it is not an identifier."""
-    return f"Make one: %js kv add {name if name.isidentifier() else 'CFG'}"
+    return f"To create one: %js kv add {name if name.isidentifier() else 'CFG'}"
 
 
 def _headline(bucket: Bucket) -> str:
@@ -89,43 +89,46 @@ def _headline(bucket: Bucket) -> str:
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
         keys = pluralize(max(len(bucket.keys), bucket.told), "key")
-        return f"{name} is deleted, and its {keys} with it." if bucket.keys else f"{name} is deleted."
+        return f"{name} was deleted, along with its {keys}." if bucket.keys else f"{name} was deleted."
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
     if attempt is not None and not attempt.ok and _is_latest(attempt, key):
         return _describe_refusal(bucket, attempt)
     if key is None or not key.entries:
         if bucket.messages:
-            return f"{name} has {pluralize(bucket.told, 'key')}, written before this lab looked."
-        return f"{name} is a new bucket: it has no key yet."
+            return f"{name} has {pluralize(bucket.told, 'key')}, written before the lab started observing it."
+        return f"Bucket {name} has no keys."
     entry = key.entries[-1]
     key_name, kept = short_name(key.name), format_kept(bucket, key)
-    suffix = "" if bucket.history == 1 else f": {kept} revisions kept" if bucket.history else ""
+    suffix = "" if bucket.history == 1 else f", with {kept} revisions stored" if bucket.history else ""
     if entry.why == "expired":
         return _describe_expiry(bucket, entry, key_name)
     if entry.why:
-        return f"Key {key_name} is gone: revision {entry.rev} was {REMOVAL_TEXTS[entry.why]}."
+        return f"Key {key_name} no longer exists: revision {entry.rev} was {REMOVAL_TEXTS[entry.why]}."
     if entry.op == "put":
         if entry.expected > 0:
-            detail = f"its writer had seen revision {entry.expected}, and nothing came between."
+            detail = f"the update succeeded because the key was still at revision {entry.expected}."
             return first_short(
                 f"Key {key_name} is at revision {entry.rev}: {detail}",
                 f"Key {key_name} is at revision {entry.rev}{suffix}.",
             )
         value = short_name(format_value(entry), 24) if len(format_value(entry)) <= 24 else ""
         status = (
-            f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
+            f"is “{value}” at revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
         )
         return first_short(
             f"Key {key_name} {status}{suffix}.", f"Key {key_name} is at revision {entry.rev}{suffix}."
         )
     if entry.op == "del":
         if bucket.history == 1 or key.kept == 1:
-            return f"Key {key_name} is deleted: revision {entry.rev} is a message that says so."
-        return f"Key {key_name} is deleted: revision {entry.rev} says so. {kept} revisions are kept."
+            return f"Key {key_name} was deleted: revision {entry.rev} is its delete marker."
+        return (
+            f"Key {key_name} was deleted: revision {entry.rev} is its delete marker. {kept} revisions "
+            "are stored."
+        )
     if entry.op == "purge":
-        return f"Key {key_name} is purged: revision {entry.rev} cut off everything before it."
-    return f"Key {key_name} expired: the server wrote revision {entry.rev} to say so."
+        return f"Key {key_name} was purged: revision {entry.rev} removed all of its earlier revisions."
+    return f"Key {key_name} expired, and the server wrote a marker as revision {entry.rev}."
 
 
 def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
@@ -133,8 +136,8 @@ def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
     name = short_name(bucket.name)
     if entry.op == "marker":
         stayed = (
-            f"; its marker, revision {entry.rev}, stayed "
-            f"{format_duration(entry.ttl or bucket.marker)} and went too"
+            f", and its marker (revision {entry.rev}) expired after "
+            f"{format_duration(entry.ttl or bucket.marker)}"
         )
         return first_short(
             f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
@@ -142,10 +145,10 @@ def _describe_expiry(bucket: Bucket, entry: Entry, key_name: str) -> str:
         )
     if entry.op in ("del", "purge"):
         verb = "deleted" if entry.op == "del" else "purged"
-        return f"Key {key_name} is gone: revision {entry.rev}, which said that it was {verb}, expired."
+        return f"Key {key_name} was {verb}, and its marker (revision {entry.rev}) has expired."
     if bucket.marker:
-        return f"Key {key_name} expired: revision {entry.rev} is gone, and a marker says so."
-    return f"Key {key_name} expired, and nothing tells its watchers: {name} has no markers."
+        return f"Key {key_name} expired: revision {entry.rev} was removed, and a marker records the expiry."
+    return f"Key {key_name} expired. Watchers are not notified because {name} has no limit markers."
 
 
 def _is_latest(attempt: Try, key: Key | None) -> bool:
@@ -158,13 +161,13 @@ def _describe_refusal(bucket: Bucket, attempt: Try) -> str:
     key_name = short_name(attempt.key)
     if attempt.code != 10071:
         return first_short(
-            f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
-            f"A write of key {key_name} was refused, error {attempt.code}.",
+            f"A write to key {key_name} was rejected with error {attempt.code}: {attempt.error}.",
+            f"A write to key {key_name} was rejected with error {attempt.code}.",
         )
     if attempt.expected == 0:
-        return f"Key {key_name} could not be created: it is there, at revision {attempt.actual}."
-    mismatch = f"it expected revision {attempt.expected} and found {attempt.actual}"
-    return f"A write of key {key_name} was refused: {mismatch}."
+        return f"Key {key_name} could not be created because it already exists at revision {attempt.actual}."
+    mismatch = f"it expected revision {attempt.expected} but found {attempt.actual}"
+    return f"A write to key {key_name} was rejected: {mismatch}."
 
 
 def _notes(state: State, bucket: Bucket) -> Iterator[str]:
@@ -173,10 +176,10 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
         if bucket.watchers:
-            yield "Its watchers hear nothing any more."
+            yield "Its watchers no longer receive updates."
         return
     if not bucket.keys and not bucket.messages:
-        yield f"Write one: %js kv put {bucket.name if bucket.name.isidentifier() else 'CFG'} color blue"
+        yield f"To write a key: %js kv put {bucket.name if bucket.name.isidentifier() else 'CFG'} color blue"
         return
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)
@@ -187,25 +190,28 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
         and attempt.expected > 0
         and _is_latest(attempt, key)
     ):
-        yield "Somebody wrote in between. Read again, then write again."
+        yield "Another write changed the key first. Read the key again, then retry the write."
     elif key is not None and key.entries and not key.entries[-1].why:
         entry = key.entries[-1]
         lost = sum(e.why == "history" and e.gone >= entry.t for e in key.entries)
         if lost:
-            yield f"The oldest made room: {name} keeps {pluralize(bucket.history, 'revision')} of each key."
+            yield (
+                f"The oldest revision was removed because {name} keeps "
+                f"{pluralize(bucket.history, 'revision')} per key."
+            )
         elif entry.op == "del" and bucket.history != 1:
             yield "A purge would also remove the older values."
         elif entry.op == "purge":
-            yield "Only the mark that it is purged is left."
+            yield "Only the purge marker remains."
     if bucket.counted:
-        yield f"{pluralize(bucket.counted, 'revision')} came in a rush and were only counted."
+        yield f"{pluralize(bucket.counted, 'revision')} arrived too quickly to show individually."
     active, hidden = visible_watchers(state, bucket)
     active = [w for w in (*active, *hidden) if w.gone == math.inf]
     if len(active) == 1:
-        yield f"{watcher_name(active[0])} watches{_progress_clause(bucket, active[0])}."
+        yield f"{watcher_name(active[0])} is watching{_progress_clause(bucket, active[0])}."
     elif active:
         lagging = [w for w in active if is_behind(bucket, w)]
-        status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all have seen the newest"
+        status = f"{pluralize(len(lagging), 'is', 'are')} behind" if lagging else "all are up to date"
         yield f"{pluralize(len(active), 'watcher')}: {status}."
 
 
@@ -217,8 +223,8 @@ def is_behind(bucket: Bucket, watcher: Watcher) -> bool:
 def _progress_clause(bucket: Bucket, watcher: Watcher) -> str:
     """Return a sentence ending about the last revision that a watcher received, or that it got none."""
     if not watcher.rev:
-        return " and was told nothing yet"
-    return f" and was last told revision {watcher.rev}"
+        return " but has not received anything yet"
+    return f" and last received revision {watcher.rev}"
 
 
 def watcher_name(watcher: Watcher) -> str:
@@ -229,13 +235,13 @@ def watcher_name(watcher: Watcher) -> str:
 def format_initial(watcher: Watcher) -> str:
     """Return a short text saying whether a watcher has received all initial values."""
     if watcher.done < 0:
-        return "initial values under way"
-    return f"initial values done at {watcher.done}" if watcher.done else "no initial values to tell"
+        return "loading initial values"
+    return f"initial values end at {watcher.done}" if watcher.done else "no initial values"
 
 
 def format_retention(entry: Entry) -> str:
-    """Return "kept" for a retained revision, otherwise the reason why it was removed."""
-    return "kept" if entry.kept else REMOVAL_TEXTS[entry.why]
+    """Return "stored" for a retained revision, otherwise the reason why it was removed."""
+    return "stored" if entry.kept else REMOVAL_TEXTS[entry.why]
 
 
 def format_value(entry: Entry) -> str:
@@ -264,7 +270,7 @@ def table(state: State) -> Table:
         if lagging:
             counts.append(f"{lagging} behind")
         if bucket.counted:
-            counts.append(f"{format_int(bucket.counted)} only counted")
+            counts.append(f"{format_int(bucket.counted)} counted only")
         add_row(
             f"bucket/{bucket.name}",
             bucket.name,
@@ -276,7 +282,7 @@ def table(state: State) -> Table:
         )
         plan = plan_bucket(state, bucket)
         for key in plan.keys:
-            kept = f"{format_kept(bucket, key)} kept"
+            kept = f"{format_kept(bucket, key)} stored"
             value = key.value if key.value is not None else "no value"
             add_row(f"key/{bucket.name}/{key.name}", key.name, "", "", value, kept, "")
             earlier = plan.left(key)
@@ -305,12 +311,12 @@ def table(state: State) -> Table:
                 cells = ("", op, attempt.value, format_verdict(attempt), attempt.client)
                 add_row(f"try/{bucket.name}/{key.name}", key.name, *cells)
         if plan.rest:
-            rest_text = f"{format_int(len(plan.rest))} more keys"
-            kept = f"{format_int(sum(k.kept for k in plan.rest))} kept"
+            rest_text = pluralize(len(plan.rest), "more key")
+            kept = f"{format_int(sum(k.kept for k in plan.rest))} stored"
             add_row(f"more/{bucket.name}", rest_text, "", "", "", kept, "")
         visible, hidden = visible_watchers(state, bucket)
         for watcher in visible:
-            role = "watcher" if watcher.gone == math.inf else "watcher, gone"
+            role = "watcher" if watcher.gone == math.inf else "stopped watcher"
             add_row(
                 f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", format_int(watcher.rev),
                 role, "", format_initial(watcher), watcher_name(watcher),
@@ -318,7 +324,7 @@ def table(state: State) -> Table:
         if hidden:
             count = sum(w.gone == math.inf for w in (*visible, *hidden))
             add_row(
-                f"watchers/{bucket.name}", f"{len(hidden)} more", "", "watchers", "", f"{count} there", ""
+                f"watchers/{bucket.name}", f"{len(hidden)} more", "", "watchers", "", f"{count} active", ""
             )
     for bucket in others:
         status = "deleted" if bucket.gone < math.inf else format_settings(bucket)

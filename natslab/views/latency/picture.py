@@ -66,9 +66,9 @@ def draw(state: State) -> Scene:
     scene.height = top + 4
     if bins:
         scene.legend = [
-            Legend("flight fill", "square", "how many took so long"),
-            Legend(_P50, "circle", "p50, the median"),
-            Legend(_P99, "circle", "p99: one in a hundred took longer"),
+            Legend("flight fill", "square", "latency distribution"),
+            Legend(_P50, "circle", "p50 (median)"),
+            Legend(_P99, "circle", "p99 (1% took longer)"),
         ]
     return scene
 

@@ -23,26 +23,36 @@ def describe(state: State) -> tuple[str, str]:
     """
     runs = state.runs
     if not runs and state.total:
-        return "No run has that number or word.", "All of them: %natslab view latency"
+        return "No run matches that number or label.", "To show all runs: %natslab view latency"
     if not runs:
-        hint = "" if state.foreign else "Measure something: %nats bench js pub sync foo --create"
-        return describe_outage(state) or "No benchmark has run.", hint
+        hint = "" if state.foreign else "To run a benchmark: %nats bench js pub sync foo --create"
+        return describe_outage(state) or "No benchmarks have been run.", hint
     tails = sorted((run.percentiles["p99"], number) for number, run in runs.items() if run.percentiles)
-    note = "Another machine, or another moment, gives other numbers."
+    note = "Results vary between machines and from run to run."
     if any(runs[number].loop == "closed loop" for _, number in tails):
-        note = "A closed loop sends nothing while it waits, so a stall counts only for what was under way."
+        note = (
+            "A closed loop sends nothing while it waits, so a stall shows only in the messages that "
+            "were already in flight."
+        )
     if len(tails) > 1:
         (low, best), (high, worst) = tails[0], tails[-1]
-        return f"p99 goes from {format_wait(low)} in run {best} to {format_wait(high)} in run {worst}.", note
+        return (
+            f"p99 ranges from {format_wait(low)} in run {best} to {format_wait(high)} in run {worst}.",
+            note,
+        )
     if tails:
         tail, number = tails[0]
         median = format_wait(runs[number].percentiles["p50"])
-        return f"In run {number} p50 is {median}, and p99 is {format_wait(tail)}.", note
+        return f"In run {number}, p50 is {median} and p99 is {format_wait(tail)}.", note
     number = max(runs, key=lambda number: runs[number].rate)
     if not runs[number].rate:
-        return "Too few messages to tell how fast they were.", "Give more --msgs."
+        return (
+            "There were too few messages to measure a rate.",
+            "Increase --msgs and run the benchmark again.",
+        )
     return (
-        f"Run {number} did{' the most:' * (len(runs) > 1)} {format_rate(runs[number])} messages a second.",
+        f"Run {number} {'was the fastest, at' if len(runs) > 1 else 'reached'} {format_rate(runs[number])} "
+        "messages per second.",
         note,
     )
 
@@ -60,5 +70,5 @@ def table(state: State) -> Table:
         ]
         for number, run in state.runs.items()
     ]
-    columns = ["run", "of", "messages", "a second", *PERCENTILES, "timed"]
+    columns = ["run", "command", "messages", "per second", *PERCENTILES, "loop"]
     return Table(columns, rows, [f"run/{number}" for number in state.runs])

@@ -27,7 +27,7 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     pitch = slot_width + GAP
     arrivals = arrivals[-max_slots(places, slot_width) :]
     title = f"{short_name(stream.name, 40)}\u2002"
-    text = f"{pluralize(len(links), 'source')} in one stream: its own numbers above, theirs in the slots"
+    text = f"{pluralize(len(links), 'source')}: its own sequence numbers above, the sources' in the boxes"
     text = fit(text, places.end - NAMES - text_width(title, "t14 w6"), "t12")
     pen = Pen()
     pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 12:g}H{places.end:g}", "edge hair")
@@ -51,7 +51,11 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     for link, y in zip(links, ys, strict=True):
         pen.add(_draw_source_label(stream, link, places, y))
     if not arrivals:
-        text = f"{pluralize(stream.messages, 'message')}, told only in sum" if stream.messages else "empty"
+        text = (
+            f"{pluralize(stream.messages, 'message')}, not observed individually"
+            if stream.messages
+            else "empty"
+        )
         pen.label(f"braid/{stream.name}/none", places.grid, first + 4, text, "t12 ink3")
     bottom = ys[-1] + 26
     rest = format_unsourced(stream)
@@ -66,9 +70,9 @@ def format_unsourced(stream: Stream) -> str:
     """Return text that counts a stream's directly published and untracked messages; "" if none."""
     parts = []
     if stream.own:
-        parts.append(f"{pluralize(stream.own, 'message')} written here")
+        parts.append(f"{pluralize(stream.own, 'message')} published directly")
     if stream.rushed:
-        parts.append(f"{pluralize(stream.rushed, 'message')} came in a rush: only counted")
+        parts.append(f"{pluralize(stream.rushed, 'message')} arrived too quickly to show")
     return ", ".join(parts)
 
 
@@ -90,7 +94,8 @@ def _draw_slot(
     pen.rect("box", 0, 0, slot_width, SLOT, shape, 5, width=width)
     pen.label("n", slot_width / 2, 15, str(seq), f"t11 num middle{'' if present else ' ink3'}")
     return pen.group(
-        f"Message {copy_seq} of {short_name(stream.name, 40)} was {seq} of {short_name(link.origin, 40)}.",
+        f"Message {copy_seq} in {short_name(stream.name, 40)} is a copy of message {seq} in "
+        f"{short_name(link.origin, 40)}.",
         x=x,
         y=y - SLOT / 2,
         state={"what": "here" if present else "gone"},
@@ -105,7 +110,7 @@ def _draw_source_label(stream: Stream, link: Link, places: Places, y: float) -> 
     if link.carried:
         pen.label("count", places.side, y + 6, format_int(link.carried), "t20 w6 num")
         x = places.side + text_width(format_int(link.carried), "t20 w6") + 6
-        pen.label("word", x, y + 5, "came", "t12 ink3")
+        pen.label("word", x, y + 5, "copied", "t12 ink3")
     name = short_name(link.origin, 40)
-    title = f"{pluralize(link.carried, 'message')} of {short_name(stream.name, 40)} came from {name}."
+    title = f"{pluralize(link.carried, 'message')} in {short_name(stream.name, 40)} came from {name}."
     return pen.group(title, state={"came": link.carried})

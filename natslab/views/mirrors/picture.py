@@ -47,13 +47,13 @@ from natslab.views.mirrors.summary import (
 )
 
 TITLE_OF_VIEW = "Mirrors and sources"
-SOURCES = "seen in the server's report of each stream"
+SOURCES = "from the server's stream info"
 TOP = 158.0  # centre y of the first origin's row
 NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catching up
 #: The label for each reason why a message was removed from its stream.
 REASON_LABELS = {
-    "": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
-    "max_msgs_per_subject": "made room", "rollup": "rolled up",
+    "": "removed", "max_age": "max_age", "max_msgs": "max_msgs", "max_bytes": "max_bytes", "ttl": "expired",
+    "max_msgs_per_subject": "subject limit", "rollup": "rolled up",
 }  # fmt: skip
 
 
@@ -84,7 +84,7 @@ def draw(state: State) -> Scene:
         pen.add(*marks)
         y += 34
     if hidden:
-        pen.label("more/", NAMES, y - 12, f"and {len(hidden)} more origins", "t12 ink3")
+        pen.label("more/", NAMES, y - 12, f"and {pluralize(len(hidden), 'more origin')}", "t12 ink3")
         y += 20
     scene.marks, scene.height = pen.marks, y - 16
     scene.legend = _build_legend(scene.marks)
@@ -94,10 +94,14 @@ def draw(state: State) -> Scene:
 
 def _scale_caption(shown: list[Block], max_width: float) -> str:
     """Return the longest caption explaining the rows' sequence numbers that fits; "" if none does."""
-    captions = ["sequence numbers of the origin, for all its copies", "sequences of the origin", "sequences"]
+    captions = [
+        "sequence numbers in the origin, used for all of its copies",
+        "sequence numbers in the origin",
+        "sequences",
+    ]
     if any(block.slots and any(a != b for li in block.links for a, b in li.pairs) for block in shown):
-        base = "a column is one message"
-        captions = [f"{base}, with the number that it has in the stream of its row", base]
+        base = "each column is one message"
+        captions = [f"{base}, labelled with its sequence number in that row's stream", base]
     return next((caption for caption in captions if text_width(caption, "t11") <= max_width), "")
 
 
@@ -114,8 +118,8 @@ def _build_controls(state: State) -> list[Action]:
         actions += [Action(line(flags=f"--jetstream --count {n}"), f"Publish {n}") for n in (1, 100)]
     if origin.messages:
         remove = command("nats stream rmm", origin.name, origin.last, flags="-f")
-        actions.append(Action(remove, f"Delete {origin.last} upstream"))
-        actions.append(Action(command("nats stream purge", origin.name, flags="-f"), "Purge upstream"))
+        actions.append(Action(remove, f"Delete {origin.last} in origin"))
+        actions.append(Action(command("nats stream purge", origin.name, flags="-f"), "Purge origin"))
     return actions
 
 
@@ -124,10 +128,10 @@ def _build_legend(marks: list[Mark]) -> list[Legend]:
     present = {str(m.state["what"]) for m in walk(marks) if m.state.get("what")}
     entries = {
         "here": Legend("stored edge base-ground", "square", "message"),
-        "spared": Legend("ink edge base-panel2", "square", "gone upstream, kept here"),
-        "gone lag": Legend("ghost", "square", "gone, or not copied yet"),
-        "filtered": Legend("fill line", "circle", "not for this copy"),
-        "refused": Legend("dead fill", "square", "refused"),
+        "spared": Legend("ink edge base-panel2", "square", "removed from origin, kept here"),
+        "gone lag": Legend("ghost", "square", "removed or not yet copied"),
+        "filtered": Legend("fill line", "circle", "filtered out"),
+        "refused": Legend("dead fill", "square", "rejected"),
     }
     return [entry for kinds, entry in entries.items() if present & {*kinds.split()}]
 
@@ -166,7 +170,10 @@ class _Block:
             self.draw_copy(link, row_y)
         if self.block.rest:
             y += 40
-            text = f"and {len(self.block.rest)} more copies of {short_name(self.block.origin, 40)}"
+            text = (
+                f"and {pluralize(len(self.block.rest), 'more copy', 'more copies')} of "
+                f"{short_name(self.block.origin, 40)}"
+            )
             self.pen.label(f"more/{self.block.origin}", NAMES, y, text, "t12 ink3")
         return y + 26
 
@@ -183,7 +190,7 @@ class _Block:
             classes, width, dash = "edge dead", 2.0, "4 3"
         elif link.moved >= self.state.now - RECENTLY:
             classes, width = "edge flight", 3.0
-        title = f"{short_name(link.copy, 40)} reads {short_name(link.origin, 40)}"
+        title = f"{short_name(link.copy, 40)} copies from {short_name(link.origin, 40)}"
         title += f": {format_filters(link)}." if format_filters(link) else "."
         d = points_path(self.pipe_points(y), 10)
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
@@ -202,13 +209,13 @@ class _Block:
         )
         pen.add(port(f"{key}/port", dims.trunk, y, exists))
         title, details = (
-            f"{block_title(self.block)} It holds {format_range(origin)}.",
+            f"{block_title(self.block)} Stored messages: {format_range(origin)}.",
             {"messages": origin.messages},
         )
         light = [f"stream/{origin.name}"]
         self.pen.add(pen.group(title, state={**details, "last": origin.last}, light=light))
         if not exists:
-            text = "deleted" if origin.gone < math.inf else "there is no such stream here"
+            text = "deleted" if origin.gone < math.inf else "stream not found"
             self.pen.rect(f"{key}/none", dims.grid, y - 14, dims.room, 28, "ghost", 6)
             self.pen.label(f"{key}/why", dims.grid + dims.room / 2, y + 4.5, text, "t12 ink3 middle")
             return
@@ -225,12 +232,12 @@ class _Block:
             if origin.has(seq):
                 subject = origin.recent.get(seq, "")
                 suffix = f", {short_name(subject, 60)}" if subject else ""
-                title = f"Message {seq} of {short_name(origin.name, 40)}{suffix}."
+                title = f"Message {seq} in {short_name(origin.name, 40)}{suffix}."
                 self.draw_slot(mark_key, x, y, str(seq), "here", title)
             else:
                 reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, "")
                 gone.append((x, REASON_LABELS.get(reason, reason)))
-                title = f"Message {seq} is not in {short_name(origin.name, 40)} any more: {gone[-1][1]}."
+                title = f"Message {seq} is no longer in {short_name(origin.name, 40)} ({gone[-1][1]})."
                 self.draw_slot(mark_key, x, y, str(seq), "gone", title)
         used, previous, end = 0.0, "", 0.0
         for x, reason in gone:
@@ -279,8 +286,8 @@ class _Block:
             self.pen.label(f"{key}/empty", self.dims.grid, y + 4.5, "empty", "t12 ink3")
             return
         title = (
-            f"{short_name(stream.name, 40)} holds {pluralize(stream.messages, 'message')}, "
-            f"{format_range(stream)}."
+            f"{short_name(stream.name, 40)} stores {pluralize(stream.messages, 'message')} "
+            f"({format_range(stream)})."
         )
         details = {"first": first, "last": last}
         self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
@@ -343,11 +350,11 @@ class _Block:
         if format_stale_lag(self.state, link):
             text = format_stale_lag(self.state, link)
         elif (link.copy, link.origin) in find_loops(self.state):
-            text = "a loop: both ways"
+            text = "loop: copies both ways"
         elif kept:
-            text = f"{format_int(kept)} gone upstream"
+            text = f"{format_int(kept)} no longer in origin"
         elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
-            text = f"was up to {format_int(link.peak)} behind"
+            text = f"peak lag {format_int(link.peak)}"
         pen = Pen(key)
         if text:
             pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", max_width=dims.end - dims.side)
@@ -359,7 +366,7 @@ class _Block:
             title = f"{client} published to {subject} for {short_name(link.copy, 40)}: {error}."
             details = {"what": "refused"}
             pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
-            text = f"write refused, {bounce.code}"
+            text = f"write rejected ({bounce.code})"
             pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", max_width=dims.end - dims.side - 16)
         return pen.marks
 
@@ -370,7 +377,7 @@ class _Block:
         numbers = dict(link.pairs)
         if not link.mirror and not link.pairs and end >= block.low:
             line = f"M{block.x(block.low):g} {y:g}H{block.x(min(end, block.high)) + self.block.slot:g}"
-            title = f"{short_name(link.copy, 40)} has what it takes up to message {end}."
+            title = f"{short_name(link.copy, 40)} has copied all matching messages up to sequence {end}."
             mark_key = f"link/{link.origin}>{link.name}/line"
             self.pen.path(mark_key, line, "edge stored way", 3, title=title)
         for seq in range(block.low, block.high + 1):
@@ -384,18 +391,20 @@ class _Block:
                 and not (link.mirror and link.cut < math.inf and seq > origin.last)
             ):
                 gone = bool(origin.last) and not origin.has(seq) and link.cut == math.inf
-                number = f", there number {copy_seq}" if copy_seq != seq else ""
-                title = f"Message {seq} of {short_name(link.origin, 40)} is in {name}{number}"
-                ending = "; it is gone upstream." if gone else "."
+                number = f" as sequence {copy_seq}" if copy_seq != seq else ""
+                title = f"Message {seq} from {short_name(link.origin, 40)} is stored in {name}{number}"
+                ending = ", but was removed from the origin." if gone else "."
                 self.draw_slot(
                     mark_key, x, y, str(copy_seq), "spared" if gone else "here", title + ending, light
                 )
             elif copy_seq and copy_seq <= copy.last:
                 self.draw_slot(
-                    mark_key, x, y, str(copy_seq), "gone", f"Message {seq} is not in {name} any more.", light
+                    mark_key, x, y, str(copy_seq), "gone", f"Message {seq} is no longer in {name}.", light
                 )
             elif not link.takes(origin.recent.get(seq, "")) and seq in origin.recent:
-                self.draw_filtered(mark_key, x, y, f"Message {seq} is not for {name}.", light)
+                self.draw_filtered(
+                    mark_key, x, y, f"Message {seq} does not match the filter of {name}.", light
+                )
             elif origin.has(seq) and seq > end and link.cut == math.inf:
                 self.draw_slot(mark_key, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
 
@@ -412,13 +421,16 @@ class _Block:
             self.draw_bar(key, copy, y, copy.first, last)
             upstream = min(origin.first if origin.messages else last + 1, last + 1)
             if copy.messages and link.cut == math.inf and upstream > copy.first:
-                title = f"{short_name(link.copy, 40)} keeps what is gone upstream, before {upstream}."
+                title = (
+                    f"{short_name(link.copy, 40)} still stores the messages before {upstream}, which "
+                    "were removed from the origin."
+                )
                 attrs = {"width": 1.75, "title": title, "state": {"what": "spared"}}
                 x0, width = block.x(copy.first), max(3.0, block.x(upstream) - block.x(copy.first))
                 self.pen.rect(f"{key}/spared", x0, y - 8, width, 16, "ink edge base-panel2", 3, **attrs)
         elif end >= block.low:
             x1, faint = block.x(min(end, block.high) + 1), 0.6 if link.patterns else 1.0
-            title = f"{short_name(link.copy, 40)} has all it takes up to message {end}."
+            title = f"{short_name(link.copy, 40)} has copied all matching messages up to sequence {end}."
             width = max(2.0, x1 - dims.grid)
             self.pen.rect(
                 f"{key}/bar", dims.grid, y - 8, width, 16, "stored fill", 3, title=title, opacity=faint
@@ -427,7 +439,7 @@ class _Block:
         if lag and origin.last > end:
             x0, x1 = block.x(end + 1) + 2, block.x(origin.last + 1)
             title, details = (
-                f"{short_name(link.copy, 40)} lacks {pluralize(lag, 'message')}.",
+                f"{short_name(link.copy, 40)} has not yet copied {pluralize(lag, 'message')}.",
                 {"what": "lag"},
             )
             self.pen.rect(
@@ -450,6 +462,7 @@ class _Block:
                 y=y,
                 t0=link.moved,
                 t1=link.moved,
-                title=f"{short_name(link.copy, 40)} is at {format_int(reached(self.state, link))}.",
+                title=f"{short_name(link.copy, 40)} has reached sequence "
+                f"{format_int(reached(self.state, link))}.",
             )
         )

@@ -206,8 +206,8 @@ def unreachable_reason(state: State, link: Link) -> str:
         return ""
     fault = "held" if all(w.state == "held" for w in blocked) else "cut"
     if len(blocked) > 1:
-        return f"{len(blocked)} wires between {copy.place} and {origin.place} are {fault}"
-    return f"the wire between {blocked[0].a} and {blocked[0].b} is {fault}"
+        return f"{len(blocked)} links between {copy.place} and {origin.place} are {fault}"
+    return f"the link between {blocked[0].a} and {blocked[0].b} is {fault}"
 
 
 def _reachable_from(state: State, server: str) -> set[str]:
@@ -289,13 +289,13 @@ def link_problem(state: State, link: Link) -> str:
         return ""
     origin = state.streams.get(link.origin) or Stream(name=link.origin)
     if origin.gone < math.inf:
-        return "it was deleted"
+        return "the origin was deleted"
     if is_ahead(state, link):
-        return "it was recreated"
+        return "the origin was recreated"
     if link.error:
         return link.error
     if not origin.known and not link.external and link.told and state.now - link.told > 1:
-        return "it is not there"
+        return "the origin is missing"
     return unreachable_reason(state, link)
 
 

@@ -41,17 +41,20 @@ def describe(state: State) -> tuple[str, str]:
 def _describe_empty(state: State) -> tuple[str, str]:
     """Return the headline and a hint for when no mirror or source is shown."""
     if describe_outage(state):
-        return describe_outage(state), "Mirrors and sources appear here when one is up."
+        return describe_outage(state), "Mirrors and sources appear here once a server is running."
     if state.of:
-        return f"Nothing copies or is copied by {short_name(state.of[0], 30)}.", ""
+        return f"No mirror or source involves {short_name(state.of[0], 30)}.", ""
     names = [s.name for s in state.streams.values() if s.known]
     if not names:
         return (
-            "There is no stream yet, so nothing is copied.",
-            "Make one: %js stream add ORDERS --subjects orders.>",
+            "There are no streams yet, so there is nothing to copy.",
+            "To create one: %js stream add ORDERS --subjects orders.>",
         )
     origin = names[0] if names[0].isidentifier() else "ORDERS"
-    return "No stream copies another one.", f"Make a copy: %js stream add COPY --mirror {origin}"
+    return (
+        "No stream is a mirror or has sources.",
+        f"To create a mirror: %js stream add COPY --mirror {origin}",
+    )
 
 
 def _short(stream: str) -> str:
@@ -65,8 +68,8 @@ def _headline(state: State, links: list[Link]) -> str:
     broken = [li for li in active if link_problem(state, li)]
     if broken:
         link = min(broken, key=lambda li: (bool(cut_off_reason(state, li)), -behind(state, li)))
-        suffix = f" {pluralize(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
-        start = f"{_short(link.copy)} cannot copy {_short(link.origin)}"
+        suffix = f" {pluralize(len(broken), 'copy', 'copies')} have problems." if len(broken) > 1 else ""
+        start = f"{_short(link.copy)} cannot copy from {_short(link.origin)}"
         if cut_off_reason(state, link):
             start = _describe_cut_off(state, link)
         return first_short(f"{start}: {link_problem(state, link)}.{suffix}", f"{start}.{suffix}")
@@ -79,11 +82,11 @@ def _headline(state: State, links: list[Link]) -> str:
     if kept:
         link = kept[0]
         count = pluralize(spared(state, link), "message")
-        return f"{_short(link.copy)} still has {count} that {_short(link.origin)} has no more."
+        return f"{_short(link.copy)} still stores {count} that {_short(link.origin)} no longer has."
     cut = [li for li in links if li.cut < math.inf]
     if cut and not active:
         link = max(cut, key=lambda li: li.cut)
-        return f"{_short(link.copy)} is a stream of its own: it no longer copies {_short(link.origin)}."
+        return f"{_short(link.copy)} is now an independent stream and no longer copies {_short(link.origin)}."
     if len(active) == 1:
         return f"{_describe_caught_up(state, active[0])}."
     mirrors = sum(li.mirror for li in active)
@@ -105,10 +108,10 @@ def _describe_cut_off(state: State, link: Link) -> str:
     total = stream_of(state, link.origin).messages
     lag = min(behind(state, link), total)
     if not can_compute_lag(state, link):
-        return f"{copy} gets nothing of {origin} now"
+        return f"{copy} is not receiving messages from {origin}"
     if not lag:
-        return f"{copy} has all of {origin} and gets nothing now"
-    return f"{copy} has {format_int(total - lag)} of the {pluralize(total, 'message')} of {origin}"
+        return f"{copy} is up to date but cannot reach {origin}"
+    return f"{copy} has {format_int(total - lag)} of the {pluralize(total, 'message')} in {origin}"
 
 
 def _describe_caught_up(state: State, link: Link) -> str:
@@ -116,8 +119,8 @@ def _describe_caught_up(state: State, link: Link) -> str:
     copy = stream_of(state, link.copy)
     count = pluralize(copy.messages, "message")
     if link.mirror:
-        return f"{_short(link.copy)} mirrors {_short(link.origin)} and is caught up: {count}"
-    return f"{_short(link.copy)} takes from {_short(link.origin)} and is caught up: {count}"
+        return f"{_short(link.copy)} mirrors {_short(link.origin)} and is caught up, with {count}"
+    return f"{_short(link.copy)} sources from {_short(link.origin)} and is caught up, with {count}"
 
 
 def _notes(state: State, links: list[Link]) -> Iterator[str]:
@@ -128,48 +131,56 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     stale = [li for li in active if cut_off_reason(state, li) and behind(state, li) > li.lag]
     if stale:
         place, origin = stream_of(state, stale[0].copy).place, _short(stale[0].origin)
-        yield f"{place} still reports lag {format_int(stale[0].lag)}: it cannot know what came into {origin}."
+        yield (
+            f"{place} still reports a lag of {format_int(stale[0].lag)} because it cannot see new "
+            f"messages in {origin}."
+        )
     if skipping := next((li for li in active if is_ahead(state, li)), None):
-        yield f"{_short(skipping.copy)} skips the new messages up to sequence {format_int(skipping.skips)}."
+        yield (
+            f"{_short(skipping.copy)} skips the new origin's messages up to sequence "
+            f"{format_int(skipping.skips)}."
+        )
     elif any(link_problem(state, li) for li in active):
         unreachable = any(cut_off_reason(state, li) for li in active)
         yield (
-            "It goes on by itself when it can."
+            "Copying resumes automatically once the origin is reachable."
             if unreachable
-            else "It goes on by itself when the origin is there."
+            else "Copying resumes automatically once the origin is available."
         )
     bounce = state.bounces[-1] if state.bounces else None
     if bounce is not None and stream_of(state, bounce.stream).mirror:
         client = short_name(bounce.client) or "A client"
-        yield f"{client} tried to write into {_short(bounce.stream)}: refused, {bounce.code}."
+        yield (
+            f"{client} tried to write to {_short(bounce.stream)}, which rejected it with error {bounce.code}."
+        )
     if find_loops(state):
-        yield "Streams copy each other: only their filters keep messages from going round."
+        yield "These streams copy each other, and only their filters stop messages from looping."
     kept = [li for li in active if spared(state, li)]
     if kept and {reason for li in kept for reason in stream_of(state, li.origin).missing.values()} == {
         "acked"
     }:
-        yield "What is acked is deleted there, and being copied counts as an ack. The copy keeps it."
+        yield "The origin removes acked messages, and copying counts as an ack. The copy keeps them."
     elif kept:
-        yield "A delete or a purge is not copied. Yet it is no backup: later writes are."
+        yield "Deletes and purges are not copied, but later writes are, so a copy is not a backup."
     lagging = [li for li in active if behind(state, li)]
     if lagging:
-        yield "A copy is made after the publisher has its answer: there is always some lag."
+        yield "Messages are copied after the publisher receives its PubAck, so there is always some lag."
     cut = [li for li in links if li.cut < math.inf]
     if cut and cut[-1].mirror and active:
-        yield f"{_short(cut[-1].copy)} was promoted: it takes writes of its own."
+        yield f"{_short(cut[-1].copy)} was promoted and now accepts direct writes."
     has_mirror, has_source = any(li.mirror for li in active), any(not li.mirror for li in active)
     if has_mirror and has_source:
-        yield "A mirror keeps sequence numbers, a source gives its own."
+        yield "A mirror keeps the origin's sequence numbers; a sourcing stream assigns new ones."
     elif has_mirror and not lagging:
-        yield "A mirror keeps the sequence numbers and takes no writes of its own."
+        yield "A mirror keeps the origin's sequence numbers and does not accept direct writes."
     elif has_source and not lagging:
-        yield "A sourced message gets a number of its own and says where it came from."
+        yield "A sourced message gets a new sequence number and a header that names its origin."
 
 
 def format_kind(link: Link, stream: Stream) -> str:
-    """Return a link's kind: "mirror", "source", "source 2 of 3", "was a mirror" or "was a source"."""
+    """Return a link's kind: "mirror", "source", "source 2 of 3", "former mirror" or "former source"."""
     if link.cut < math.inf:
-        return "was a mirror" if link.mirror else "was a source"
+        return "former mirror" if link.mirror else "former source"
     if link.mirror:
         return "mirror"
     sources = sum(not li.mirror and li.cut == math.inf for li in stream.links)
@@ -180,32 +191,32 @@ def format_filters(link: Link) -> str:
     """Return a link's filter, subject transforms and external API prefix as text; "" if it has none."""
     parts = []
     if link.filter and not link.transforms:
-        parts.append(f"only {sanitize_text(link.filter)}")
+        parts.append(f"filter {sanitize_text(link.filter)}")
     parts += [f"{sanitize_text(a) or 'everything'} → {sanitize_text(b)}" for a, b in link.transforms]
     if link.external:
-        parts.append(f"through {sanitize_text(link.external)}")
+        parts.append(f"via {sanitize_text(link.external)}")
     return ", ".join(parts)
 
 
 def format_status(state: State, link: Link) -> str:
     """Return a link's short status, e.g. "caught up", "12 behind", "cut off" or its problem."""
     if link.cut < math.inf:
-        return "copies no more"
+        return "no longer copying"
     problem, lag = link_problem(state, link), behind(state, link)
-    if problem == "it was recreated":
-        return f"skips 1–{format_int(link.skips)}"
+    if problem == "the origin was recreated":
+        return f"skips up to seq {format_int(link.skips)}"
     if cut_off_reason(state, link):
         return f"{format_int(lag)} behind, cut off" if lag else "cut off"
     if problem:
-        return f"its origin{problem[2:]}" if problem in ("it was deleted", "it is not there") else problem
+        return problem
     return f"{format_int(lag)} behind" if lag else "caught up"
 
 
 def format_stale_lag(state: State, link: Link) -> str:
-    """Return "<server> says lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
+    """Return "<server> reports lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
     if not cut_off_reason(state, link) or behind(state, link) <= link.lag:
         return ""
-    return f"{sanitize_text(stream_of(state, link.copy).place)} says lag {format_int(link.lag)}"
+    return f"{sanitize_text(stream_of(state, link.copy).place)} reports lag {format_int(link.lag)}"
 
 
 def format_range(stream: Stream) -> str:
@@ -215,7 +226,7 @@ def format_range(stream: Stream) -> str:
 
 def table(state: State) -> Table:
     """Return a table with a row per origin, per copy and per source of a multi-source stream."""
-    result = Table(columns=["stream", "from", "how", "sequences", "messages", "state"], rows=[], keys=[])
+    result = Table(columns=["stream", "from", "kind", "sequences", "messages", "state"], rows=[], keys=[])
 
     def add_row(key: str, *cells: str) -> None:
         result.rows.append([sanitize_text(c) for c in cells])
@@ -224,7 +235,7 @@ def table(state: State) -> Table:
     shown, hidden = build_blocks(state)
     for block in shown:
         origin = stream_of(state, block.origin)
-        status = "" if origin.known else "deleted" if origin.gone < math.inf else "not there"
+        status = "" if origin.known else "deleted" if origin.gone < math.inf else "not found"
         add_row(
             f"origin/{block.origin}",
             block.origin,
@@ -254,13 +265,13 @@ def table(state: State) -> Table:
                     f"braid/{stream.name}/{link.index}",
                     stream.name,
                     link.origin,
-                    "came from",
+                    "sourced",
                     "",
                     carried,
                     "",
                 )
         if format_unsourced(stream):
-            add_row(f"braid/{stream.name}/rest", stream.name, "", "beside", "", "", format_unsourced(stream))
+            add_row(f"braid/{stream.name}/rest", stream.name, "", "other", "", "", format_unsourced(stream))
     if hidden:
         add_row("more/", f"{len(hidden)} more", "", "origins", "", "", "")
     if shown:
@@ -280,14 +291,14 @@ def _link_notes(state: State, link: Link) -> Iterator[str]:
     if format_filters(link):
         yield format_filters(link)
     if spared(state, link):
-        yield f"{format_int(spared(state, link))} gone upstream"
+        yield f"{format_int(spared(state, link))} no longer in origin"
     if reached(state, link) and not link.mirror:
-        yield f"reached {format_int(reached(state, link))}"
+        yield f"reached sequence {format_int(reached(state, link))}"
     bounce = next((b for b in reversed(state.bounces) if b.stream == link.copy), None)
     if bounce is not None:
-        yield f"write of {bounce.client or 'a client'} refused, {bounce.code}"
+        yield f"write by {bounce.client or 'a client'} rejected ({bounce.code})"
     if (link.copy, link.origin) in find_loops(state):
-        yield "a loop"
+        yield "part of a loop"
 
 
 def format_totals(state: State) -> str:
@@ -297,16 +308,17 @@ def format_totals(state: State) -> str:
     lagging = sum(behind(state, li) > 0 for li in links)
     broken = sum(bool(link_problem(state, li)) for li in links)
     counts = ((mirrors, "mirror"), (len(links) - mirrors, "source"))
-    parts = [pluralize(n, noun) for n, noun in counts if n] or ["nothing is copied now"]
+    parts = [pluralize(n, noun) for n, noun in counts if n] or ["no active copies"]
     if lagging:
         parts.append(f"{lagging} behind")
     if broken:
-        parts.append(f"{broken} with trouble")
+        parts.append(f"{broken} with problems")
     return ", ".join(parts)
 
 
 def block_title(block: Block) -> str:
     """Return a sentence that says how many copies a block's origin has."""
     return (
-        f"{short_name(block.origin, 60)} is copied {pluralize(len(block.links) + len(block.rest), 'time')}."
+        f"{short_name(block.origin, 60)} has "
+        f"{pluralize(len(block.links) + len(block.rest), 'copy', 'copies')}."
     )

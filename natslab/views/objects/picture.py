@@ -18,16 +18,23 @@ from natslab.views.objects.summary import (
     format_contents,
     format_detail,
     format_row_size,
+    format_status,
     format_usage,
 )
 
 TITLE = "Objects"
-SOURCES = "seen in the store's stream"
+SOURCES = "from the object store's stream"
 MAX_SLOTS, STEP = 10, 35  # chunks drawn individually, and their pitch
 MAX_CELLS = 35  # cells in a bar; with more chunks than this, equal neighbours are merged
 CHUNKS, META, VERDICT = 210, 376, 680  # x of each column; META is relative to the chunks
 MISSING, ORPHAN, UNSEEN = "dead edge base-ground dash", "retry edge base-ground", "ink3 edge none dots"
-LEGEND_LABELS = {KEPT: "chunk", GONE: "gone", MISSING: "missing", ORPHAN: "orphaned", UNSEEN: "not seen"}
+LEGEND_LABELS = {
+    KEPT: "chunk",
+    GONE: "removed",
+    MISSING: "missing",
+    ORPHAN: "orphaned",
+    UNSEEN: "not observed",
+}
 BAR_STYLES = {KEPT: "stored edge base-panel2", MISSING: "dead fill"}
 STATUS_ICONS = {
     "whole": ("tick", "done fill"),
@@ -79,7 +86,7 @@ def _draw_heading(section: Section, width: int, y: float) -> Group:
         pen.rect("orphaned", right - length + used - orphaned, 21, orphaned, 6, "retry fill", 2)
     if section.shown:
         x = CHUNKS if width == WIDTH else LEFT
-        pen.label("chunks", x, 52, "chunks, by their number in the stream", "t11 ink3")
+        pen.label("chunks", x, 52, "chunks, by stream sequence number", "t11 ink3")
         pen.label("meta", x + META + SLOT_WIDTH / 2, 52, "meta record", "t11 ink3 middle")
     return pen.group(
         f"{short_name(bucket.name, 60)}: {format_contents(section)}, {format_usage(section)}.", y=y
@@ -92,7 +99,7 @@ def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
     x, y, status_x = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
     past = row.status in ("replaced", "deleted")
     pen.path("rule", f"M{x if row.status == 'replaced' else LEFT} 0.5H{width - LEFT}", "edge hair")
-    name = "the version before" if row.status == "replaced" else row.name if row.meta else "no object"
+    name = "previous version" if row.status == "replaced" else row.name if row.meta else "no object"
     style = "t13 ink3" if past or not row.meta else "t13 mono w6"
     style += " strike" if row.status == "deleted" else ""
     draw_caption(pen, "name", LEFT, 25, (fit(name, 174, style, 8), format_row_size(row)), 176, style)
@@ -129,15 +136,17 @@ def _draw_row(store: str, row: Row, width: int, top: float) -> Group:
         "verdict",
         status_x + 20,
         25,
-        (row.status, format_detail(row)),
+        (format_status(row), format_detail(row)),
         192,
         "t13 ink2" if past else "t13 w6",
     )
     actions = []
     if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would purge other objects' chunks
         flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
-        actions.append(Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge the orphans"))
-    title = f"{short_name(name, 80)}: {row.status}, {format_detail(row)}."
+        actions.append(
+            Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge orphaned chunks")
+        )
+    title = f"{short_name(name, 80)}: {format_status(row)}, {format_detail(row)}."
     return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
 
 

@@ -17,12 +17,17 @@ def describe(state: State) -> tuple[str, str]:
         if offline := describe_outage(state):
             return offline, ""
         line = command("%js object add", short_name(state.of[0], 40) if state.of else "FILES")
-        return f"There is no {'such ' if state.of else ''}object store.", f"Make one: {line}"
+        return (
+            "There is no such object store." if state.of else "There are no object stores yet."
+        ), f"To create one: {line}"
     section = state.sections()[0]
     bucket = section.bucket
     sentence, note = _describe_section(section)
     if bucket.unseen:
-        note = "Not all that came and went was seen one by one: the server counts other messages than these."
+        note = (
+            "Some changes were not observed individually, so the server's message count differs from "
+            "this view."
+        )
     return shorten(sentence, 850, "t16 w5"), describe_staleness(
         state, [bucket.place], [f"OBJ_{bucket.name}"]
     ) or note
@@ -32,42 +37,59 @@ def _describe_section(section: Section) -> tuple[str, str]:
     """Return the headline and note for a store's most urgent row, or say that the store is empty."""
     store = short_name(section.bucket.name)
     if not section.rows and not section.bucket.messages:
-        return f"{store} is empty.", f"Put a file: {command('%js object put', section.bucket.name, 'FILE')}"
+        return (
+            f"{store} is empty.",
+            f"To store a file: {command('%js object put', section.bucket.name, 'FILE')}",
+        )
     row = min(section.rows, key=urgency_key, default=None)
     if row is None or row.status == "not known":
         return (
             f"{store} has {pluralize(section.bucket.messages, 'message')}.",
-            "A meta record was not read whole.",
+            "A meta record could not be read in full.",
         )
     name, chunks = f"“{short_name(row.name, 24)}”", pluralize(row.kept, "chunk")
     match row.status:
         case "damaged":
             return (
                 f"{name} is damaged: {format_detail(row)}.",
-                "It is still listed, for the server compares nothing. A get fails; a new put mends it.",
+                "It is still listed because the server does not verify objects. A get fails, and a new "
+                "put repairs it.",
             )
         case "orphaned":
-            origin = f"They are left of {name}" if row.name else "It is still going on, or was given up"
+            origin = (
+                f"The chunks are left over from {name}"
+                if row.name
+                else "The put is still running or was abandoned"
+            )
             return (
-                f"A put to {store} has {chunks}, {format_size(row.bytes)}, and no meta record.",
-                f"{origin}. No list shows such chunks, but they take room.",
+                f"A put to {store} has written {chunks} ({format_size(row.bytes)}) but no meta record.",
+                f"{origin}. Orphaned chunks are not listed, but they use storage.",
             )
         case "deleted":
-            return f"{name} was deleted.", "Its chunks are purged. A meta record stays, and says so."
+            return (
+                f"{name} was deleted.",
+                "Its chunks were purged, and a meta record remains to mark it as deleted.",
+            )
         case "link":
             return (
                 f"{name} is a link {format_detail(row)}.",
-                "A link is a meta record without chunks of its own.",
+                "A link is a meta record that has no chunks of its own.",
             )
     if row.meta and row.meta.before:
         return (
             f"{name} was replaced: it is now {format_size(row.bytes)} in {chunks}.",
-            "The client stores the new version, then purges the old chunks. There is no way back.",
+            "The client stores the new version and then purges the old chunks, so the old version cannot "
+            "be restored.",
         )
     return (
-        f"{name} is whole: {format_size(row.bytes)} in {chunks}, and a meta record.",
-        "The meta record comes last, and says which chunks make the object.",
+        f"{name} is complete: {format_size(row.bytes)} in {chunks}, plus a meta record.",
+        "The meta record is written last and identifies the chunks that make up the object.",
     )
+
+
+def format_status(row: Row) -> str:
+    """Return the label for a row's status."""
+    return {"whole": "complete", "not known": "unknown"}.get(row.status, row.status)
 
 
 def format_detail(row: Row) -> str:
@@ -75,7 +97,7 @@ def format_detail(row: Row) -> str:
     if row.meta is None:
         return (
             f"{pluralize(row.kept, 'chunk')}, "
-            f"{'in no list' if row.status == 'orphaned' else 'owner not seen'}"
+            f"{'not listed' if row.status == 'orphaned' else 'object unknown'}"
         )
     expected = pluralize(row.meta.chunks or 0, "chunk")
     match row.status:
@@ -86,11 +108,13 @@ def format_detail(row: Row) -> str:
         case "link":
             return f"to {short_name(row.meta.link, 40)}"
         case "replaced":
-            return f"{expected} gone"
+            return f"{expected} removed"
         case "deleted":
-            return "the record says so"
+            return "marked in the meta record"
     return (
-        "record not read whole" if row.meta.chunks is None else f"{format_int(row.kept)} of {expected} seen"
+        "meta record only partly read"
+        if row.meta.chunks is None
+        else f"{format_int(row.kept)} of {expected} observed"
     )
 
 
@@ -105,7 +129,7 @@ def format_contents(section: Section) -> str:
     """Return a store's object and message counts, e.g. "2 objects, 9 messages, sealed"."""
     bucket = section.bucket
     objects = pluralize(sum(not meta.deleted for meta in bucket.objects.values()), "object")
-    seen, sealed = " seen" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
+    seen, sealed = " observed" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
     return f"{objects}{seen}, {pluralize(bucket.messages, 'message')}{sealed}"
 
 
@@ -125,7 +149,7 @@ def table(state: State) -> Table:
         for row in section.shown:
             seq = str(row.meta.seq) if row.meta else "-"
             result.rows.append(
-                [store, row.name, format_row_size(row), row.status, format_detail(row), seq, row.nuid]
+                [store, row.name, format_row_size(row), format_status(row), format_detail(row), seq, row.nuid]
             )
             result.keys.append(row.key)
     return result

@@ -76,7 +76,7 @@ def _draw_timeline(pen: Pen, evidence: Evidence, x: float, y: float, width: floa
 def _draw_name_diff(pen: Pen, names: list[str], x: float, y: float, width: float) -> None:
     """Draw the published and the awaited name on two lines, underlining the characters that differ."""
     shortened = [fit(name, width - 84, "t12 mono w6") for name in names[:2]]
-    for i, (caption, name) in enumerate(zip(("published", "awaited"), shortened, strict=False)):
+    for i, (caption, name) in enumerate(zip(("published", "expected"), shortened, strict=False)):
         edits = difflib.SequenceMatcher(None, name, shortened[i - 1]).get_opcodes()
         runs = [
             (name[a:b], "t12 mono ink2" if op == "equal" else "t12 mono w6 under") for op, a, b, *_ in edits

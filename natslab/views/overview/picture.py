@@ -16,7 +16,7 @@ from natslab.views.overview.state import MAX_ROWS, State
 from natslab.views.overview.summary import describe
 
 TITLE = "Overview"
-SOURCES = "seen in the servers' reports"
+SOURCES = "from the servers' monitoring data"
 
 
 def draw(state: State) -> Scene:
@@ -87,10 +87,13 @@ def _command_button(n: int, line: str, y: float, max_width: float) -> Group:
     pen.rect("ground", 56, y, text_width(shown, "t12 mono") + 20, 24, "fill panel", 6)
     pen.label("text", 66, y + 16, shown, "t12 mono")
     if line.startswith("%natslab sample"):  # sampling is visible to clients, so it needs a second click
-        title = "A sample listens to real traffic. Meanwhile a request that nobody hears ends in a timeout."
+        title = (
+            "Sampling subscribes to real traffic. While it runs, a request with no responders ends in "
+            "a timeout."
+        )
         return pen.group(title, actions=[Action(line.lstrip("%"), "Take a sample", reads=True)])
-    action = Action(line.lstrip("%"), "Look closer", reads=True)
-    return pen.group(f"Look closer: {sanitize_text(line)}", classes="button mono", actions=[action])
+    action = Action(line.lstrip("%"), "Investigate", reads=True)
+    return pen.group(f"Investigate: {sanitize_text(line)}", classes="button mono", actions=[action])
 
 
 def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
@@ -100,11 +103,11 @@ def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
         pen.circle("disc", 34, y - 5, 9, "fill ink")
         pen.path("tick", translate_path("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)
     text = (
-        "Seen so far"
+        "Found so far"
         if not overview.complete
-        else "Nothing else in"
+        else "No other findings in"
         if overview.findings
-        else "Nothing wrong in"
+        else "No problems in"
     )
     pen.label("words", 56, y, text, "t14 w6")
     x = 212.0
@@ -127,15 +130,17 @@ def _draw_cards(scene: Scene, overview: Overview, top: float) -> float:
     if overview.logins and overview.counts and not overview.all_servers:
         seen.append([("Without the system account, servers may be missing.", "t12 ink3")])
     seen += [[(sanitize_text(gap), "t12 ink2")] for gap in overview.gaps[:5]]
-    cards = {"What the logins see" if overview.logins else "What is not seen": seen} if seen else {}
+    cards = (
+        {"What these credentials can see" if overview.logins else "What is not visible": seen} if seen else {}
+    )
     if overview.cost.connections:
         cost = overview.cost
         lines = (
             f"{pluralize(cost.requests, 'request')} and {format_size(cost.bytes)} in the last minute.",
-            f"{pluralize(cost.connections, 'connection')}; no message is read unless you ask.",
-            "Lines that change something need -f.",
+            f"{pluralize(cost.connections, 'connection')}; messages are read only on request.",
+            "Commands that make changes require -f.",
         )
-        cards["What watching costs"] = [[(line, "t12 ink2")] for line in lines]
+        cards["Monitoring overhead"] = [[(line, "t12 ink2")] for line in lines]
     lists = {"Checked": overview.checked, "Not checked": overview.unchecked}
     checks = {
         title: [[(sanitize_text(text), "t12 ink2")] for text in texts]

@@ -61,7 +61,9 @@ def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
     lines = (
-        [pluralize(node.clients, "client"), f"leads {format_int(node.leads)}"] if node.up else ["no answer"]
+        [pluralize(node.clients, "client"), f"leader of {format_int(node.leads)}"]
+        if node.up
+        else ["not responding"]
     )
     runs = [(fit(line, 84, "t11"), "t11 ink2") for line in lines]
     if text_width(sanitize_text(node.name), "t12 w6") <= 32:
@@ -76,7 +78,11 @@ def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
         pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
     if finding:
         draw_badge(pen, finding, x + 14, y - 16, 8.5)
-    status = f"has {lines[0]} and leads {pluralize(node.leads, 'stream')}" if node.up else "does not answer"
+    status = (
+        f"has {lines[0]} and is the leader of {pluralize(node.leads, 'stream')}"
+        if node.up
+        else "is not responding"
+    )
     return pen.group(
         f"Server {sanitize_text(node.name)} {status}.", state={"version": sanitize_text(node.version)}
     )

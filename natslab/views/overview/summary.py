@@ -8,7 +8,9 @@ from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, describe_outage
 from natslab.views.overview.state import MAX_LISTED, MAX_ROWS, State
 
-COLUMNS = ["Name", "What", "Finding", "Look closer"]
+#: The kinds of finding that the headline names, as in 'Consumer “billing” needs attention.'
+_NOUNS = ("server", "stream", "consumer", "client", "service", "subject", "account", "gateway", "leafnode")
+COLUMNS = ["Name", "Kind", "Finding", "To investigate"]
 
 
 def headline(overview: Overview) -> str:
@@ -16,17 +18,19 @@ def headline(overview: Overview) -> str:
     troubles, down = overview.troubles, sum(not node.up for node in overview.servers)
     servers = ""
     if down:
-        servers = "One server does not answer. " if down == 1 else "Several servers do not answer. "
+        servers = "One server is not responding. " if down == 1 else "Several servers are not responding. "
     elif overview.all_servers:
         servers = "The server is up. " if len(overview.servers) == 1 else "All servers are up. "
     if not troubles:
-        all_clear = "It may be a restart." if down else "Nothing needs you."
-        return servers + (all_clear if overview.complete else "There is no verdict: reports are missing.")
+        all_clear = "A restart may be in progress." if down else "Nothing needs attention."
+        return servers + (
+            all_clear if overview.complete else "The check is incomplete because reports are missing."
+        )
     first, count = short_name(troubles[0].name, 24), spell_number(len(troubles))
-    problems = (
-        f"{'Many' if count.isdigit() else count.capitalize()} things need you, and {first} comes first."
-    )
-    problems = problems if len(troubles) > 1 else f"One thing needs you: {first}."
+    problems = f"{count.capitalize()} problems need attention, starting with “{first}”."
+    noun = troubles[0].kind.partition(" ")[0].rstrip(",")
+    kind = f"{noun.capitalize()} " if noun in _NOUNS else ""
+    problems = problems if len(troubles) > 1 else f"{kind}“{first}” needs attention."
     return first_fitting(servers + problems, problems)
 
 
@@ -39,8 +43,8 @@ def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
 def describe(state: State) -> tuple[str, str]:
     """Return the headline for the newest report, and a note if the findings are filtered."""
     if state.overview is None or not state.overview.servers:
-        return describe_outage(state) or "There is no verdict: no server has reported.", ""
-    return headline(state.overview), "Only the findings that you asked for are shown." if state.of else ""
+        return describe_outage(state) or "No server has reported yet, so nothing could be checked.", ""
+    return headline(state.overview), "Only findings that match your filter are shown." if state.of else ""
 
 
 def finding_cells(finding: Finding) -> list[str]:

@@ -17,10 +17,10 @@ from natslab.views.permissions.state import Cell, State, build_cells, find_focus
 from natslab.views.permissions.summary import OUTCOMES, TRY_COMMAND, describe, describe_cell, explain_cell
 
 TITLE = "Permissions"
-SOURCES = "tried with real connections"
+SOURCES = "tested with real connections"
 
 ROW, HEAD, CELL_OFFSET = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
-_PURPOSES = {INBOX: "answers", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
+_PURPOSES = {INBOX: "replies", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
 
 Places = dict[str, tuple[float, float]]
 
@@ -29,7 +29,7 @@ def draw(state: State) -> Scene:
     """Return the scene: the permission matrix, wrapped into blocks of users, and an explanatory card."""
     shown = build_cells(state)
     scene = blank_scene(
-        state, "permissions", TITLE, SOURCES if shown else "told by the lab's clients", *describe(state)
+        state, "permissions", TITLE, SOURCES if shown else "from the lab's clients", *describe(state)
     )
     scene.width = state.width
     cell, violation = find_focus(state, shown)
@@ -46,10 +46,10 @@ def draw(state: State) -> Scene:
     tip = places[cell.key][0] if cell is not None and len(names) <= per_block else 0
     if violation is not None:
         rows = [
-            ("the server", violation.said),
-            ("the rule", violation.rule or "cannot be read"),
-            ("smallest change", violation.change),
-            ("not", violation.avoid),
+            ("server error", violation.said),
+            ("rule", violation.rule or "could not be read"),
+            ("smallest fix", violation.change),
+            ("avoid", violation.avoid),
         ]
         y = _draw_card(pen, state, sanitize_text(violation.headline), rows, y + 8, tip)
     elif cell is not None:
@@ -57,13 +57,13 @@ def draw(state: State) -> Scene:
     scene.height = y + 10
     scene.marks, scene.legend = pen.marks, _build_legend(shown)
     scene.controls = [
-        Action(command(TRY_COMMAND, flags="--again"), "Try all again")
+        Action(command(TRY_COMMAND, flags="--again"), "Test all again")
         if shown
-        else Action(TRY_COMMAND, "Try all")
+        else Action(TRY_COMMAND, "Test all")
     ]
     newest = {v.user: v for v in state.violations}  # the command fixes a user's newest violation
     if violation is not None and violation.line and violation == newest[violation.user]:
-        scene.controls.append(Action(violation.line, "Apply and try all again"))
+        scene.controls.append(Action(violation.line, "Apply fix and test again"))
     return scene
 
 
@@ -87,7 +87,7 @@ def _draw_block(
         head.label("name", x, top + 24, user, "t13 w6 middle", max_width=pitch - 10)
         head.label("pub", x - CELL_OFFSET, top + 45, "pub", "t11 ink3 middle")
         head.label("sub", x + CELL_OFFSET, top + 45, "sub", "t11 ink3 middle")
-        pen.add(head.group(sanitize_text(f"The user {user}.")))
+        pen.add(head.group(sanitize_text(f"User {user}.")))
     pen.label(f"subjects{suffix}", 24, top + 24, "subject", "t11 ink3")
     pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
     rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
@@ -98,7 +98,7 @@ def _draw_block(
         if purpose:
             row.label("purpose", left - 8, y + 4, purpose, "t11 ink3 end")
         pen.path(f"line/{subject}{suffix}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
-        pen.add(row.group(sanitize_text(f"The subject {subject}.")))
+        pen.add(row.group(sanitize_text(f"Subject {subject}.")))
     return {
         cell.key: (
             middles[cell.user] + (-CELL_OFFSET if cell.operation == "publish" else CELL_OFFSET),
@@ -167,9 +167,9 @@ def _draw_card(
 
 def _style_runs(row: str, text: str) -> list[Run]:
     """Return the text of the card row labelled `row` as runs, with quoted subjects in monospace."""
-    if row == "the server":
+    if row == "server error":
         return [(text, "t12 mono")]
-    quoted = {"smallest change": "t12 mono w6", "not": "t12 mono strike"}.get(row, "t12 mono")
+    quoted = {"smallest fix": "t12 mono w6", "avoid": "t12 mono strike"}.get(row, "t12 mono")
     return [(part, quoted if part[0] == '"' else "t12") for part in re.split(r'("[^"]*")', text) if part]
 
 

@@ -11,9 +11,9 @@ from natslab.views.permissions.state import Cell, State, build_cells, find_focus
 
 OUTCOMES = {
     "allowed": "allowed",
-    "answer": "only as an answer",
-    "refused": "refused",
-    "needed": "refused, but needed",
+    "answer": "only as a reply",
+    "refused": "denied",
+    "needed": "denied but needed",
 }
 TRY_COMMAND = "natslab permissions try"
 
@@ -25,23 +25,29 @@ def describe(state: State) -> tuple[str, str]:
     """
     shown = build_cells(state)
     violation = find_focus(state, shown)[1] or next(reversed(state.violations), None)
-    tried = "Every right was really tried." if shown else f"%{TRY_COMMAND} tries each user on each subject."
+    tried = (
+        "Every permission was tested."
+        if shown
+        else f"Run %{TRY_COMMAND} to test each user against each subject."
+    )
     if violation is None:
         if not shown:
-            return describe_outage(state) or "No permissions were tried yet.", tried
+            return describe_outage(state) or "No permissions have been tested yet.", tried
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
-        risk = [f"{join_names(readers)} can read all answers that come to {INBOX}."] if readers else []
-        return "No client of the lab is known to lack a permission.", join_note([tried, *risk])
-    sentence, effect = sanitize_text(f"{violation.headline}."), "The call itself raises nothing."
+        risk = [f"{join_names(readers)} can read every reply sent to {INBOX}."] if readers else []
+        return "No client in the lab is known to be missing a permission.", join_note([tried, *risk])
+    sentence, effect = sanitize_text(f"{violation.headline}."), "The client call does not raise an error."
     if violation.kind == "inbox":
-        closed = f"{short_name(violation.user)} cannot hear the answers to its requests: its inbox is closed."
+        closed = (
+            f"{short_name(violation.user)} cannot receive replies because it may not subscribe to its inbox."
+        )
         sentence, effect = (
             first_fitting(closed, sentence),
-            "A request needs two of them, or it ends in a timeout.",
+            "A request needs publish and inbox permissions to avoid a timeout.",
         )
     elif violation.kind == "answer":
-        effect = "Who asked sees only a timeout."
+        effect = "The requester sees only a timeout."
     return sentence, join_note([tried, effect] if shown else [tried])
 
 
@@ -49,7 +55,7 @@ def describe_cell(cell: Cell) -> str:
     """Return a cell's outcome as a sentence without a full stop: "<user> may [not] <operation> ..."."""
     may = "may" if cell.outcome in ("allowed", "answer") else "may not"
     return sanitize_text(
-        f"{cell.user} {may} {cell.right}" + (" only as an answer" if cell.outcome == "answer" else "")
+        f"{cell.user} {may} {cell.right}" + (" only as a reply" if cell.outcome == "answer" else "")
     )
 
 
@@ -58,17 +64,21 @@ def explain_cell(state: State, cell: Cell) -> list[tuple[str, str]]:
     permissions, operation = state.matrix.users[cell.user], cell.operation
     rules = permissions.rules(operation)
     if cell.outcome == "answer":
-        return [("the rule", "allow_responses opens the reply subject of each request that it gets")]
+        return [("rule", "allow_responses permits a reply to each request that this user receives")]
     if cell.outcome == "refused":
         after = permissions.with_right(cell.right).rules(operation)
-        return [("the rule", permissions.rule(cell.right)), ("to allow it", f"{operation}: {after}")]
-    rows = [("the rule", f"{operation}: {rules}" if rules.lists() else "none, so everything is allowed")]
+        return [("rule", permissions.rule(cell.right)), ("to allow it", f"{operation}: {after}")]
+    rows = [("rule", f"{operation}: {rules}" if rules.lists() else "none, so everything is allowed")]
     denied = [
         pattern
         for pattern in rules.deny
         if operation == "subscribe" and overlaps(pattern, cell.right.subject)
     ]
-    return rows + ([("but", f"it gets nothing of {join_names(denied)}, and no error")] if denied else [])
+    return rows + (
+        [("note", f"messages on {join_names(denied)} are not delivered, and no error is reported")]
+        if denied
+        else []
+    )
 
 
 def table(state: State) -> Table:
@@ -82,5 +92,5 @@ def table(state: State) -> Table:
     ]
     if not rows and state.violations:
         last = state.violations[-1]
-        return Table(["user", "may not", "rule"], [[last.user, str(last.right), last.rule]], ["card"])
+        return Table(["user", "denied", "rule"], [[last.user, str(last.right), last.rule]], ["card"])
     return Table(columns, rows, [f"subject/{subject}" for subject in subjects])

@@ -32,19 +32,19 @@ def build_chart(state: State) -> Chart:
         group_rows(members, lambda _, meter: meter.subject, _describe_group), key=lambda g: (g.name, g.detail)
     )
     if not groups:
-        about = f" for {short_name(join_names(state.of), 40)}" if state.of else ""
-        return Chart(state.traffic, f"No queue group{about} is reported.", "")
+        about = f" matching {short_name(join_names(state.of), 40)}" if state.of else ""
+        return Chart(state.traffic, f"The servers report no queue groups{about}.", "")
     if len(groups) > MAX_GROUPS:
         title = f"{pluralize(len(groups), 'queue group')} with {pluralize(len(members), 'member')}"
         line = command(
             "%natslab view queue", sanitize_text(max(groups, key=lambda g: (g.rate, g.total)).name)
         )
-        note = f"Each member's share: {line}"
+        note = f"To see each member's share: {line}"
         return Chart(state.traffic, f"{title}.", note, [Section(title, groups, MAX_ROWS, subjects=True)])
     sections = [
         Section(
             f"{group.name}, {group.detail}",
-            [Row(client.label, f"at {client.place}", [(client, meter)]) for client, meter in group.members],
+            [Row(client.label, f"on {client.place}", [(client, meter)]) for client, meter in group.members],
             MAX_ROWS // len(groups),
         )
         for group in groups
@@ -52,10 +52,10 @@ def build_chart(state: State) -> Chart:
     shares = [
         f"{short_name(g.members[0][1].queue, 14)} has {pluralize(len(g.members), 'member')}" for g in groups
     ]
-    note = "The servers count what they gave each member, not what it has handled."
+    note = "The servers count the messages delivered to each member, not the messages it has processed."
     return Chart(state.traffic, f"{join_names(shares)}.", note, sections)
 
 
 def _describe_group(members: Members) -> str:
     """Return a group's subtitle, e.g. "3 members in queue workers"."""
-    return f"{pluralize(len(members), 'member')} in queue {members[0][1].queue}"
+    return f"{pluralize(len(members), 'member')} in queue group {members[0][1].queue}"

@@ -35,7 +35,7 @@ from natslab.views.queue.summary import (
 )
 
 #: Labels for a brick's state in the inspector.
-STATE_LABELS = {"here": "delivered", "way": "on its way", "lost": "lost"}
+STATE_LABELS = {"here": "delivered", "way": "in flight", "lost": "lost"}
 
 
 def _draw_port(key: str, x: float, y: float, gone: bool, r: float) -> list[Mark]:
@@ -87,7 +87,8 @@ class Lanes:
         if len(self.plain) > MAX_PLAIN:
             rest = self.plain[MAX_PLAIN:]
             text = (
-                f"and {len(rest)} more plain subscribers: {format_int(sum(la.count for la in rest))} copies"
+                f"and {pluralize(len(rest), 'more plain subscriber')}: "
+                f"{pluralize(sum(la.count for la in rest), 'message')}"
             )
             self.pen.label("more/", self.plan.at.names, y - 8, text, "t12 ink3")
             y += 24
@@ -112,7 +113,7 @@ class Lanes:
                 "place",
                 at.names,
                 y + 19,
-                f"at {server_of(self.state, lane)}",
+                f"on {server_of(self.state, lane)}",
                 "t11 ink3",
                 max_width=max_width,
             )
@@ -122,11 +123,14 @@ class Lanes:
     def draw_plain_lane(self, lane: Lane, y: float) -> list[Mark]:
         """Return the marks of a plain subscriber: a thin brick per copy, or a comb if there are too many."""
         x0 = self.plan.x0
-        text = "a copy of each" if not lane.gone else "left"
+        text = "receives all" if not lane.gone else "left"
         taken = text_width(format_int(lane.count), "t20 w6") + text_width(text, "t12")
         available = self.plan.at.end - x0 - 24 - taken
         got = pluralize(lane.count, "message")
-        title = f"{short_name(lane.label)} has no queue name: it got a copy of each, {got}."
+        title = (
+            f"{short_name(lane.label)} is not in a queue group, so it received its own copy of every "
+            f"message ({got})."
+        )
         pen = Pen()
         n = len(lane.bricks)
         if n == lane.count and n * MIN_PITCH <= available:
@@ -187,7 +191,7 @@ class Lanes:
         first = y = top + (66 if plan.tight else 73.5)
         for i, lane in enumerate(shown):
             if rest and i == MAX_LANES_DRAWN // 2:
-                text = f"{len(rest)} more between, {format_spread(rest)}"
+                text = f"{len(rest)} more in between, {format_spread(rest)}"
                 self.pen.label(f"more/{group.name}", self.plan.at.names, y + 6, text, "t12 ink3")
                 y += 26
             self.places[group.name, lane.label] = y
@@ -202,7 +206,7 @@ class Lanes:
         width, height = at.end + 13.5 - at.gate, bottom - top
         self.hulls.rect(key, at.gate, top, width, height, "edge line none", 12, **attrs)
         x = plan.x0 if at is WIDE else at.names
-        captions = [text, "queue group: one member gets each", "queue group"]
+        captions = [text, "queue group: one member per message", "queue group"]
         available = at.end - 2 - x - text_width(short_name(group.name), "t14 w6")
         text = next(
             w for w in captions if at is WIDE or text_width(w, "t12") <= available or w is captions[-1]
@@ -237,7 +241,10 @@ class Lanes:
             right = min(plan.right, plan.x(lane.mean + 2 * lane.sigma))
             names = [short_name(la.label) for la in run]
             members = join_names(names) if len(run) < 6 else f"each of {len(run)} members"
-            title = f"A fair share for {members} is {format_share(lane)}: 19 of 20 fair draws end in here."
+            title = (
+                f"The expected share for {members} is {format_share(lane)}; 95% of random "
+                "distributions fall in this band."
+            )
             key = f"band/{group.name}/{lane.label}"
             details = {"mean": round(lane.mean, 2), "sigma": round(lane.sigma, 2)}
             pen.rect(key, left, y0, right - left, y1 - y0, "panel2 fill", 6, title=title, state=details)
@@ -262,14 +269,14 @@ class Lanes:
         return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")] if x <= self.plan.right else []
 
     def format_loss(self, lane: Lane) -> str:
-        """Return the label for a lane that lost messages: "lost", "lost 23" or "5 lost".
+        """Return the label for a lane that lost messages: "lost", "lost #23" or "5 lost".
 
         The first is for numbered bricks, the second for a single message with a known number.
         """
         if self.plan.how == "numbered":
             return "lost"
         return (
-            f"lost {lane.numbers[0]}"
+            f"lost #{lane.numbers[0]}"
             if lane.lost == len(lane.numbers) == 1
             else f"{format_int(lane.lost)} lost"
         )
@@ -279,9 +286,10 @@ class Lanes:
         plan, y = self.plan, self.places[group.name, lane.label]
         key = f"lane/{group.name}/{lane.label}"
         title = (
-            f"{short_name(lane.label)} got {format_int(lane.count)} of {pluralize(group.total, 'message')}"
+            f"{short_name(lane.label)} received {format_int(lane.count)} of "
+            f"{pluralize(group.total, 'message')}"
         )
-        title += f"; a fair share is {format_share(lane)}." if lane.var > 0 else "."
+        title += f"; its expected share is {format_share(lane)}." if lane.var > 0 else "."
         if lane.gone:
             title += f" It {departure_verb(lane)} after message {format_int(lane.went)}."
         if lane.lost:
@@ -309,7 +317,7 @@ class Lanes:
         if lane.lost:
             lost = min(size, max(2.0, lane.lost * self.plan.unit))
             gone = pluralize(lane.lost, "message")
-            tooltip = f"{short_name(lane.label)}: {gone} of {format_int(lane.count)} never arrived."
+            tooltip = f"{short_name(lane.label)} never received {gone} out of {format_int(lane.count)}."
             details = {"lost": lane.lost}
             end = x0 + size - lost
             pen.rect(f"bar/{key}/lost", end, top, lost, height, "dead fill", 2, title=tooltip, state=details)
@@ -355,8 +363,8 @@ class Lanes:
                 f" from {short_name(message.client)}" if message.client else ""
             )
         if brick.state == "lost":
-            return f"{start}: sent to {receiver}, which never read it, and lost."
+            return f"{start}: lost, because it was sent to {receiver} but never read."
         if brick.state == "way":
-            return f"{start}: on its way to {receiver}."
+            return f"{start}: in flight to {receiver}."
         took = f" after {1000 * (brick.t - brick.sent):.1f} ms" if brick.t > brick.sent else ""
-        return f"{start}: {'delivered' if group else 'a copy'} to {receiver}{took}."
+        return f"{start}: {'delivered' if group else 'a copy was delivered'} to {receiver}{took}."

@@ -18,7 +18,7 @@ from natslab.views.queue.state import Brick, Lane, Message, State, is_for_group,
 from natslab.views.queue.summary import describe
 
 TITLE = "Queue group"
-SOURCES = "seen by this lab's clients and the server's trace"
+SOURCES = "from the lab's clients and message traces"
 
 
 def draw(state: State) -> Scene:
@@ -101,11 +101,11 @@ class _Canvas:
         """Return the longest caption that fits to explain the bricks or bars, or "" if none fits."""
         if self.lanes.plan.how == "bar":
             end = ", sorted" if self.lanes.plan.tight else ""
-            captions = [f"how many messages each one got{end}", f"how many each got{end}"]
+            captions = [f"messages received by each subscriber{end}", f"messages received{end}"]
         else:
-            captions = ["each brick is one message"]
+            captions = ["each box is one message"]
             if any(b.n for group, lane in iter_lanes(self.state) if group for b in lane.bricks):
-                captions.insert(0, f"{captions[0]}, numbered as it was published")
+                captions.insert(0, f"{captions[0]}, numbered in publish order")
         available = self.at.end - self.lanes.plan.x0 - 66
         return next((text for text in captions if text_width(text, "t11") <= available), "")
 
@@ -126,7 +126,7 @@ class _Canvas:
             pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", max_width=self.at.source - 18)
             pen.add(port(f"{pen.key}/port", self.at.source, port_y))
             title = f"{short_name(publisher.client)} published {pluralize(publisher.count, 'message')}"
-            title += f", the newest to {short_name(subject, 80)}."
+            title += f", most recently to {short_name(subject, 80)}."
             marks.add(pen.group(title, state={"messages": publisher.count}))
             self.bottom = max(self.bottom, port_y + 40)
         if len(publishers) > MAX_PUBLISHERS:
@@ -233,9 +233,9 @@ class _Canvas:
         delivered = sum(lane.count for lane in lanes) - lost - in_flight
         entries = [Legend("flight fill", "square", "delivered", delivered)] if delivered else []
         if in_flight:
-            entries.append(Legend("flight edge none", "square", "on its way", in_flight))
+            entries.append(Legend("flight edge none", "square", "in flight", in_flight))
         if lost:
             entries.append(Legend("dead fill", "square", "lost", lost))
         if any(lane.var > 0 for lane in lanes):
-            entries.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
+            entries.append(Legend("panel2 fill", "square", "expected range (95%)"))
         return entries

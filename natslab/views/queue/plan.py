@@ -87,7 +87,7 @@ def build_plan(state: State) -> Plan:
     if len(state.clusters) > 1 and not packed:
         # A lane shows its server below its name.
         places = [state.places.get(lane.client, "") for lane in lanes + plain]
-        longest = max([longest, *(text_width(f"at {short_name(place)}", "t11") for place in places if place)])
+        longest = max([longest, *(text_width(f"on {short_name(place)}", "t11") for place in places if place)])
     x0 = at.names + min(max(longest + 9, 50), at.name_width)
     max_count = max((lane.count for lane in lanes + plain), default=0)
     right = min(at.right, at.end - text_width(format_int(max_count), "t20 w6") - 14)

@@ -13,12 +13,12 @@ from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State
 
 
 def departure_verb(lane: Lane) -> str:
-    """Return how a departed member went: "died", "lost its connection" or "left".
+    """Return how a departed member went: "failed", "lost its connection" or "left".
 
     It died if it lost messages without being slow.
     """
     if lane.lost and not lane.slow:
-        return "died"
+        return "failed"
     return "lost its connection" if lane.gone == "lost" else "left"
 
 
@@ -50,11 +50,14 @@ def describe(state: State) -> tuple[str, str]:
     groups = list(state.groups.values())
     if not groups:
         if describe_outage(state):
-            return describe_outage(state), "Queue groups appear here when one is up."
+            return describe_outage(state), "Queue groups appear here once a server is running."
         if state.of:
-            return f"No queue group yet for {join_names([short_name(name, 30) for name in state.of])}.", ""
+            return (
+                f"No queue group matches {join_names([short_name(name, 30) for name in state.of])} yet.",
+                "",
+            )
         return (
-            "No queue group yet: nobody subscribes with a queue name.",
+            "There are no queue groups yet: no client has subscribed with a queue name.",
             "A subscription without a queue name gets its own copy of every message.",
         )
     sentence = _describe_group(groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
@@ -67,31 +70,36 @@ def _describe_group(group: Group) -> str:
     name, lanes, messages = short_name(group.name), _notable_lanes(group), pluralize(group.total, "message")
     if not group.total:
         k = len(group.alive)
-        return f"{name} has {f'{k} members'[: None if k != 1 else -1]} and no message yet."
+        return f"{name} has {pluralize(k, 'member')} and no messages yet."
     if len(lanes) == 1 and not (group.total == 1 and len(group.lanes) > 1):
         return (
-            f"{short_name(lanes[0].label)} is alone in {name}: it got {'all ' * (group.total > 1)}{messages}."
+            f"{short_name(lanes[0].label)} is the only member of {name} and received "
+            f"{'all ' * (group.total > 1)}{messages}."
         )
     if group.total == 1:
         receiver = next(lane.label for lane in lanes if lane.count)
-        return f"{name} shared 1 message: {short_name(receiver)} got it."
+        return f"{name} received 1 message, which went to {short_name(receiver)}."
     counts = join_names([format_int(lane.count) for lane in lanes])
     if group.mixed or group.apart:
         return first_short(
-            f"{name} shared {messages}: {counts}.",
+            f"{name} split {messages} into {counts}.",
             f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}.",
             f"{len(lanes)} members shared {messages}.",
         )
     if not any(lane.var > 0 for lane in lanes):
         lead = f"{name} handled {messages}, one member at a time"
         return first_short(f"{lead}: {counts}.", f"{lead}.")
-    verdict = "Too few to judge."
+    verdict = "Too few to assess."
     if group.fair is False:
-        verdict = "That is unlikely to be chance."
+        verdict = "That is unlikely to be random."
     elif group.fair:
-        verdict = "That is a fair draw." if (group.p or 0) >= P_UNEVEN else "Lopsided, but chance does that."
+        verdict = (
+            "That is normal random variation."
+            if (group.p or 0) >= P_UNEVEN
+            else "That is uneven, but can happen at random."
+        )
     return first_short(
-        f"{name} shared {messages}{'' if group.fair is False else ' by chance'}: {counts}. {verdict}",
+        f"{name} split {messages} into {counts}. {verdict}",
         f"{len(lanes)} members of {name} shared {messages}, {format_spread(lanes)}. {verdict}",
         f"{len(lanes)} members shared {messages}. {verdict}",
     )
@@ -103,15 +111,15 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
     named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
-        end = f"no message yet for {'both' if len(groups) == 2 else 'any'}."
+        end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
     elif len(handled) > 1 and all(g.issued == state.twice for g in handled):
         times = "twice" if len(handled) == 2 else f"{spell_number(len(handled))} times"
         end = f"every message was handled {times}."
     elif state.twice:
         end = "some messages were handled more than once."
     else:
-        end = f"they shared {join_names([format_int(g.total) for g in groups])} messages."
-    return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} share messages.")
+        end = f"they received {join_names([format_int(g.total) for g in groups])} messages."
+    return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
 
 
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:
@@ -121,9 +129,9 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     ]
     if typos:
         a, b = (short_name(n, 14) for n in typos[0])
-        yield f"{a} and {b} differ in one letter: another name is another group."
+        yield f"{a} and {b} have similar names, but they are separate queue groups."
     elif len(groups) > 1 and state.twice:
-        yield "Each group gets every message once; its members share."
+        yield "Each group receives every message once and delivers it to one of its members."
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
     if len(lossy) == 1:
@@ -131,29 +139,29 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         names = (
-            f" with {join_names([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+            f" by {join_names([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
         )
-        yield f"{total} messages were lost{names}: core NATS never sends again."
+        yield f"{total} messages were lost{names}; core NATS does not redeliver."
     external = sorted({lane.client for _, lane in lanes if lane.foreign})
     if len(external) == 1:
-        yield f"{short_name(external[0])} is not a client of this lab: the server counts it."
+        yield f"{short_name(external[0])} is an external client, so its count comes from the server."
     elif external:
-        yield "Some members are not clients of this lab: the server counts them."
+        yield "Some members are external clients, so their counts come from the server."
     for group in groups:
         if len(groups) == 1 and group.fair is False:
-            yield f"χ² is {group.chi2:.0f}: fewer than one fair draw in 1000 is as uneven."
+            yield f"χ² is {group.chi2:.0f}: fewer than 1 in 1000 random distributions are this uneven."
         elif len(groups) == 1 and group.p is not None and group.p < P_UNEVEN:
-            yield f"About one fair draw in {1 / group.p:.0f} is as uneven."
+            yield f"About 1 in {1 / group.p:.0f} random distributions is this uneven."
         if group.missed:
             it = "it" if group.missed == 1 else "them"
-            came = f"{pluralize(group.missed, 'message')} came"
-            yield f"{came} while {short_name(group.name)} was empty: nobody got {it}."
+            came = f"{pluralize(group.missed, 'message')} arrived"
+            yield f"{came} while {short_name(group.name)} had no members, so the group missed {it}."
         missing = _count_missing(state, group)
         if missing:
-            yield f"{pluralize(missing, 'message')} of {format_int(group.issued)} reached no member."
+            yield f"{format_int(missing)} of {pluralize(group.issued, 'message')} did not reach any member."
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
     if departed and not any(g.alive for g in groups):
-        yield "All members have left." if len(departed) > 1 else "It has left."
+        yield "All members have left." if len(departed) > 1 else "Its only member has left."
     elif len(departed) == 1:
         group, lane = departed[0]
         replaced = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
@@ -163,17 +171,23 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."
     late = [lane for _, lane in lanes if lane.came and lane.alive]
     if len(late) == 1:
-        yield f"{short_name(late[0].label)} came after message {format_int(late[0].came)}."
+        yield f"{short_name(late[0].label)} joined after message {format_int(late[0].came)}."
     if any(g.bulk for g in groups):
-        yield "Counted in bulk: who got which message is not known."
+        yield "Messages were counted in bulk, so it is unknown which member received which."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
         clusters = member_clusters(state, groups[0])
         if len(clusters) < 2:
             yield "Each message goes to one member, chosen at random."
         elif groups[0].apart:
-            yield "Members at the publisher's own server come first; others get it when there is none."
+            yield (
+                "Members on the publisher's server are preferred; others receive messages only if "
+                "there are none."
+            )
         else:
-            yield "Members in the publisher's own cluster come first; others get it when there is none."
+            yield (
+                "Members in the publisher's cluster are preferred; others receive messages only if "
+                "there are none."
+            )
 
 
 def _describe_loss(group: Group, lane: Lane) -> str:
@@ -183,11 +197,13 @@ def _describe_loss(group: Group, lane: Lane) -> str:
     if lane.lost == 1 and lane.numbers:
         subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
-        return f"{name} was too slow: {subject[0].lower()}{subject[1:]} thrown away unread."
+        return f"{name} was too slow: {subject[0].lower()}{subject[1:]} dropped unread."
     start = f"{name} {departure_verb(lane)} after message {format_int(lane.went)}. " if lane.gone else ""
-    its, are = ("its", "is") if lane.lost == 1 else ("their", "are")
-    end = "lost: core NATS never sends again."
-    long = f"{start}{subject} on {its} way to {'it' if start else name} and {are} {end}"
+    end = "lost; core NATS does not redeliver."
+    long = (
+        f"{start}{subject} in flight to {'it' if start else name} and "
+        f"{'was' if lane.lost == 1 else 'were'} {end}"
+    )
     return long if len(long) <= NOTE else f"{start}{subject} {end}"
 
 
@@ -224,7 +240,7 @@ def table(state: State) -> Table:
     if state.foreign:
         return build_chart(state).table()
     result = Table(
-        columns=["group", "member", "messages", "lost", "fair share", "what happened"], rows=[], keys=[]
+        columns=["group", "member", "messages", "lost", "expected share", "notes"], rows=[], keys=[]
     )
 
     def add_row(key: str, *cells: str) -> None:
@@ -259,7 +275,7 @@ def table(state: State) -> Table:
     for lane in lanes[:MAX_PLAIN]:
         # The server counts everything that an external subscription got, not only the groups' messages.
         status = ", ".join(
-            s for s in ("" if lane.foreign else "a copy of each", _describe_member(state, lane)) if s
+            s for s in ("" if lane.foreign else "receives every message", _describe_member(state, lane)) if s
         )
         add_row(
             f"plain/{lane.label}", "", lane.label, format_int(lane.count), format_losses(lane), "", status
@@ -273,13 +289,10 @@ def table(state: State) -> Table:
 
 
 def format_losses(lane: Lane) -> str:
-    """Return a lane's losses as a count with known message numbers, e.g. "2 (7, 9)"; "" if none.
-
-    A single lost message is given by its number alone.
-    """
-    numbers = ", ".join(format_int(n) for n in lane.numbers)
-    if lane.lost == len(lane.numbers) == 1 or not lane.lost:
-        return numbers
+    """Return a lane's losses as a count with known message numbers, e.g. "2 (#7, #9)"; "" if none."""
+    if not lane.lost:
+        return ""
+    numbers = ", ".join(f"#{n}" for n in lane.numbers)
     return f"{format_int(lane.lost)} ({numbers})" if numbers else format_int(lane.lost)
 
 
@@ -289,14 +302,14 @@ def server_of(state: State, lane: Lane) -> str:
 
 
 def _describe_member(state: State, lane: Lane) -> str:
-    """Return a lane's "what happened" cell: its server, whether external, when it joined or left."""
-    parts = [f"at {server_of(state, lane)}"] if server_of(state, lane) else []
+    """Return a lane's "notes" cell: its server, whether external, when it joined or left."""
+    parts = [f"on {server_of(state, lane)}"] if server_of(state, lane) else []
     if lane.foreign:
-        parts.append("not a client of this lab")
+        parts.append("external client")
     if lane.gone:
         parts.append(f"{departure_verb(lane)} after message {format_int(lane.went)}")
     elif lane.came:
-        parts.append(f"came after message {format_int(lane.came)}")
+        parts.append(f"joined after message {format_int(lane.came)}")
     return ", ".join(parts)
 
 
@@ -304,16 +317,17 @@ def describe_fairness(state: State, group: Group) -> str:
     """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
     parts = []
     if group.p is not None:
-        verdict = "a fair draw"
+        verdict = "normal random variation"
         if group.fair is False:
-            verdict = "fewer than 1 fair draw in 1000 is as uneven"
+            verdict = "fewer than 1 in 1000 random distributions are this uneven"
         elif group.p < P_UNEVEN:
-            verdict = f"about 1 fair draw in {1 / group.p:.0f} is as uneven"
+            verdict = f"about 1 in {1 / group.p:.0f} random distributions is this uneven"
         parts.append(f"{format_spread(_notable_lanes(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
-        parts.append(f"{format_int(group.missed)} while it was empty")
+        parts.append(f"{format_int(group.missed)} missed while the group had no members")
     if _count_missing(state, group):
         parts.append(
-            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} reached no member"
+            f"{format_int(_count_missing(state, group))} of {format_int(group.issued)} did not reach any "
+            "member"
         )
     return "; ".join(parts)

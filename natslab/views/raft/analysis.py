@@ -197,14 +197,12 @@ def other_groups(state: State, shown: Group) -> list[Group]:
 
 
 def commit_blocker(state: State, group: Group) -> str:
-    """Return why a group cannot commit ("no majority", "no leader", ...), or "" if it can."""
+    """Return why a group cannot commit ("no quorum", "no leader", ...), or "" if it can."""
     leader = leader_of(state, group)
     if len(group.peers) > 1 and (group.lost or not any(s.enough for s in find_partitions(state, group))):
-        return "no majority"
+        return "no quorum"
     if leader is None:
         return "no leader"
     return (
-        ""
-        if len(reachable_peers(state, group, leader.name)) >= group.quorum
-        else "a leader without a majority"
+        "" if len(reachable_peers(state, group, leader.name)) >= group.quorum else "a leader without a quorum"
     )

@@ -66,7 +66,9 @@ def moments(state: State) -> Film:
     group = analysis.focused_group(state)
     if group is None:
         sentence, note = describe(state)
-        return Film(sentence, note=note if state.of else "Name a group: %natslab picture raft STREAM --film")
+        return Film(
+            sentence, note=note if state.of else "Specify a group: %natslab picture raft STREAM --film"
+        )
     election = next((e for e in reversed(group.elections) if e.won and e.before), None)
     if election is None:
         target = (
@@ -75,8 +77,8 @@ def moments(state: State) -> Film:
             else f"leader({','.join(filter(None, (group.stream, group.consumer)))})"
         )
         return Film(
-            f"No other server has taken over {format_group(group)} yet: there is nothing to show in frames.",
-            note=f"Let one: %natslab kill {target}, and look again some seconds later.",
+            f"The leader of {format_group(group)} has not changed yet, so there is no election to show.",
+            note=f"To trigger one, run %natslab kill {target} and try again a few seconds later.",
         )
     fault = _find_fault(group, election)
     last_heartbeat = election.t - max(0.0, election.silence)  # the group was healthy at this point
@@ -130,9 +132,9 @@ def _summarize_election(group: Group, election: Election, fault: Line | None, af
     """
     voters = [v for v in election.granted() if v != election.who]
     cause = f"{fault.text}; " if fault is not None else ""
-    request = f"{after}{election.who} asks for votes in term {election.term}"
-    won = f"leads with {len(voters) + 1} of {len(group.peers)}" if voters else "leads"
-    grant = f"{join_names(voters)} {inflect(voters, 'grants', 'grant')}, and {election.who} {won}."
+    request = f"{after}{election.who} requests votes in term {election.term}"
+    won = f"wins with {len(voters) + 1} of {len(group.peers)} votes" if voters else "wins"
+    grant = f"{join_names(voters)} {inflect(voters, 'votes', 'vote')} yes, and {election.who} {won}."
     full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
     variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
     return _capitalize(group, first_fitting(*variants))
@@ -298,7 +300,7 @@ def _draw_labels(state: State, group: Group, plan: Plan, name: str) -> list[Mark
 
 
 def _format_role(state: State, group: Group, member: Member) -> str:
-    """Return a member's short status ("leader", "asks", "grants", "down", ...); "" for a follower."""
+    """Return a member's short status ("leader", "candidate", "votes yes", "down", ...); "" for a follower."""
     status = state.servers.get(member.name, "up")
     if status not in ("up", "lame duck"):
         return status
@@ -308,10 +310,10 @@ def _format_role(state: State, group: Group, member: Member) -> str:
         and member.name in election.answers
         and election.answers[member.name].ok is not None
     ):
-        return "grants" if election.answers[member.name].ok else "refuses"
+        return "votes yes" if election.answers[member.name].ok else "votes no"
     if member.role == "leader":
         return "old term" if member.term < group.term or election is not None else "leader"
-    return "asks" if member.role == "candidate" else ""
+    return "candidate" if member.role == "candidate" else ""
 
 
 def _draw_logs(state: State, group: Group, y: float) -> tuple[list[Mark], float]:
@@ -390,12 +392,12 @@ def _format_caption(state: State, group: Group) -> str:
     if election is not None:
         granted = [v for v in election.granted() if v != election.who]
         received = election.knows(state.now)
-        text = f"{election.who} asks for votes in term {election.term}."
+        text = f"{election.who} requests votes in term {election.term}."
         if not granted:
             return text
         in_flight = [v for v in granted if v not in received]
-        grant = f"{_format_names(granted)} {inflect(granted, 'grants', 'grant')}"
-        unaware = f"; {election.who} does not know it yet" if in_flight else ""
+        grant = f"{_format_names(granted)} {inflect(granted, 'votes', 'vote')} yes"
+        unaware = f" (not yet received by {election.who})" if in_flight else ""
         return f"{text} {_capitalize(group, grant)}{unaware}."
     waiting = [p for p in group.peers if is_up(state, p) and p != group.leader]
     line = next((x for x in reversed(group.story) if x.what in FAULT_KINDS), None)
@@ -407,15 +409,19 @@ def _format_caption(state: State, group: Group) -> str:
         )
         return f"{_capitalize(group, line.text)}; {wait}."
     if leader is None:
-        return "Nobody leads."
+        return "There is no leader."
     last = next((e for e in reversed(group.elections) if e.won and e.who == leader.name), None)
-    votes = f" with {len(last.granted())} of {len(group.peers)}" if last is not None and last.answers else ""
+    votes = (
+        f" with {len(last.granted())} of {len(group.peers)} votes"
+        if last is not None and last.answers
+        else ""
+    )
     for member in group.members.values():
         first, end = analysis.divergent_range(state, group, member)
         if first:
             doomed = f"{inflect(range(first, end + 1), 'entry', 'entries')} {format_range(first, end)}"
-            return f"{leader.name} leads{votes}; {doomed} on {member.name} will go."
+            return f"{leader.name} leads{votes}; {member.name} will discard {doomed}."
     unreachable = [p for p in group.peers if p not in reachable_peers(state, group, leader.name)]
     if unreachable:
-        return f"{leader.name} leads{votes}, without {join_names(unreachable)}."
-    return f"{leader.name} leads term {leader.term}; each second a heartbeat."
+        return f"{leader.name} leads{votes} but cannot reach {join_names(unreachable)}."
+    return f"{leader.name} leads in term {leader.term} and sends a heartbeat every second."

@@ -111,10 +111,10 @@ def _handle_quorum(state: State, event: Quorum) -> None:
         return
     group.lost, group.active = event.lost, event.t
     if event.lost:
-        prefix = f"{event.place or 'a server'} says that " if event.how == "observed" else ""
-        story.add_line(group, event, f"{prefix}the quorum is lost", "quorum")
+        prefix = f"{event.place or 'a server'} reports that " if event.how == "observed" else ""
+        story.add_line(group, event, f"{prefix}quorum is lost", "quorum")
     else:
-        story.add_line(group, event, "there is a quorum again", "quorum")
+        story.add_line(group, event, "quorum is restored", "quorum")
 
 
 def _handle_server(state: State, event: Server) -> None:
@@ -128,11 +128,11 @@ def _handle_server(state: State, event: Server) -> None:
     if event.state == previous:
         return
     text = {
-        "down": f"{event.name} is dead" if "kill" in event.why.lower() else f"{event.name} is down",
+        "down": f"{event.name} is killed" if "kill" in event.why.lower() else f"{event.name} is down",
         "frozen": f"{event.name} is frozen",
-        "lame duck": f"{event.name} sends its clients away",
-        "removed": f"{event.name} is taken out of the lab",
-        "up": f"{event.name} goes on" if previous == "frozen" else f"{event.name} is back",
+        "lame duck": f"{event.name} enters lame duck mode",
+        "removed": f"{event.name} is removed from the lab",
+        "up": f"{event.name} resumes" if previous == "frozen" else f"{event.name} is back up",
     }.get(event.state, "")
     if event.state == "removed":
         state.servers.pop(event.name, None)

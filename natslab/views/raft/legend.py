@@ -18,36 +18,41 @@ def build_legend(
     keys = [m.key for m in walk(marks)]
     leader = matrix.leader.name if matrix.leader is not None else "the leader"
     silence = (
-        f"How long a follower has heard nothing from a leader. Between the ticks, after {TIMEOUT_MIN:g} to "
-        f"{TIMEOUT_MAX:g} s, it asks for votes."
+        "Time since the follower last received a message from the leader. It starts an election "
+        f"between the two ticks, after {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s."
     )
     cells = [
         Legend("done fill", "square", "committed", count("committed"),
-               "A majority has it, and it stays. The number is the term of the entry."),
+               "A quorum has stored this entry, so it is permanent. The number is the entry's term."),
         Legend("dead edge none", "diamond", "divergent", count("divergent"),
-               "Another entry than the leader has at this index: it will go."),
+               "This entry differs from the leader's entry at the same index and will be discarded."),
         Legend("ink3 edge dots none", "square", "missing", count("missing"),
-               "This log is not known to have it."),
+               "This server is not known to have the entry."),
         Legend("done fill stale", "square", "last known", count("silent"),
-               "What a server that says nothing had when it was last heard."),
+               "The log of an unresponsive server, as it was last observed."),
         Legend("done fill", "tick", "acknowledged", count("acked"),
-               "Committed: who published it gets its answer."),
-        Legend("flight edge none", "box", "no answer", count("open"),
-               "Published, and nobody has answered: it may be stored, or still become so."),
-        Legend("fill ink3", "dot", "of RAFT itself", count("own"),
-               f"An entry without a message, which RAFT itself writes: {', '.join(sorted(matrix.kinds))}."),
+               "The entry is committed, so the publisher receives its PubAck."),
+        Legend("flight edge none", "box", "no PubAck", count("open"),
+               "The message was published but not acknowledged. It may already be stored, or may be "
+"stored later."),
+        Legend("fill ink3", "dot", "internal entry", count("own"),
+               "An entry that RAFT writes itself and that contains no message: "
+f"{', '.join(sorted(matrix.kinds))}."),
     ]  # fmt: skip
     signs = [
-        ("/silence/band", Legend("edge ink none", "arc", "heard nothing", title=silence)),
-        ("known/", Legend("fill ink halo", "triangle", "known to the leader",
-                          title=f"Up to here {leader} knows that a follower has its log.")),
-        ("quorum/0/line", Legend("fill ink", "bar", "in reach",
-                                 title="Who reach each other. As many as reach the line are needed.")),
+        ("/silence/band", Legend("edge ink none", "arc", "election timer", title=silence)),
+        ("known/", Legend("fill ink halo", "triangle", "acked to the leader",
+                          title=f"The follower has confirmed to {leader} that it has the log up to this "
+"entry.")),
+        ("quorum/0/line", Legend("fill ink", "bar", "reachable",
+                                 title="Servers that can reach each other. They have a quorum if the bar "
+"extends to the line.")),
     ]  # fmt: skip
     transient = [
-        Legend("stored edge none dash", "square", "stored only", count("stored"),
-               "It is in this log, and this server does not know that it is committed."),
-        Legend("flight fill", "half", "on its way", count("way"), "Published, and not committed yet."),
+        Legend("stored edge none dash", "square", "uncommitted", count("stored"),
+               "The entry is in this server's log, but the server has not learned that it is committed."),
+        Legend("flight fill", "half", "in flight", count("way"), ("The message was published "
+"but is not committed yet.")),
     ]  # fmt: skip
     cells = [entry for entry in cells if entry.count]
     if any(column.a != column.b for column in matrix.plan.columns):
@@ -72,11 +77,11 @@ def _message_entries(flights: list[Flight], group: Group, *, live: bool) -> list
     always = live and bool(group.flown)
     kinds = [
         Legend("flight fill", "circle", "request", None if always else requests,
-               "From a server that wants something: small a heartbeat, with ? it asks for a vote."),
+               "A RAFT request. A small dot is a heartbeat, and ? is a vote request."),
         Legend("flight fill", "number", "with entries", None if always else numbers,
-               "The leader sends new entries: the number says how many."),
+               "New entries sent by the leader, labelled with their count."),
         Legend("flight edge none", "plus", "reply", None if always else replies,
-               "An answer: + is yes, − is no."),
+               "A RAFT reply: + accepts the request, and − rejects it."),
     ]  # fmt: skip
     return [entry for entry in kinds if always or entry.count]
 
@@ -86,8 +91,9 @@ def _lost_entries(flights: list[Flight], group: Group, wires: Wires) -> list[Leg
     unanswered = sum(f.sign == "?" and "edge" in f.classes for f in flights)
     lost = sum(counts.total for counts in group.gone.values()) if wires.walls else 0
     kinds = [
-        Legend("flight edge none", "ring", "not answered", unanswered, "Sent, and no answer was seen."),
-        Legend("dead edge none round", "lost", "lost at the wall", lost,
-               "Sent, and did not come through the wire."),
+        Legend("flight edge none", "ring", "no reply", unanswered, ("The request was sent, "
+"but no reply was observed.")),
+        Legend("dead edge none round", "lost", "lost on a blocked link", lost,
+               "The message was sent, but the link did not deliver it."),
     ]  # fmt: skip
     return [entry for entry in kinds if entry.count]

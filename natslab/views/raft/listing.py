@@ -42,7 +42,7 @@ def draw_list(state: State) -> tuple[list[Mark], float]:
                 "list/more",
                 column_positions(state)["group"],
                 y,
-                f"and {format_int(omitted)} more, all well",
+                f"and {format_int(omitted)} more",
                 "t12 ink3",
             )
         )
@@ -80,7 +80,7 @@ def draw_row(state: State, group: Group, y: float) -> Mark:
     xs = column_positions(state)
     narrow = xs is SLIM
     title = fit(group.title, xs["leader"] - xs["group"] - 12, "t13 w5")
-    leader_name = leader.name if leader else "nobody"
+    leader_name = leader.name if leader else "none"
     leader_name = fit(leader_name, 56, "t12") if narrow else short_name(leader_name)
     pen = Pen(key)
     pen.rect("ground", 24, y - 17, state.width - 48, 24, "fill ground", 5)
@@ -106,13 +106,13 @@ def draw_row(state: State, group: Group, y: float) -> Mark:
         if text_width(lag_text, "t12") > state.width - 24 - xs["lag"]:
             lag_text = f"{format_int(worst[1])} behind"
     pen.label("lag", xs["lag"], y, lag_text, "t12" if worst[1] else "t12 ink3")
-    leadership = f"{leader.name} leads it in term {leader.term}" if leader else "Nobody leads it"
+    leadership = f"{leader.name} is the leader in term {leader.term}" if leader else "It has no leader"
     args = {"meta": ["meta"], "stream": [short_name(group.stream, 40)]}.get(
         group.type, [short_name(group.stream, 30), short_name(group.consumer, 30)]
     )
     replicas = pluralize(len(group.peers), "replica")
     return pen.group(
-        f"{group.title}: {replicas}. {leadership}. From near: {command('%natslab view raft', *args)}",
+        f"{group.title}: {replicas}. {leadership}. For details: {command('%natslab view raft', *args)}",
         classes="card",
         state={"leader": leader.name if leader else "", "term": group.term},
     )

@@ -19,10 +19,10 @@ FAILURE_TIME = 30.0  # seconds for which a failed publish is shown
 HALF = CELL / 2
 #: Labels for RAFT's internal entries whose operation names are unclear.
 OP_LABELS = {
-    "peers": "list of members",
-    "add peer": "a member more",
-    "remove peer": "a member less",
-    "leader transfer": "hand-over to another leader",
+    "peers": "member list",
+    "add peer": "member added",
+    "remove peer": "member removed",
+    "leader transfer": "leadership transfer",
     "old snapshot": "snapshot",
 }
 
@@ -45,9 +45,7 @@ class LogMatrix:
         """
         if not self.plan.columns:
             y = self.plan.rows[self.group.peers[0]] if self.group.peers else self.plan.head + 69
-            placeholder = label(
-                "log/none", self.plan.grid, y + 4, "no entry of the log was seen yet", "t12 ink3"
-            )
+            placeholder = label("log/none", self.plan.grid, y + 4, "no log entries observed yet", "t12 ink3")
             return [
                 *(self.draw_row_name(name) for name in self.group.peers),
                 *([] if len(self.group.peers) < 1 else [placeholder]),
@@ -72,7 +70,7 @@ class LogMatrix:
                     x, align = (column.x, "middle") if column.a < 10_000 else (column.x - HALF, "")
                     pen.label(f"index/{column.a}", x, self.plan.head, text, f"t12 ink2 num {align}".strip())
             else:
-                title = f"{format_int(column.a)} to {format_int(column.b)} are left out."
+                title = f"Entries {format_int(column.a)} to {format_int(column.b)} are not shown."
                 pen.label(f"gap/{column.a}", column.x, self.plan.head, "…", "t12 ink3 middle", title=title)
         return pen.marks
 
@@ -97,7 +95,7 @@ class LogMatrix:
             for entry in entries:
                 pen.add(*self.draw_entry(entry, y))
             if server:
-                pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"at {server}", "t12 ink2", max_width=100)
+                pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"on {server}", "t12 ink2", max_width=100)
         return [*pen.marks, *self.draw_failures(self.plan.head + 25)]
 
     def draw_entry(self, entry: Entry, y: float) -> list[Mark]:
@@ -115,11 +113,11 @@ class LogMatrix:
         contents = (
             pluralize(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
         )
-        title = f"Entry {format_int(entry.index)}, made by {entry.by} in term {entry.term}: {contents}."
+        title = f"Entry {format_int(entry.index)}, created by {entry.by} in term {entry.term}: {contents}."
         if entry.guess:
             title = (
-                f"Entry {format_int(entry.index)} of {entry.by} in term {entry.term}: nobody "
-                f"saw it being sent."
+                f"Entry {format_int(entry.index)}, created by {entry.by} in term {entry.term}, was "
+                "inferred rather than observed."
             )
         marks: list[Mark]
         if not entry.messages:
@@ -135,18 +133,18 @@ class LogMatrix:
                 if entry.seqs
                 else ""
             )
-            title += f" Committed: its publisher gets its answer.{stored_as}"
+            title += f" It is committed, so the publisher receives its PubAck.{stored_as}"
         else:
             age = self.state.now - entry.t
             waiting = [a for a in requests if not a.outcome]
             if age < IN_FLIGHT_TIME and (waiting or not requests):
                 marks = glyphs.message(key, "flight", x, y, 8, level=1 - age / IN_FLIGHT_TIME)
                 self.count_marks("way")
-                title += " On its way: its publisher waits."
+                title += " It is being replicated while the publisher waits."
             else:
                 marks = draw_unanswered(key, x, y)
                 self.count_marks("open")
-                title += " Not committed: its publisher has no answer. It may still be stored."
+                title += " It is not committed and the publisher has no PubAck, but it may still be stored."
         return [Marks(key=key, marks=marks, title=title, state={"index": entry.index, "term": entry.term})]
 
     def draw_failures(self, y: float) -> list[Mark]:
@@ -156,7 +154,7 @@ class LogMatrix:
         """
         last = max((e.t for e in self.group.entries.values() if e.messages and e.done >= 0), default=-1.0)
         x = self.plan.verdict + (
-            text_width("at " + self.plan.lanes[0][0], "t12") + 12 if self.plan.lanes[0][0] else 0
+            text_width("on " + self.plan.lanes[0][0], "t12") + 12 if self.plan.lanes[0][0] else 0
         )
         marks: list[Mark] = []
         for kind in ("refused", "timeout"):
@@ -184,10 +182,10 @@ class LogMatrix:
         if kind == "refused":
             marks, caption = glyphs.message(key, "terminated", x + 8, y, 8), f"{prefix}{newest.why}"
         else:
-            marks, caption = draw_unanswered(key, x + 8, y), f"{prefix}no answer"
+            marks, caption = draw_unanswered(key, x + 8, y), f"{prefix}timed out"
             self.count_marks("open", len(requests))
         max_width = self.plan.end - x - 24
-        place = f" at {newest.place}" if newest.place else ""
+        place = f" on {newest.place}" if newest.place else ""
         title = f"{pluralize(len(requests), 'publish', 'publishes')}{place}: {caption.removeprefix(prefix)}."
         text = label(f"{key}/words", x + 23, y + 4, caption, "t12 ink2", max_width=max_width)
         return [Marks(key=key, marks=[*marks, text], title=title, state={"count": len(requests)})]
@@ -231,10 +229,10 @@ class LogMatrix:
         marks: list[Mark] = [Marks(key=key, marks=[*cells, *gaps])]
         max_width = self.plan.end - self.plan.verdict
         if not is_up(self.state, name):
-            status = "not known"
+            status = "unknown"
             if member.seen >= 0:
                 age = ago(self.state.now - member.seen)
-                variants = (f"last heard {age}", f"heard {age}")
+                variants = (f"last seen {age}", f"seen {age}")
                 status = next((t for t in variants if text_width(t, "t12") <= max_width), age)
             marks.append(label(f"{key}/of", self.plan.verdict, y + 4, status, "t12 ink3"))
         elif member.log.last or member.commit:
@@ -276,25 +274,27 @@ class LogMatrix:
         if status == "committed":
             marks = [Rect(key=f"{key}/o", classes="done fill", **box),
                      label(f"{key}/t", x, y + 4.5, text, f"{size} w6 on done middle")]  # fmt: skip
-            title = f"{member.name} has entry {format_int(index)}, and knows that it is committed."
+            title = f"{member.name} has entry {format_int(index)} and knows that it is committed."
         elif status == "stored":
             marks = [
                 Rect(key=f"{key}/o", classes="stored edge none", dash="5 3", width=1.75, **box),
                 label(f"{key}/t", x, y + 4.5, text, f"{size} middle"),
             ]
-            title = f"{member.name} has entry {format_int(index)}, and does not know that it is committed."
+            title = f"{member.name} has entry {format_int(index)} but has not learned that it is committed."
         elif status == "divergent":
             d = f"M{x:g} {y - 12.5:g}L{x + 12.5:g} {y:g}L{x:g} {y + 12.5:g}L{x - 12.5:g} {y:g}Z"
             marks = [
                 path(f"{key}/o", d, "dead edge none", 1.75),
                 label(f"{key}/t", x, y + 4.5, text, f"{size} middle"),
             ]
-            title = f"{member.name} has another entry {format_int(index)} than the leader: it will go."
+            title = (
+                f"Entry {format_int(index)} on {member.name} differs from the leader's and will be discarded."
+            )
         else:
             marks = [Rect(key=f"{key}/o", classes="ink3 edge dots none", width=1.25, **box)]
-            title = f"{member.name} has no entry {format_int(index)}."
+            title = f"{member.name} does not have entry {format_int(index)}."
         if term and status != "missing":
-            title += f" It is of term {format_int(term)}."
+            title += f" The entry is from term {format_int(term)}."
         if offline:
             marks[0].classes += " stale"
         return Marks(key=key, marks=marks, title=title)
@@ -349,7 +349,10 @@ class LogMatrix:
             if x is None:
                 continue
             y = self.plan.rows[name] + HALF + 3
-            title = f"{self.leader.name} knows that {name} has everything up to {format_int(index)}."
+            title = (
+                f"{name} has confirmed to {self.leader.name} that it has all entries up to "
+                f"{format_int(index)}."
+            )
             d = f"M{x:g} {y - 1:g}L{x + 4:g} {y + 5:g}H{x - 4:g}Z"
             marks.append(path(f"known/{name}", d, "fill ink halo", title=title))
         return marks
@@ -366,7 +369,7 @@ class LogMatrix:
             wanted.append(("only", only[1], only[0], "middle"))
         signs = [m.key for m in self.draw_match_indexes()]
         if signs and self.leader is not None:
-            wanted.append(("known/words", self.plan.grid, f"▲ as far as {self.leader.name} knows", ""))
+            wanted.append(("known/words", self.plan.grid, f"▲ last entry acked to {self.leader.name}", ""))
         marks: list[Mark] = []
         taken: list[tuple[float, float, float]] = []
         for key, x, text, align in wanted:

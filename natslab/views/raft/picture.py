@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import join_names, natural_key
+from natslab._util.text import join_names, natural_key, pluralize
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
@@ -18,11 +18,11 @@ from natslab.views.raft.summary import describe, describe_timed
 from natslab.views.raft.wires import Wires
 
 TITLE = "RAFT"
-SOURCES = "seen on the wires between the servers"
+SOURCES = "from the links between the servers"
 SOURCE_LABELS = {
     "wire": SOURCES,
-    "system account": "heard at each server, over the system account",
-    "monitoring": "as each server reports it; no messages are seen",
+    "system account": "from each server, via the system account",
+    "monitoring": "from server reports; no RAFT messages visible",
 }
 MIN_SILENCE = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
 
@@ -71,12 +71,15 @@ def draw_title(state: State, group: Group, plan: Plan) -> Mark:
     name = fit(group.title if group.type != "meta" else "Meta group", 190, "t14 w6")
     text = label("group/title", LEFT, 128, name, "t14 w6")
     max_width = plan.right - LEFT - text_width(name, "t14 w6") - 10
-    detail = "which streams there are, and where"
+    detail = "tracks streams and their placement"
     if group.type != "meta":
         detail = f"on {format_peers(group.peers)}"
         others = sorted((s for s in state.servers if s not in group.peers), key=natural_key)
         if others:
-            variants = (f"{detail}, not on {format_peers(others)}", f"{detail}, not on {len(others)} others")
+            variants = (
+                f"{detail}, not on {format_peers(others)}",
+                f"{detail}, not on {pluralize(len(others), 'other')}",
+            )
             detail = next((m for m in variants if text_width(m, "t12") <= max_width), variants[1])
     text.runs.append((f"\u2002{fit(detail, max_width, 't12')}", "t12 ink3"))
     return text
@@ -97,8 +100,8 @@ def find_burst(group: Group) -> Burst | None:
             name = group.title
             return Burst(
                 key=f"election/{group.name}/{election.term}",
-                words=f"the election of term {election.term}"
-                + ("" if group.type == "meta" else f" of {name}"),
+                words=f"the election in term {election.term}"
+                + ("" if group.type == "meta" else f" for {name}"),
                 first=election.n - 1,
                 last=last,
                 auto=bool(election.settled) and bool(election.before) and election.silence >= MIN_SILENCE,

@@ -146,13 +146,13 @@ def ensure_election(state: State, group: Group, event: Event, name: str, term: i
     started = Election(term=term, who=name, n=event.n, t=event.t, silence=silence, before=group.leader)
     group.elections.append(started)
     del group.elections[:-MAX_ELECTIONS]
-    text = f"{name} asks for votes in term {term}"
+    text = f"{name} requests votes in term {term}"
     if group.handed >= 0 and event.t - group.handed < MIN_TIMEOUT:
-        text += f": {group.leader} hands over to it"
+        text += f" after a leadership transfer from {group.leader}"
     elif nominee.thawed >= 0 and event.t - nominee.thawed < MIN_TIMEOUT:
-        text += ": frozen, it heard nothing"
+        text += " after missing heartbeats while frozen"
     elif silence >= MIN_TIMEOUT:
-        text += f", after {silence:.1f} s of silence"
+        text += f" after {silence:.1f} s without a heartbeat"
     story.add_line(group, event, text, "ask", [name])
     return started
 
@@ -220,8 +220,8 @@ def _refusal_reason(voter: Member, nominee: Member, election: Election) -> str:
     if voter.term > election.term:
         return f"it is in term {voter.term}"
     if voter.voted and voter.voted != nominee.name and voter.term == election.term:
-        return f"it has voted for {voter.voted}"
-    return "its own log is newer" if voter_last > nominee_last and nominee_last[1] else ""
+        return f"it already voted for {voter.voted}"
+    return "its own log is more up to date" if voter_last > nominee_last and nominee_last[1] else ""
 
 
 def set_leader(state: State, group: Group, event: Event, name: str, term: int) -> None:
@@ -249,7 +249,7 @@ def set_leader(state: State, group: Group, event: Event, name: str, term: int) -
     if won is not None:
         won.won = True
         votes = f" with {len(won.granted())} of {len(group.peers)} votes" if won.answers else ""
-    story.add_line(group, event, f"{name} leads term {term}{votes}", "lead", [name])
+    story.add_line(group, event, f"{name} becomes leader in term {term}{votes}", "lead", [name])
 
 
 # --- the log ------------------------------------------------------------------------------------
@@ -286,7 +286,7 @@ def _handle_append(
         story.add_line(
             group,
             event,
-            f"{sender.name} sends {receiver.name} what it missed",
+            f"{sender.name} sends {receiver.name} the entries it missed",
             "catchup",
             [receiver.name, sender.name],
         )
@@ -298,7 +298,7 @@ def _handle_append(
             story.add_line(
                 group,
                 event,
-                f"{receiver.name} hears of term {event.term} and follows {sender.name}",
+                f"{receiver.name} learns of term {event.term} and follows {sender.name}",
                 "follow",
             )
         for election in group.elections:

@@ -148,11 +148,7 @@ def handle_request_end(state: State, event: End) -> None:
     if event.outcome == "timeout":
         request.outcome, request.ended = "timeout", event.t
         count = _next_count(story.previous_line(group, event, "timeout"))
-        text = (
-            f"{count} publishes got no answer"
-            if count > 1
-            else f"a publish{format_place(request)} got no answer"
-        )
+        text = f"{count} publishes timed out" if count > 1 else f"a publish{format_place(request)} timed out"
         story.merge_line(group, event, "timeout", [str(count)], text)
     elif event.outcome == "no responders":
         _mark_refused(group, request, event, "no leader")
@@ -190,7 +186,7 @@ def _next_count(line: Line | None) -> int:
 
 def format_place(request: Ask) -> str:
     """Return " at <server>" for the server that received a publish, or "" if it is unknown."""
-    return f" at {request.place}" if request.place else ""
+    return f" on {request.place}" if request.place else ""
 
 
 def _mark_refused(group: Group, request: Ask, event: Store | End, reason: str) -> None:
@@ -198,8 +194,8 @@ def _mark_refused(group: Group, request: Ask, event: Store | End, reason: str) -
     request.outcome, request.ended, request.why = "refused", event.t, reason
     count = _next_count(story.previous_line(group, event, "refused"))
     text = (
-        f"{count} publishes are refused"
+        f"{count} publishes are rejected"
         if count > 1
-        else f"a publish{format_place(request)} is refused: {reason}"
+        else f"a publish{format_place(request)} is rejected: {reason}"
     )
     story.merge_line(group, event, "refused", [str(count)], text)

@@ -64,9 +64,9 @@ def apply_group_report(state: State, event: Snap) -> None:
 def _note_peer_changes(group: Group, event: Snap, peers: list[str]) -> None:
     """Add a story line for each server that `peers` adds to or removes from the group."""
     for name in sorted(set(peers) - set(group.peers)):
-        story.add_line(group, event, f"{name} is a replica now", "peers", [name])
+        story.add_line(group, event, f"{name} is now a replica", "peers", [name])
     for name in sorted(set(group.peers) - set(peers)):
-        story.add_line(group, event, f"{name} is no replica any more", "peers", [name])
+        story.add_line(group, event, f"{name} is no longer a replica", "peers", [name])
 
 
 def apply_raft_report(state: State, event: Snap) -> None:
@@ -124,7 +124,11 @@ def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -
     elif role == "follower":
         if reporter.role == "leader" and term > reporter.term:
             story.add_line(
-                group, event, f"{reporter.name} hears of term {term} and follows", "follow", [reporter.name]
+                group,
+                event,
+                f"{reporter.name} learns of term {term} and becomes a follower",
+                "follow",
+                [reporter.name],
             )
         reporter.role = "follower"
         for election in group.elections:

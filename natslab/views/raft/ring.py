@@ -178,15 +178,17 @@ class Ring:
         """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
         state, group, name = self.state, self.group, member.name
         if status not in ("up", "lame duck"):
-            log_end = f" Its log ends at {format_int(member.log.last)}." if member.log.last else ""
+            log_end = f" Its log ends at index {format_int(member.log.last)}." if member.log.last else ""
             return f"{name} is {status}.{log_end}"
         reachable = reachable_peers(state, group, name)
-        activity = {"leader": "leads", "candidate": "asks for votes", "follower": "follows"}.get(
-            member.role, ""
-        )
+        activity = {
+            "leader": "is the leader",
+            "candidate": "is requesting votes",
+            "follower": "is a follower",
+        }.get(member.role, "")
         leader = leader_of(state, group)
         if member.role == "leader" and member.term < group.term:
-            first = f"{name} says that it leads in term {member.term}, which is over."
+            first = f"{name} still claims to be the leader, but its term ({member.term}) has ended."
         elif (
             member.role == "follower"
             and leader is not None
@@ -197,9 +199,10 @@ class Ring:
         elif activity:
             first = f"{name} {activity} in term {member.term}."
         else:
-            first = f"{name} has not said anything yet."
+            first = f"Nothing has been observed from {name} yet."
         log = (
-            f" Its log ends at {format_int(member.log.last)}, committed up to {format_int(member.commit)}."
+            f" Its log ends at index {format_int(member.log.last)} and is committed up to "
+            f"{format_int(member.commit)}."
             if member.log.last
             else ""
         )
@@ -208,7 +211,10 @@ class Ring:
             if member.voted and member.voted != name and member.role == "follower"
             else ""
         )
-        return f"{first}{log}{voted} It reaches {len(reachable)} of {len(group.peers)}."
+        return (
+            f"{first}{log}{voted} It can reach {len(reachable)} of "
+            f"{pluralize(len(group.peers), 'replica')}, including itself."
+        )
 
     def build_actions(self, member: Member, status: str) -> list[Action]:
         """Return the menu actions that apply to a server: restart, kill, freeze, cut off, step down, ..."""
@@ -226,7 +232,7 @@ class Ring:
         if links and all(w.state in ("cut", "held") for w in links):
             actions.append(Action(command("natslab heal", name), "Heal", "X", "="))
         elif links:
-            actions.append(Action(command("natslab cut --isolate", name), "Cut off", "X", "┇"))
+            actions.append(Action(command("natslab cut --isolate", name), "Isolate", "X", "┇"))
         if (
             member.role == "leader"
             and status == "up"
@@ -258,8 +264,8 @@ class Ring:
             (f"\u2002{role}", "t12 ink2"),
         ]
         side = len(group.peers) == 3 and y < self.plan.centre[1] - 100
-        if role == "says leader, old term":
-            runs[1] = ("\u2002says leader", "t12 ink2")
+        if role == "stale leader, old term":
+            runs[1] = ("\u2002stale leader", "t12 ink2")
             detail = "old term" + (f", {detail}" if detail else "")
         above = y < self.plan.centre[1] - 50 and not side
         r = self.plan.r
@@ -272,16 +278,16 @@ class Ring:
         return self.placer.place_with_detail(f"srv/{name}/name", runs, detail, spot)
 
     def format_problem(self, member: Member) -> str:
-        """Return a running member's problem, e.g. "cut off" or "silent 6.1 s"; "" if there is none."""
+        """Return a running member's problem, e.g. "isolated" or "no heartbeat 6.1 s"; "" if there is none."""
         state, group = self.state, self.group
         if not is_up(state, member.name):
             return ""
         reachable = reachable_peers(state, group, member.name)
         parts = []
         if len(group.peers) > 1 and reachable == [member.name] and self.has_blocked_link(member.name):
-            parts.append("cut off")
+            parts.append("isolated")
         if member.role == "follower" and member.heard >= 0 and state.now - member.heard >= 3:
-            parts.append(f"silent {state.now - member.heard:.1f} s")
+            parts.append(f"no heartbeat {state.now - member.heard:.1f} s")
         return ", ".join(parts)
 
     def has_blocked_link(self, name: str) -> bool:
@@ -316,7 +322,7 @@ class Ring:
         received = election.knows(self.state.now)
         for i, name in enumerate(peers):
             pen.add(*self.draw_vote(f"{key}/{name}", election, name, left + pitch * i, y, name in received))
-        text = f"knows {pluralize(len(received), 'vote')}, needs {self.group.quorum}"
+        text = f"has {pluralize(len(received), 'vote')}, needs {self.group.quorum}"
         middle = left + pitch * (len(peers) - 1) / 2
         pen.label("words", middle, y + 38, text, "t12 ink2 middle")
         return [self.group_votes(key, election, pen.marks)]
@@ -324,7 +330,7 @@ class Ring:
     def draw_votes_line(self, election: Election, peers: list[str]) -> list[Mark]:
         """Return a list with one mark: the vote tally as a line under the ring, for narrow pictures."""
         y, key, received = self.bottom_y() + 34, f"votes/{election.who}", election.knows(self.state.now)
-        text = f"knows {len(received)}, needs {self.group.quorum}"
+        text = f"has {len(received)}, needs {self.group.quorum}"
         head = fit(f"votes for {election.who}", 110, "t12")
         left, right = LEFT + text_width(head, "t12"), self.plan.right - text_width(text, "t12")
         pen = Pen(key)
@@ -344,8 +350,8 @@ class Ring:
         """Return `marks` as one group with a tooltip of the votes granted and those received so far."""
         received, votes = election.knows(self.state.now), election.granted()
         title = (
-            f"{election.who} asks in term {election.term}. {join_names(votes)} voted for it; "
-            f"it knows of {join_names(received)}."
+            f"{election.who} is a candidate in term {election.term}. {join_names(votes)} voted for it, "
+            f"and the votes of {join_names(received)} have arrived."
         )
         state = {"term": election.term, "knows": received, "given": votes}
         return Marks(key=key, marks=marks, title=title, state=state)
@@ -380,7 +386,7 @@ class Ring:
         shown = abbreviate_names(self.group.peers, max_width)[name]
         pen.label("name", x, y + 20, shown, f"t12 middle {'w6' if received else 'ink2'}")
         status = (
-            "has voted for itself"
+            "voted for itself"
             if name == election.who
             else format_vote(answer.ok if answer else None, answer.asked if answer else -1.0)
         )

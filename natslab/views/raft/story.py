@@ -73,23 +73,25 @@ def note_link_change(state: State, group: Group, event: Event, kind: str, pair: 
     common = sorted(set.intersection(*ends))
     islands = find_islands(group.peers, set(pairs)) if len(pairs) > 1 and not common else []
     if len(pairs) == 1:
-        subject, plural = "the wire between " + join_names(pairs[0].split("|")), False
+        subject, plural = "the link between " + join_names(pairs[0].split("|")), False
     elif common:
-        subject, plural = f"the wires of {common[0]}", True
+        subject, plural = f"the links to {common[0]}", True
     else:
-        subject, plural = f"{spell_number(len(pairs))} wires", True
+        subject, plural = f"{spell_number(len(pairs))} links", True
     are = "are" if plural else "is"
     change = kind.removeprefix("wire ")
     text = {
         "cut": f"{subject} {are} cut",
-        "held": f"{subject} hold{'' if plural else 's'} everything back",
-        "delayed": f"{subject} {are} slow",
-        "open": f"{subject} {are} whole again",
+        "held": f"{subject} {are} held",
+        "delayed": f"{subject} {are} delayed",
+        "open": f"{subject} {are} healed",
     }[change]
     if len(islands) == 1 and change != "delayed":
-        phrase = {"cut": "are cut off from", "held": "are held off from", "open": "are joined again with"}[
-            change
-        ]
+        phrase = {
+            "cut": "are cut off from",
+            "held": "are blocked from reaching",
+            "open": "are reconnected to",
+        }[change]
         text = f"{join_names(islands[0])} {phrase} the others"
     if len(pairs) == 1:
         add_line(group, event, text, kind, pairs)
@@ -100,12 +102,12 @@ def note_link_change(state: State, group: Group, event: Event, kind: str, pair: 
 def note_vote(group: Group, event: Event, voter: str, ok: bool, reason: str) -> None:
     """Add a story line for a granted or refused vote; consecutive grants share one line."""
     if not ok:
-        add_line(group, event, f"{voter} refuses{f': {reason}' if reason else ''}", "refuse", [voter])
+        add_line(group, event, f"{voter} votes no{f': {reason}' if reason else ''}", "refuse", [voter])
         return
     last = previous_line(group, event, "grant")
     voters = [*(last.of if last else []), voter]
     merge_line(
-        group, event, "grant", voters, f"{join_names(voters)} {'grants' if len(voters) == 1 else 'grant'}"
+        group, event, "grant", voters, f"{join_names(voters)} {'votes' if len(voters) == 1 else 'vote'} yes"
     )
 
 
@@ -130,8 +132,8 @@ def _format_commit(group: Group, args: list[str]) -> str:
     if first_term == last_term:
         return f"{format_entries(group, first, last, last_term)} {verb} committed"
     reused = [i for i in group.twice if first <= i <= last]
-    suffix = f", {format_entries(group, reused[0], reused[-1], last_term)}" if reused else ""
-    return f"{format_range(first, last)} {verb} committed{suffix}"
+    suffix = f", including {format_entries(group, reused[0], reused[-1], last_term)}" if reused else ""
+    return f"entries {format_range(first, last)} {verb} committed{suffix}"
 
 
 def mark_reused_indexes(group: Group, first: int, last: int) -> None:
@@ -149,14 +151,14 @@ def mark_reused_indexes(group: Group, first: int, last: int) -> None:
         if line.what == "commit":
             line.text = _format_commit(group, line.of)
         elif line.what == "late":
-            line.text = format_overdue(group, line.of, line.term, line.text.endswith(" too"))
+            line.text = format_overdue(group, line.of, line.term, line.text.endswith(" either"))
         elif line.what == "drop":
             line.text = _format_drop(group, line.of, line.term)
 
 
 def format_entries(group: Group, first: int, last: int, term: int) -> str:
     """Return an index range as text, adding "of term N" if another term also used one of the indexes."""
-    text = format_range(first, last)
+    text = f"{'entry' if first == last else 'entries'} {format_range(first, last)}"
     return f"{text} of term {term}" if term and any(first <= i <= last for i in group.twice) else text
 
 
@@ -166,7 +168,11 @@ def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
     With `too` it is the short form, e.g. "125 too".
     """
     entry = format_entries(group, int(args[-1]), int(args[-1]), term)
-    return f"{entry} too" if too else f"{entry} is not committed: it is on {join_names(args[:-1])} only"
+    return (
+        f"{entry} is not committed either"
+        if too
+        else f"{entry} is not committed: it is stored only on {join_names(args[:-1])}"
+    )
 
 
 def stops(state: State) -> list[tuple[int, bool]]:
@@ -212,4 +218,4 @@ def note_drop(group: Group, event: Event, name: str, first: int, last: int, term
 
 def _format_drop(group: Group, args: list[str], term: int) -> str:
     """Return the text of a drop line; `args` is the server, the first index and the last index."""
-    return f"{args[0]} drops {format_entries(group, int(args[1]), int(args[2]), term)}"
+    return f"{args[0]} discards {format_entries(group, int(args[1]), int(args[2]), term)}"

@@ -45,7 +45,7 @@ def _summarize(state: State, *, timed: bool) -> Summary:
     if group is None:
         return _describe_list(state)
     if offline := describe_outage(state):
-        return offline, f"This is what was said last. {_describe_commit(group)}"
+        return offline, f"This is the last reported state. {_describe_commit(group)}"
     checks = (
         _describe_election,
         _describe_stale_leader,
@@ -89,7 +89,7 @@ def find_blocked_groups(state: State, group: Group) -> list[tuple[Group, str]]:
 def _describe_commit(group: Group) -> str:
     """Return a sentence that states the group's commit index, or that nothing is committed."""
     last = group.commit
-    return f"Everything up to {format_int(last)} is committed." if last else "Nothing is committed yet."
+    return f"All entries up to {format_int(last)} are committed." if last else "Nothing is committed yet."
 
 
 def format_group(group: Group) -> str:
@@ -115,29 +115,35 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
     refused = [v for v, a in election.answers.items() if a.ok is False]
     reachable = reachable_peers(state, group, election.who)
     need, total = group.quorum, len(group.peers)
-    request = f"{election.who} asks for votes in term {election.term}"
+    request = f"{election.who} is requesting votes in term {election.term}"
     leader = leader_of(state, group)
     if leader is not None and len(reachable) < need <= len(reachable_peers(state, group, leader.name)):
-        sentence = f"{leader.name} leads in term {leader.term}; {election.who} asks for votes in vain."
-        reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
-        return sentence, f"{request}, but reaches {reached}: {leader.name} has the majority and goes on."
-    if in_flight:
-        has, vote = inflect(in_flight, "has", "have"), inflect(in_flight, "its vote", "their votes")
-        sentence = f"{join_names(in_flight)} {has} granted {vote}, and {election.who} does not know it yet."
-    elif refused:
         sentence = (
-            f"{join_names(refused)} {inflect(refused, 'refuses', 'refuse')} to vote for {election.who}."
+            f"{leader.name} is the leader in term {leader.term}; {election.who} is requesting votes "
+            "but cannot win."
         )
+        reached = "no other server" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
+        return (
+            sentence,
+            f"{request} but reaches {reached}. {leader.name} has a quorum and remains the leader.",
+        )
+    if in_flight:
+        has, vote = inflect(in_flight, "has", "have"), inflect(in_flight, "the vote", "the votes")
+        sentence = (
+            f"{join_names(in_flight)} {has} voted for {election.who}, which has not received {vote} yet."
+        )
+    elif refused:
+        sentence = f"{join_names(refused)} refused to vote for {election.who}."
     elif len(reachable) < need:
-        reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
-        sentence = f"{request}, but reaches {reached}: it cannot win."
+        reached = "no other server" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
+        sentence = f"{request} but cannot win because it reaches {reached}."
     else:
-        sentence = f"{request}: it needs {need} of {total}."
-    note = f"{election.who} knows of {pluralize(len(received), 'vote')}, its own included, and needs {need}."
+        sentence = f"{request} and needs {need} of {total}."
+    note = f"{election.who} has {pluralize(len(received), 'vote')}, including its own, and needs {need}."
     stale = [m for m in claimed_leaders(state, group) if m.term < election.term]
     if timed and election.silence >= 1:
-        silence = f"It heard nothing for {election.silence:.1f} s."
-        after = f"{request} after {election.silence:.1f} s of silence."
+        silence = f"It received no heartbeat for {election.silence:.1f} s."
+        after = f"{request} after {election.silence:.1f} s without a heartbeat."
         note = after if in_flight or refused else silence if stale else f"{silence} {note}"
     if stale:
         note += f" {_describe_claim(state, group, stale[0])}."
@@ -147,7 +153,10 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
 def _describe_claim(state: State, group: Group, old: Member) -> str:
     """Return a clause saying that `old` still claims to lead, and whether it is unable to commit."""
     quorate = len(reachable_peers(state, group, old.name)) >= group.quorum
-    return f"{old.name} still says leader in term {old.term}{'' if quorate else ', and can commit nothing'}"
+    return (
+        f"{old.name} still claims to be the leader in term "
+        f"{old.term}{'' if quorate else ' but cannot commit'}"
+    )
 
 
 def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary | None:
@@ -158,26 +167,26 @@ def _describe_stale_leader(state: State, group: Group, timed: bool) -> Summary |
     leader, name = leader_of(state, group), stale[0].name
     if leader is None:
         return (
-            f"{name} says leader, but term {group.term} has begun without it.",
-            f"What {name} stores now is never acknowledged.",
+            f"{name} still claims to be the leader, but term {group.term} has started without it.",
+            f"Messages that {name} stores now will never be acknowledged.",
         )
     n = len(reachable_peers(state, group, leader.name))
     ability = "can commit" if n >= group.quorum else "cannot commit"
     count = spell_number(len(stale) + 1).capitalize()
     sentence = (
-        f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher, "
-        f"and {n} of {len(group.peers)} {ability}."
+        f"{count} servers claim to be the leader. {leader.name} has the higher term ({leader.term}) "
+        f"and {ability} with {n} of {len(group.peers)} replicas."
     )
     first, last = analysis.divergent_range(state, group, stale[0])
     if first:
         indexes = range(first, last + 1)
-        were, go = inflect(indexes, "was", "were"), inflect(indexes, "It goes", "They go")
+        were, pronoun = inflect(indexes, "was", "were"), inflect(indexes, "it", "them")
         doomed = format_entries(group, first, last, stale[0].log.term(last))
-        note = f"{doomed} on {name} {were} never committed. "
-        note += f"{go} when {name} hears of term {leader.term}."
+        note = f"{doomed.capitalize()} on {name} {were} never committed. "
+        note += f"{name} will discard {pronoun} when it learns of term {leader.term}."
     else:
-        note = f"{name} does not know that term {stale[0].term} is over: nobody told it."
-    short = f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher."
+        note = f"{name} has not learned that term {stale[0].term} has ended."
+    short = f"{count} servers claim to be the leader, but {leader.name} has the higher term ({leader.term})."
     return first_fitting(sentence, short), note
 
 
@@ -187,17 +196,17 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
     if len(group.peers) < 2 or any(s.enough for s in sides):
         return None
     largest = max((len(s.names) for s in sides), default=0)
-    need = f"{group.quorum} of {len(group.peers)} are needed"
-    reached = f"{largest} reach each other" if largest > 1 else "nobody reaches another"
+    need = f"{group.quorum} of {len(group.peers)} replicas are needed"
+    reached = f"only {largest} can reach each other" if largest > 1 else "no two can reach each other"
     claimants = claimed_leaders(state, group)
     note = (
         f"{_describe_claim(state, group, claimants[0])}"
         if claimants
-        else "Nothing can be committed, and nobody can be elected"
+        else "No entries can be committed, and no leader can be elected"
     )
     pending = len(analysis.uncommitted_entries(state, group))
-    waits = f"; {pluralize(pending, 'entry waits', 'entries wait')}." if pending else "."
-    return f"No majority: {reached}, {need}.", note + waits
+    waits = f"; {pluralize(pending, 'entry is', 'entries are')} waiting." if pending else "."
+    return f"There is no quorum: {need}, but {reached}.", note + waits
 
 
 def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | None:
@@ -205,29 +214,31 @@ def _describe_leaderless(state: State, group: Group, timed: bool) -> Summary | N
     if leader_of(state, group) is not None or not group.leader or len(group.peers) < 2:
         return None
     former = group.leader
-    phrases = {"down": "is dead", "frozen": "is frozen", "removed": "is gone"}
+    phrases = {"down": "is down", "frozen": "is frozen", "removed": "was removed"}
     status = phrases.get(state.servers.get(former, ""), "")
     waiting = [p for p in group.peers if p != former and is_up(state, p)]
     if 0 <= state.now - group.handed < 2:
-        note = f"It handed over: one of {join_names(waiting)} asks for votes at once." if waiting else ""
-        return f"{former} has stepped down: nobody leads {format_group(group)} for a moment.", note
+        note = (
+            f"It transferred leadership, so one of {join_names(waiting)} will request votes immediately."
+            if waiting
+            else ""
+        )
+        return f"{former} has stepped down, so {format_group(group)} is briefly without a leader.", note
     if not status:
-        note = f"One of {join_names(waiting)} asks for votes soon." if len(waiting) > 1 else ""
-        return f"Nobody leads {format_group(group)}.", note
+        note = f"One of {join_names(waiting)} will request votes soon." if len(waiting) > 1 else ""
+        return f"There is no leader for {format_group(group)}.", note
     when = (
-        f" {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat; nobody is told when"
-        if timed
-        else ""
+        f", at a random time {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat" if timed else ""
     )
-    note = f"The first of them whose patience ends asks for votes{when}."
+    note = f"The first follower whose election timer expires will request votes{when}."
     return first_fitting(
-        f"{former}, the leader, {status}. {_describe_unreached(waiting)}.", f"{former}, the leader, {status}."
+        f"The leader, {former}, {status}. {_describe_unreached(waiting)}.", f"The leader, {former}, {status}."
     ), note
 
 
 def _describe_unreached(names: list[str]) -> str:
-    """Return the clause "<names> hear nothing any more", for followers that get no heartbeats."""
-    return f"{join_names(names)} {inflect(names, 'hears', 'hear')} nothing any more"
+    """Return the clause "<names> no longer receive heartbeats"."""
+    return f"{join_names(names)} no longer {inflect(names, 'receives', 'receive')} heartbeats"
 
 
 def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summary | None:
@@ -240,18 +251,19 @@ def _describe_isolated_leader(state: State, group: Group, timed: bool) -> Summar
         return None
     first, last = analysis.uncommitted_range(group, leader)
     sentence = (
-        f"{leader.name} says leader, but reaches {len(reachable)} of {len(group.peers)}: "
-        "it can commit nothing."
+        f"{leader.name} claims to be the leader but cannot commit: it reaches only {len(reachable)} of "
+        f"{len(group.peers)} replicas."
     )
     others = [p for p in group.peers if p not in reachable and is_up(state, p)]
     parts = []
     if first:
         parts.append(
-            f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')} not committed."
+            f"{inflect(range(first, last + 1), 'Entry', 'Entries')} {format_range(first, last)} "
+            f"{inflect(range(first, last + 1), 'is', 'are')} not committed."
         )
     if len(others) >= group.quorum:
         when = f" {TIMEOUT_MIN:g} to {TIMEOUT_MAX:g} s after the last heartbeat" if timed else ""
-        parts.append(f"{_describe_unreached(others)}; one of them asks for votes{when}.")
+        parts.append(f"{_describe_unreached(others)}; one of them will request votes{when}.")
     return sentence, " ".join(parts)
 
 
@@ -280,18 +292,17 @@ def _describe_unreachable(state: State, group: Group, timed: bool) -> Summary | 
             (down, "down"),
             (frozen, "frozen"),
             (starting, "starting"),
-            (isolated, "cut off"),
-            (cut, "out of its reach"),
+            (isolated, "isolated"),
+            (cut, "unreachable from it"),
         )
         if names
     ]
     n, spare = len(reachable), len(reachable) - group.quorum
-    margin = f", and {spell_number(spare)} more may fail" if spare else "; none of them may fail now"
-    note = f"{n} of {len(group.peers)} are enough to commit{margin}."
+    margin = f", and {spell_number(spare)} more can fail" if spare else ", but no more can fail"
+    note = f"{n} of {len(group.peers)} replicas are enough to commit{margin}."
     if cut:
-        ask_verb, its = inflect(cut, "asks", "ask"), inflect(cut, "its", "their")
-        note = f"{_describe_unreached(cut)}, and {ask_verb} for votes when {its} patience ends."
-    return f"{leader.name} leads in term {leader.term}; {join_names(parts)}.", note
+        note = f"{_describe_unreached(cut)} and will request votes after the election timeout."
+    return f"{leader.name} is the leader in term {leader.term}; {join_names(parts)}.", note
 
 
 def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
@@ -305,7 +316,7 @@ def _describe_lag(state: State, group: Group, timed: bool) -> Summary | None:
         return None
     return (
         f"{name} is {pluralize(n, 'entry', 'entries')} behind {leader.name}.",
-        f"{leader.name} leads in term {leader.term} and sends it what it lacks.",
+        f"{leader.name} is the leader in term {leader.term} and is sending the missing entries.",
     )
 
 
@@ -316,26 +327,30 @@ def _describe_healthy(state: State, group: Group) -> Summary:
     if total == 1:
         server = leader.name if leader else group.peers[0]
         return (
-            f"{server} alone holds {title}: it leads without asking.",
-            "When that one replica is lost, all is.",
+            f"{server} has the only replica of {title}, so it leads without an election.",
+            "If that replica is lost, all of its data is lost.",
         )
     if leader is None:
-        return f"No leader of {title} is known yet.", "Nobody has said anything so far."
+        return f"The leader of {title} is not known yet.", "No server has reported on this group so far."
     spare = total - group.quorum
     note = (
-        f"{group.quorum} of {total} are enough, so {spell_number(spare)} may fail."
+        f"A quorum is {group.quorum} of {total} replicas, so {spell_number(spare)} can fail."
         if spare
-        else f"{group.quorum} of {total} are needed: none may fail."
+        else f"A quorum is {group.quorum} of {total} replicas, so none can fail."
     )
     first, last = analysis.uncommitted_range(group, leader)
     if first:
         pending = f"{format_range(first, last)} {inflect(range(first, last + 1), 'is', 'are')}"
-        return f"{leader.name} leads in term {leader.term}; {pending} on the way.", note
-    leads = f"{leader.name} leads {title} in term {leader.term}"
+        return (
+            f"{leader.name} is the leader in term {leader.term}; "
+            f"{inflect(range(first, last + 1), 'entry', 'entries')} {pending} being replicated.",
+            note,
+        )
+    leads = f"{leader.name} is the leader of {title} in term {leader.term}"
     if analysis.follower_lags(state, group) or not leader.log.last:
         return f"{leads}.", note
     return first_fitting(
-        f"{leads}: all {total} have everything up to {format_int(leader.log.last)}.", f"{leads}."
+        f"{leads}; all {total} replicas have every entry up to {format_int(leader.log.last)}.", f"{leads}."
     ), note
 
 
@@ -358,11 +373,11 @@ def _describe_list(state: State) -> Summary:
         )
         sentence = f"{names} {inflect(leaderless, 'has', 'have')} no leader."
     elif len(groups) == 1:
-        sentence = "One RAFT group, and it has a leader."
+        sentence = "There is one RAFT group, and it has a leader."
     else:
-        sentence = f"{pluralize(len(groups), 'RAFT group')}, each with a leader."
-    note = "See one from near: %natslab view raft STREAM, or click its row."
-    return sentence, f"{note} To sort them, open the table: T." if len(groups) > 1 else note
+        sentence = f"All {pluralize(len(groups), 'RAFT group')} have a leader."
+    note = "For details, click a row or run %natslab view raft STREAM."
+    return sentence, f"{note} To sort the groups, press T for the table." if len(groups) > 1 else note
 
 
 def _describe_no_groups(state: State) -> Summary:
@@ -370,10 +385,10 @@ def _describe_no_groups(state: State) -> Summary:
     if offline := describe_outage(state):
         return offline, ""
     if not state.servers:
-        return "No server has said anything yet.", "Start some: %natslab up --servers N"
+        return "No server has reported yet.", "To start a cluster: %natslab up --servers N"
     if len(state.servers) == 1:
-        return "One server agrees with nobody: there is no RAFT group.", "Start more: %natslab up --servers N"
-    return "No RAFT group is known yet.", "The servers find each other first."
+        return "A single server has no RAFT groups.", "To start a cluster: %natslab up --servers N"
+    return "No RAFT groups have been observed yet.", "The servers must connect to each other first."
 
 
 def _describe_missing(state: State) -> Summary:
@@ -383,28 +398,31 @@ def _describe_missing(state: State) -> Summary:
     if state.of[0] == "meta" or describe_outage(state):
         return _describe_no_groups(state)
     if len(state.of) > 1:
-        return f"No RAFT group of a consumer {short_name(state.of[1], 30)} of {name} is known.", ""
+        return f"No RAFT group was found for consumer {short_name(state.of[1], 30)} on {name}.", ""
     if stream is None:
         # Suggest the usual three replicas, or fewer if the cluster is smaller.
         replicas = min(3, max((len(group.peers) for group in state.groups.values()), default=1))
-        return f"There is no stream {name}.", f"Make one: {stream_add_command(state.of[0], replicas)}"
+        return (
+            f"There is no stream named {name}.",
+            f"To create it: {stream_add_command(state.of[0], replicas)}",
+        )
     if stream.replicas == 1:
-        note = f"Give it more: {command('%js stream edit', name, flags='--replicas N')}"
-        return f"{name} has one replica: nothing to agree on, and nobody to take over.", note
-    return f"The RAFT group of {name} has not been heard of yet.", ""
+        note = f"To add replicas: {command('%js stream edit', name, flags='--replicas N')}"
+        return f"{name} has only one replica, so it has no RAFT group and cannot fail over.", note
+    return f"The RAFT group of {name} has not been observed yet.", ""
 
 
 # --- the table ----------------------------------------------------------------------------------
 
 COLUMNS = [
     "Replica",
-    "Is",
+    "Role",
     "Term",
-    "Log to",
+    "Last index",
     "Committed",
     "Not committed",
     "Behind",
-    "Known to leader",
+    "Acked to leader",
     "Reaches",
 ]
 
@@ -439,13 +457,13 @@ def table(state: State) -> Table:
         ])  # fmt: skip
         keys.append(f"srv/{name}")
     for name in sorted((s for s in state.servers if s not in group.peers), key=natural_key):
-        rows.append([name, f"{state.servers[name]}, no replica", *["-"] * 7])
+        rows.append([name, f"{state.servers[name]}, not a replica", *["-"] * 7])
         keys.append("group/title")
     for entry in visible_uncommitted(state, group):
         holders = analysis.find_holders(group, entry.index, entry.term)
         holder = group.members[holders[0]]
         status = (
-            "will go"
+            "will be discarded"
             if analysis.entry_status(state, group, holder, entry.index) == "divergent"
             else "not committed"
         )
@@ -505,27 +523,27 @@ def table(state: State) -> Table:
 
 
 def _format_quorum(state: State, group: Group) -> str:
-    """Return "in reach" if some partition of the group has a quorum, otherwise "out of reach"."""
-    return "in reach" if any(s.enough for s in analysis.find_partitions(state, group)) else "out of reach"
+    """Return "available" if some partition of the group has a quorum, otherwise "lost"."""
+    return "available" if any(s.enough for s in analysis.find_partitions(state, group)) else "lost"
 
 
 def _format_votes(election: Election) -> str:
-    """Return an election's candidate and each voter's answer, e.g. "n1 asks, n2 grants"."""
-    parts = [f"{election.who} asks"]
+    """Return an election's candidate and each voter's answer, e.g. "n1 requests votes, n2 voted yes"."""
+    parts = [f"{election.who} requests votes"]
     for name, answer in election.answers.items():
         parts.append(f"{name} {format_vote(answer.ok, answer.asked)}")
     return ", ".join(parts)
 
 
 def format_vote(ok: bool | None, asked: float) -> str:
-    """Return a vote's status, e.g. "grants"; `asked` is the request's arrival time, -1 if it was lost."""
+    """Return a vote's status, e.g. "voted yes"; `asked` is the request's arrival time, -1 if it was lost."""
     if ok is not None:
-        return "grants" if ok else "refuses"
-    return "has not answered" if asked >= 0 else "never hears of it"
+        return "voted yes" if ok else "voted no"
+    return "has not replied" if asked >= 0 else "did not receive the request"
 
 
 def format_role(state: State, group: Group, member: Member) -> str:
-    """Return a member's role or its server's state as a short label, e.g. "says leader, old term".
+    """Return a member's role or its server's state as a short label, e.g. "stale leader, old term".
 
     An unknown role gives "not heard of".
     """
@@ -535,14 +553,14 @@ def format_role(state: State, group: Group, member: Member) -> str:
     if status not in ("up", "lame duck"):
         return status
     if member.role == "leader" and member.term < group.term:
-        return "says leader, old term"
+        return "stale leader, old term"
     if (
         member.role == "leader"
         and len(group.peers) > 1
         and len(reachable_peers(state, group, member.name)) < group.quorum
     ):
-        return "says leader"
-    return member.role or "not heard of"
+        return "isolated leader"
+    return member.role or "not observed"
 
 
 def _groups_table(state: State) -> Table:
@@ -551,7 +569,7 @@ def _groups_table(state: State) -> Table:
     if not analysis.list_groups(state):
         servers = sorted(state.servers, key=natural_key)[:9]
         return Table(
-            ["Server", "Is"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
+            ["Server", "State"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
         )
     for group in analysis.limit_groups(state, analysis.list_groups(state)):
         leader = leader_of(state, group)
@@ -561,7 +579,7 @@ def _groups_table(state: State) -> Table:
             [
                 group.title,
                 group.type,
-                leader.name if leader else "nobody",
+                leader.name if leader else "none",
                 format_int(group.term),
                 format_int(group.commit),
                 f"{len(group.peers)}",
@@ -571,9 +589,9 @@ def _groups_table(state: State) -> Table:
         )
         keys.append(analysis.group_key(group))
     if rows:
-        rows.append([f"{len(analysis.list_groups(state))} groups", *[""] * 7])
+        rows.append([(pluralize(len(analysis.list_groups(state)), "group")), *[""] * 7])
         keys.append("list/total")
     pinned = [*(analysis.group_key(g) for g in analysis.list_groups(state) if g.type == "meta"), "list/total"]
     return Table(
-        ["Group", "Of a", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, pinned
+        ["Group", "Type", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, pinned
     )

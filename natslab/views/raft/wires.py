@@ -115,21 +115,21 @@ class Wires:
     def format_tooltip(self, a: str, b: str, link: Wire | None) -> str:
         """Return a link's tooltip: its state and the messages lost in each direction."""
         if link is None:
-            return f"Between {a} and {b} there is no wire of this lab: it is not looked into."
+            return f"The lab does not manage the link between {a} and {b}, so its traffic is not visible."
         status = {
-            "open": "is whole",
-            "cut": "is cut: its connection was reset, and a new one is refused",
-            "held": "holds everything back: the connection stays, and nothing comes through",
-            "delayed": f"is slow: {link.delay:g} s each way",
+            "open": "is open",
+            "cut": "is cut: its connection was reset, and new connections are refused",
+            "held": "is held: the connection stays open, but no data passes",
+            "delayed": f"is delayed by {link.delay:g} s in each direction",
         }[link.state]
         if link.state == "open" and link.laid and not link.connected:
-            status = "is whole, and not connected now"
+            status = "is open but not currently connected"
         lost = [
-            f" From {x} to {y} came to nothing: {format_lost(counts)}."
+            f" Lost from {x} to {y}: {format_lost(counts)}."
             for x, y in ((a, b), (b, a))
             if (counts := self.group.gone.get(f"{x}>{y}")) is not None
         ]
-        return f"The wire between {a} and {b} {status}.{''.join(lost)}"
+        return f"The link between {a} and {b} {status}.{''.join(lost)}"
 
     def build_actions(self, a: str, b: str, link: Wire | None) -> list[Action]:
         """Return a link's menu actions (cut, hold, delay, heal) for its state; [] if `link` is None."""
@@ -214,7 +214,7 @@ class Wires:
                 wall.d,
                 "wall menu",
                 3,
-                title=f"{pairs} {status}: nothing comes through.",
+                title=f"{pairs} {status}: no data passes.",
                 state={"wires": len(wall.wires)},
                 actions=[Action(heal, "Heal", "X", "=")],
             )
@@ -251,7 +251,7 @@ class Wires:
                         "edge dead none round",
                         2,
                         state={"lost": lost.total},
-                        title=f"{summary} from {a} did not come to {b}.",
+                        title=f"{summary} from {a} did not reach {b}.",
                     )
                 )
                 self.placer.reserve(x - 6, y - 6, x + 6, y + 6)
@@ -407,36 +407,39 @@ class Wires:
 
 def describe_message(m: Message) -> str:
     """Return a message's tooltip, with the count if it stands for several messages."""
-    return describe_single(m) + (f" It is the last of {m.count} like it." if m.count > 1 else "")
+    return describe_single(m) + (f" This is the last of {m.count} similar messages." if m.count > 1 else "")
 
 
 def describe_single(m: Message) -> str:
     """Return a sentence that describes one RAFT message, ignoring its count."""
     if m.what == "vote":
-        return f"{m.a} asks {m.b} for its vote in term {m.term}."
+        return f"{m.a} requests a vote from {m.b} in term {m.term}."
     if m.what == "voted":
-        return f"{m.a} {'grants' if m.ok else 'refuses'} {m.b} its vote in term {m.term}."
+        return f"{m.a} {'votes' if m.ok else 'refuses to vote'} for {m.b} in term {m.term}."
     if m.what == "append":
         if not m.entries:
             return f"A heartbeat from {m.a} to {m.b}, term {m.term}."
         entries = pluralize(m.entries, "entry", "entries")
-        return f"{m.a} sends {m.b} {entries} as index {m.index + 1}, term {m.term}."
+        return f"{m.a} sends {entries} to {m.b} at index {m.index + 1}, term {m.term}."
     if m.what == "catchup":
-        return f"{m.a} sends {m.b} what it missed: index {m.index + 1}."
+        return f"{m.a} sends {m.b} an entry that it missed (index {m.index + 1})."
     if m.what == "appended":
-        return f"{m.a} {'has' if m.ok else 'cannot take that: it has'} everything up to {m.index}."
-    return f"{m.a} hands {m.b} a proposal."
+        return (
+            f"{m.a} {'has all' if m.ok else 'rejects the append because it has only the'} entries up "
+            f"to {m.index}."
+        )
+    return f"{m.a} forwards a proposal to {m.b}."
 
 
 def format_lost(lost: Lost) -> str:
     """Return the lost messages as a count: "3 heartbeats" if of one kind, otherwise "5 messages"."""
     parts = [
-        pluralize(count, noun)
+        pluralize(count, noun, "replies" if noun == "reply" else "")
         for count, noun in (
             (lost.heartbeats, "heartbeat"),
             (lost.appends, "append"),
             (lost.votes, "vote request"),
-            (lost.answers, "answer"),
+            (lost.answers, "reply"),
             (lost.others, "message"),
         )
         if count

@@ -59,11 +59,11 @@ class Arrows:
         if r.outcome == "timeout":
             y = nodes["end"].y + 0.5
             title, right = (
-                f"The deadline, {format_latency(r.deadline)} after the request.",
+                f"The request times out after {format_latency(r.deadline)}.",
                 self.lines.at.end - 24,
             )
             over.add(draw_line(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
-            text = f"deadline: {fit(r.requester, 100, 't12')} gives up"
+            text = f"timeout: {fit(r.requester, 100, 't12')} stops waiting"
             texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, text, "t12 ink2 halo")
             self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(text, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
@@ -75,7 +75,7 @@ class Arrows:
             if node.line == "server":
                 traced = r.server if name == "in" else r.replies[int(name.split()[1])].server
                 guess = "" if traced else " inferred"
-                title = "" if traced else "≈ The server did not tell when: some time between."
+                title = "" if traced else "≈ The server did not report this time, so it is estimated."
                 over.circle(f"{key}/{name}", xs, node.y, 3.5, f"fill ink2{guess}", title=title)
         over.add(*self.draw_outcomes(band, texts))
         return [*under.marks, *over.marks, *texts.marks]
@@ -96,10 +96,13 @@ class Arrows:
             a = nodes[f"got {responder}"]
             x = self.x(r, responder)
             if not sent and r.outcome == "waiting":
-                b, title = nodes["end"], f"{short_name(responder)} works on it."
+                b, title = nodes["end"], f"{short_name(responder)} is handling the request."
             elif sent:
                 b = nodes[f"rep {sent[0][0]}"]
-                title = f"{short_name(responder)} works {format_latency(max(0.0, b.t - a.t))}."
+                title = (
+                    f"{short_name(responder)} took {format_latency(max(0.0, b.t - a.t))} to handle the "
+                    "request."
+                )
             else:
                 if with_labels:
                     texts.add(
@@ -109,7 +112,7 @@ class Arrows:
             key = f"req/{r.id}/busy/{responder}"
             marks.append(draw_bar(key, x, a.y, max(a.y + 5, b.y), title=title))
             if sent and with_labels:
-                text = f"works {format_latency(max(0.0, b.t - a.t))}"
+                text = f"took {format_latency(max(0.0, b.t - a.t))}"
                 broken = any(a.y < y < b.y for y, _ in band.breaks)
                 y = b.y - 6 if broken else (a.y + b.y) / 2 + 4
                 texts.add(*self.place_side_label(f"{key}/words", x, y, text))
@@ -162,8 +165,8 @@ class Arrows:
         elif b == "refused":
             texts.label(f"{key}/words", middle, q.y + 15, "503 No Responders", "t11 ink2 middle")
             sender, right = fit(self.lines.server, 70, "t12"), x + 16
-            texts.label(f"{key}/why", right, y - 4, "nobody subscribes,", "t12 ink2 halo")
-            texts.label(f"{key}/so", right, y + 13, f"so {sender} itself answers", "t12 ink2 halo")
+            texts.label(f"{key}/why", right, y - 4, "no subscribers,", "t12 ink2 halo")
+            texts.label(f"{key}/so", right, y + 13, f"so {sender} itself replies", "t12 ink2 halo")
         elif a.startswith("back "):
             text = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
             baseline = self.baseline_above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
@@ -223,10 +226,10 @@ class Arrows:
         """
         torn, x0 = Pen(key), self.x(request, "requester")
         if seconds < 0:
-            text, title = "meanwhile", "This request was asked before the one above was over."
+            text, title = "meanwhile", "This request was sent before the previous one finished."
         else:
             text = format_latency(seconds)
-            title = f"{text} in which nothing was sent, not drawn to scale."
+            title = f"Nothing was sent for {text}. The gap is not drawn to scale."
             for (role, name), x in self.lines.places.items():
                 if x == x0:
                     continue

@@ -20,20 +20,26 @@ def build_chart(state: State) -> Chart:
     got, none = pluralize(len(answered), "client"), pluralize(len(unanswered), "client")
     sections = [
         Section(
-            f"Came to the inboxes of {got}", group_rows(answered, lambda c, _: c.name, format_location), 12
+            f"Received on the inboxes of {got}",
+            group_rows(answered, lambda c, _: c.name, format_location),
+            12,
         ),
         Section(
-            f"Sent by {none} with an empty inbox",
+            f"Sent by {none} with no inbox messages",
             group_rows(unanswered, lambda c, _: c.name, format_location),
             6,
         ),
     ]
-    clauses = [f"{got} got answers"] * bool(answered) + [f"for {none} no answer was counted"] * bool(
+    clauses = [f"{got} received replies"] * bool(answered) + [f"{none} received no replies"] * bool(
         unanswered
     )
-    sentence = f"Requests are not traced here: {'; '.join(clauses) or 'no answer was counted'}."
-    note = "An inbox also takes what JetStream delivers. Who answers, and how fast: %natslab view services"
+    sentence = f"Requests are only counted on this system: {'; '.join(clauses) or 'no replies so far'}."
+    note = (
+        "Inboxes also receive JetStream deliveries. For responders and their latency: %natslab view services"
+    )
     if state.of and not requesters:
-        sentence = "Requests are not traced here, and no client of that name has an inbox."
-        note = "Counters know who gets answers, not what was asked: name a client."
+        sentence = "Requests are only counted on this system, and no client with that name has an inbox."
+        note = (
+            "Counters show which clients receive replies, not the request subjects, so filter by client name."
+        )
     return Chart(state.traffic, sentence, note, sections)

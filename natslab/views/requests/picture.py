@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from natslab._util.text import command
+from natslab._util.text import command, pluralize
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text
@@ -20,7 +20,7 @@ from natslab.views.requests.state import OUTCOMES, Request, State
 from natslab.views.requests.summary import describe, describe_outcome, timed_headline
 
 TITLE = "Requests"
-SOURCES = "seen by this lab's clients and the server's trace"
+SOURCES = "from the lab's clients and message traces"
 REASON_WIDTH = 188.0  # pixels for the text on the left
 
 
@@ -41,7 +41,7 @@ def draw(state: State) -> Scene:
 def _controls(state: State) -> list[Action]:
     """Return buttons that send a new request to each of the three most recent subjects."""
     subjects = dict.fromkeys(r.subject for r in reversed(state.asked.values()))
-    return [Action(command("nats request", s, ""), f"Ask {short_name(s, 24)}") for s in [*subjects][:3]]
+    return [Action(command("nats request", s, ""), f"Request {short_name(s, 24)}") for s in [*subjects][:3]]
 
 
 def _wrap(text: str, max_width: float, classes: str) -> list[str]:
@@ -122,9 +122,9 @@ class _Canvas:
         if not self.older:
             return [], y
         marks, x = Pen(), 82.0
-        marks.label("old", 24, y, "before", "t11 ink3")
+        marks.label("old", 24, y, "earlier", "t11 ink3")
         for outcome, subject, n in self.older:
-            text = {"no responders": "refused"}.get(outcome, OUTCOMES[outcome])
+            text = OUTCOMES[outcome]
             name = fit(subject, 190, "mono t11") if subject else "others"
             size = 22 + text_width(f"{n} {text} ", "t12") + text_width(name, "mono t11") + 20
             if x > 82 and x + size > self.lines.at.end - 24:
@@ -132,7 +132,9 @@ class _Canvas:
             pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject, 80)}" if subject else ""
             pen.add(*draw_outcome(pen.key, outcome, x + 7.5, y - 4.5))
             pen.label("words", x + 20, y, [(f"{n} {text}  ", "t12 ink2"), (name, "mono t11 ink3")])
-            marks.add(pen.group(f"{n} older requests{to}: {OUTCOMES[outcome]}.", state={"count": n}))
+            marks.add(
+                pen.group(f"{pluralize(n, 'older request')}{to}: {OUTCOMES[outcome]}.", state={"count": n})
+            )
             x += size
         return marks.marks, y + 26
 
@@ -159,7 +161,7 @@ class _Canvas:
             pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", max_width=REASON_WIDTH)
         for i, line in enumerate(lines):
             pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
-        title = f"{short_name(r.requester)} asked {short_name(r.subject, 80)}: {headline}"
+        title = f"Request from {short_name(r.requester)} to {short_name(r.subject, 80)}: {headline}"
         title += f"; {reason}." if reason else "."
         details = {
             "request": r.n,
@@ -193,7 +195,7 @@ class _Canvas:
             for client, d, t1 in legs:
                 flights.append(
                     Flight(key=f"fly/{r.id}@{client}", d=d, t0=r.t, t1=t1, end="delivered" if t1 else "open",
-                           title=f"The request on its way to {short_name(client)}.", **common)
+                           title=f"The request, in flight to {short_name(client)}.", **common)
                 )  # fmt: skip
             for i, (reply, fate) in enumerate(zip(r.replies, band.fates, strict=True)):
                 if f"came {i}" not in nodes or reply.by in self.lines.hidden:
@@ -236,9 +238,9 @@ class _Canvas:
         count = Counter(r.outcome for r in self.shown)
         ignored = sum(fate in ("late", "discarded") for band in self.bands for fate in band.fates)
         entries = [
-            Legend("done fill", "circle", "answered", count["answered"]),
-            Legend("dead fill", "square", "refused", count["no responders"]),
-            Legend("dead fill", "square", "failed", count["error"]),
+            Legend("done fill", "circle", "succeeded", count["answered"]),
+            Legend("dead fill", "square", "no responders", count["no responders"]),
+            Legend("dead fill", "square", "error reply", count["error"]),
             Legend("ink edge none", "square", "timed out", count["timeout"] + count["abandoned"]),
             Legend("flight edge none", "ring", "waiting", count["waiting"]),
             Legend("flight edge", "line", "reply ignored", ignored),

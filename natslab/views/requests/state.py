@@ -126,9 +126,9 @@ class State(ViewState, kw_only=True):
 
 #: The outcomes in reporting order, with their labels.
 OUTCOMES = {
-    "answered": "answered",
-    "error": "answered with an error",
-    "no responders": "refused at once (no responders)",
+    "answered": "succeeded",
+    "error": "got an error reply",
+    "no responders": "had no responders",
     "timeout": "timed out",
     "abandoned": "abandoned",
     "waiting": "still waiting",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import join_names, spell_number
+from natslab._util.text import join_names, pluralize, spell_number
 from natslab.drawing.text import SENTENCE, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views.requests.counters import build_chart
@@ -23,11 +23,15 @@ def format_latency(seconds: float) -> str:
 def _describe_empty(state: State) -> tuple[str, str]:
     """Return the headline and the note for when no request has been seen."""
     if describe_outage(state):
-        return describe_outage(state), "Requests appear here when one is up."
-    start = "No client of this lab sent a request yet" if state.strangers else "No request yet"
+        return describe_outage(state), "Requests appear here once a server is running."
+    start = (
+        "No client in this lab has sent a request yet"
+        if state.strangers
+        else "No requests have been sent yet"
+    )
     if state.of:
         return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
-    return (f"{start}.", "A request is a message with an inbox for the answer, and a time to wait for it.")
+    return (f"{start}.", "A request is a message with a reply subject (an inbox) and a timeout.")
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -41,7 +45,7 @@ def describe(state: State) -> tuple[str, str]:
         return _describe_empty(state)
     parts = [f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items()]
     if state.total == 1:
-        return f"1 request: {parts[0][2:]}.", _note(state)
+        return f"1 request {parts[0][2:]}.", _note(state)
     return f"{state.total} requests: {', '.join(parts)}.", _note(state)
 
 
@@ -66,7 +70,7 @@ def timed_headline(state: State) -> str:
         return describe(state)[0]
     parts = []
     for outcome, n in state.outcomes.items():
-        text = {"no responders": "refused at once"}.get(outcome, OUTCOMES[outcome])
+        text = OUTCOMES[outcome]
         latencies = [latency_of(r) for r in state.asked.values() if r.outcome == outcome]
         if outcome == "answered" and len(latencies) == n:
             low, high = format_latency(min(latencies)), format_latency(max(latencies))
@@ -92,23 +96,27 @@ def _note(state: State) -> str:
     discarded = sum(r.discarded for r in requests)
     if refused:
         subject = short_name(refused[-1].subject, 24)
-        return f"No responders is not a timeout. The server knows at once that nobody listens to {subject}."
+        return (
+            f"No responders is not a timeout: the server knows immediately that {subject} has no subscribers."
+        )
     if failed:
-        return "An error is an answer too: the header Nats-Service-Error says so, the body need not."
+        return (
+            "An error is still a reply. The Nats-Service-Error header marks it, whatever the body contains."
+        )
     if timed_out and any(r.late for r in timed_out):
-        return "A late reply is ignored. A timeout says nothing about the work: it may have been done."
+        return "A late reply is ignored. A timeout does not mean that the request was not processed."
     if timed_out:
-        return "A timeout says nothing about the work: it may still be done."
+        return "A request that timed out may still be processed."
     if gathered:
         n = gathered[-1].answers
-        return f"Request {gathered[-1].n} gathered {n} answers: everybody who subscribes may answer."
+        return f"Request {gathered[-1].n} collected {n} replies, because every subscriber can reply."
     if discarded:
         replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
-        return f"The first reply wins: {replies} discarded."
+        return f"Only the first reply is used, so {replies} discarded."
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
     if len(queues) == 1:
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
-    return "The answer goes to an inbox: a subject that only the requester listens to."
+    return "The reply goes to an inbox, a subject that only the requester subscribes to."
 
 
 def table(state: State) -> Table:
@@ -119,7 +127,7 @@ def table(state: State) -> Table:
     if state.foreign:
         return build_chart(state).table()
     result = Table(
-        columns=["request", "subject", "from", "outcome", "responders", "answers", "ignored"],
+        columns=["request", "subject", "from", "outcome", "responders", "replies", "ignored"],
         rows=[],
         keys=[],
     )
@@ -135,7 +143,7 @@ def table(state: State) -> Table:
     requests = state.requests
     late, discarded = sum(r.late for r in requests), sum(r.discarded for r in requests)
     add_row(
-        "requests", f"{state.total} in all", "", "", outcomes, "", str(sum(r.answers for r in requests)),
+        "requests", f"{state.total} in total", "", "", outcomes, "", str(sum(r.answers for r in requests)),
         _format_ignored(late, discarded),
     )  # fmt: skip
     for outcome, subject, n in older:
@@ -152,38 +160,41 @@ def _format_ignored(late: int, discarded: int) -> str:
 
 
 def describe_outcome(r: Request) -> tuple[str, str]:
-    """Return a request's outcome and its explanation, e.g. ("answered in 1.2 ms", "by w1")."""
+    """Return a request's outcome and its explanation, e.g. ("reply in 1.2 ms", "from w1")."""
     took = format_latency(latency_of(r))
     by = short_name(r.by, 14)
     if r.outcome == "answered" and r.answers > 1:
-        return f"{r.answers} answers in {took}", f"the first from {by}" if by else ""
+        return f"{r.answers} replies in {took}", f"the first from {by}" if by else ""
     if r.outcome == "answered":
         queue = r.legs[r.by].queue if r.by in r.legs else ""
         rivals = sum(q == queue for q in r.among.values()) if queue else len(r.legs)
-        reason = f"by {by}" if by else "by the server itself" if not r.legs else ""
+        reason = f"from {by}" if by else "from the server itself" if not r.legs else ""
         if reason and rivals > 1:
             reason += (
                 f", one of {spell_number(rivals)}" if queue else f", the first of {spell_number(rivals)}"
             )
-        return f"answered in {took}", reason
+        return f"reply in {took}", reason
     if r.outcome == "error":
         return f"failed in {took}", short_name(f"{by}: {r.error}" if by else r.error, 44)
     if r.outcome == "no responders":
-        return f"refused in {took}", "no responders"
+        return f"failed in {took}", "no responders"
     receivers = [leg.who for leg in r.legs.values()]
     receiver = short_name(receivers[0], 14) if len(receivers) == 1 else f"{len(receivers)} responders"
     if r.outcome == "timeout":
         headline = f"timed out after {took}"
         if r.answers:
-            return headline, f"with {spell_number(r.answers)} of the answers"
+            return headline, f"with {pluralize(r.answers, 'reply', 'replies')} received"
         if r.late:
             late = next(
                 (short_name(x.by, 14) for x, f in zip(r.replies, r.fates, strict=True) if f == "late"), ""
             )
-            return headline, f"it may still be done: {late} was only slow" if late else "it may still be done"
+            return (
+                headline,
+                f"but {late} processed it and replied late" if late else "it may still be processed",
+            )
         if not receivers:
-            return headline, "nobody is known to have it"
-        return headline, f"it may still be done: {receiver} got it"
+            return headline, "no responder is known to have received it"
+        return headline, f"{receiver} received it and may still process it"
     if r.outcome == "abandoned":
         return "abandoned", f"{short_name(r.requester, 14)} closed its connection"
-    return "waiting", f"{receiver} {'works' if len(receivers) == 1 else 'work'} on it" if receivers else ""
+    return "waiting", f"{receiver} {'is' if len(receivers) == 1 else 'are'} handling it" if receivers else ""

@@ -23,20 +23,20 @@ def build_chart(state: State) -> Chart:
     if not state.of:  # no counter records which subject a client sends to
         sent = [(client, client.meters[SENT]) for client in traffic.clients.values() if SENT in client.meters]
         senders = group_rows(sent, lambda client, _: client.name, format_location)
-        heading = f"Sent by {pluralize(len(sent), 'client')}, to any subject"
+        heading = f"Sent by {pluralize(len(sent), 'client')}, on all subjects"
         sections.append(Section(heading, senders, 3 if state.messages else 6))
     top = max(rows, key=lambda row: (row.rate, row.total), default=None)
     if top is None:
         about = f" to {short_name(join_names(state.of), 40)}" if state.of else ""
-        sentence = f"No subscription{about} is reported."
+        sentence = f"The servers report no subscriptions{about}."
     elif top.rate or (top.total and not traffic.window):
         sentence = f"{title}; the busiest is {short_name(top.name, 36)}."
     else:
-        sentence = f"{title}; none got a message{' between the last two reports' if top.total else ''}."
+        sentence = f"{title}; none received a message{' between the last two reports' if top.total else ''}."
     line = command(
         "%nats trace", sanitize_text(example(top.name if top else next(iter(state.of), "SUBJECT")))
     )
-    return Chart(traffic, sentence, f"Single messages are seen only when traced: {line}", sections)
+    return Chart(traffic, sentence, f"Individual messages are visible only when traced: {line}", sections)
 
 
 def _describe_subscribers(members: Members) -> str:

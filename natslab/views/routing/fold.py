@@ -544,7 +544,7 @@ def _on_store(state: State, event: Store) -> None:
     if not in_burst or not (event.client or any(matches(p, event.subject) for p in stream.subjects)):
         return
     if event.error or event.duplicate:
-        state.burst.refused[event.stream] = event.error or "it has one with that Nats-Msg-Id"
+        state.burst.refused[event.stream] = event.error or "duplicate Nats-Msg-Id"
     elif state.burst.count:
         _add_stored_range(state.burst, event.stream, event.seq - event.count, event.seq)
         stream.last = max(stream.last, event.seq)

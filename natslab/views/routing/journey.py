@@ -15,7 +15,7 @@ from natslab.views.routing.steps import Step, draw_step, make_step
 LINE, FIRST = 58.0, 30.0  # from one server's line to the next; x of the first step
 MAX_PITCH, MIN_PITCH = 148.0, 92.0  # step to step
 MAX_LINES = 6  # servers drawn
-VIA_LABELS = {"route": "by route", "gateway": "by gateway", "leafnode": "by leafnode"}
+VIA_LABELS = {"route": "via route", "gateway": "via gateway", "leafnode": "via leafnode"}
 
 
 @dataclass
@@ -87,7 +87,7 @@ def _build_steps(message: Message, visit: Visit, compact: bool) -> None:
                 names = ", ".join(short_name(h.client, 20) for _, h in clients[:8])
                 text = f"→ {format_int(len(clients))} clients"
                 visit.steps.append(
-                    Step(f"hop/{message.id}/{i}", "flight", text, "", hop.t, True, f"To {names}.")
+                    Step(f"hop/{message.id}/{i}", "flight", text, "", hop.t, True, f"Delivered to {names}.")
                 )
             continue
         step = make_step(message, i, hop)
@@ -95,7 +95,7 @@ def _build_steps(message: Message, visit: Visit, compact: bool) -> None:
             step.word = sanitize_text(visit.place)
             if visit.link or hop.via in LINKS:
                 step.detail = VIA_LABELS.get(hop.via, "")
-            step.title = f"{sanitize_text(visit.place)} has it, {step.detail}."
+            step.title = f"{sanitize_text(visit.place)} received it {step.detail}."
         if hop.step == "egress" and hop.via in LINKS and not hop.error:
             visit.exits[len(visit.steps)] = hop.hop
         visit.steps.append(step)

@@ -28,13 +28,14 @@ def draw_card(state: State, shown: Shown, centre: float) -> list[Mark]:
     runs = highlight_diff(step.subject, step.to, max_width - 20, "t11 mono ink2", "strike")
     pen.label("from", x, 39, runs)
     pen.label("arrow", x + runs_width(runs) + 6, 39, "⇒", "t12 ink3")
-    lost = [("nowhere: lost", "t11 w6")]
+    lost = [("dropped", "t11 w6")]
     pen.label(
         "to", x, 57, highlight_diff(step.to, step.subject, max_width, "t11 mono", "w6") if step.to else lost
     )
-    title = (
-        f"The mapping of {sanitize_text(source)} made {sanitize_text(step.subject)} into "
-        f"{sanitize_text(step.to) or 'nothing'}."
+    title = f"The mapping for {sanitize_text(source)} " + (
+        f"changed {sanitize_text(step.subject)} to {sanitize_text(step.to)}."
+        if step.to
+        else f"dropped the message on {sanitize_text(step.subject)}."
     )
     return [pen.group(title, x=CARD_X, y=centre - CARD_H / 2, state={"from": source, "to": step.to})]
 

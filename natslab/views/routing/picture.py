@@ -34,7 +34,7 @@ LINK_GLYPHS: dict[str, Literal["line", "twin", "dashed"]] = {
     "gateway": "twin",
     "leafnode": "dashed",
 }
-SOURCES = "seen by the server's message trace"
+SOURCES = "from the server's message traces"
 
 
 def draw(state: State) -> Scene:
@@ -91,7 +91,7 @@ def draw(state: State) -> Scene:
     scene.marks = [box, *heads, *layers.thin, *layers.thick, *layers.foreground, *switches, *strip]
     scene.flights, scene.legend = _flights(state, shown, plan, pubs), _legend(shown)
     if any(rule.weighted and rule.total for rule in rules):
-        scene.legend.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
+        scene.legend.append(Legend("panel2 fill", "square", "expected range (95%)"))
     scene.controls = [
         Action(command("nats pub", rule.last.subject, flags=f"--count {n}"), f"Publish {n}")
         for rule in rules
@@ -112,7 +112,7 @@ def _entry_server(state: State, shown: Shown) -> str:
 
 
 def _box_title(state: State, shown: Shown) -> str:
-    """Return the title of the server box, e.g. "nats-server n1", "in at n2" or "3 servers"."""
+    """Return the title of the server box, e.g. "nats-server n1", "entered at n2" or "3 servers"."""
     server = _entry_server(state, shown)
     if not state.servers:
         return "no server"
@@ -120,7 +120,7 @@ def _box_title(state: State, shown: Shown) -> str:
         if state.servers[server] not in UP:
             return f"{server} is {state.servers[server]}"
         return f"nats-server {server}"
-    return f"in at {server}" if server else pluralize(len(state.servers), "server")
+    return f"entered at {server}" if server else pluralize(len(state.servers), "server")
 
 
 def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
@@ -131,8 +131,8 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_publisher_names(state, shown))
-    pubs_title = pluralize(n, "publisher") if n else "no publisher yet"
-    subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
+    pubs_title = pluralize(n, "publisher") if n else "no publishers yet"
+    subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscriptions yet"
     if state.foreign:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
@@ -143,7 +143,7 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
         verb = "is" if shown.hidden == 1 else "are"
         services = any(s.open and s.subject.startswith("$SRV.") for s in state.subs.values())
         kind = ("other", "others") if services else ("inbox", "inboxes")
-        text = f"{pluralize(shown.hidden, *kind)} {verb} not drawn"
+        text = f"{pluralize(shown.hidden, *kind)} {verb} not shown"
         marks.label("head/hidden", at.text, plan.bottom + 12, text, "t11 ink3", max_width=at.right - at.text)
     counted = state.published or any(v.sub.received for v in shown.verdicts)
     if counted and shown.verdicts and at is not SLIM:
@@ -167,9 +167,7 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
         _draw_subject(plan, parts, base, pen)
     else:
         pen.label("none", (first + right) / 2 - 5, base - 1, "none yet", "t12 ink3 middle")
-    title = (
-        f"The subject of the shown message: {sanitize_text('.'.join(parts))}" if parts else "No message yet."
-    )
+    title = f"Subject of the message shown: {sanitize_text('.'.join(parts))}" if parts else "No messages yet."
     details = {"subject": shown.subject, "reached": shown.reached}
     marks.add(Group(key=shown.key, marks=pen.marks, title=title, state=details))
     return marks.marks
@@ -250,15 +248,18 @@ def _draw_pill(node: Node, has_message: bool, sub_count: int, linked: list[str])
         text = fit(node.text, w - 28, "t12 mono")
         pen.label("text", 16, 4.5, text, ink)
         x = 16 + text_width(text, "t12 mono") + 8
-        if x + text_width("all the rest", "t11") < w - 8:
-            pen.label("words", x, 4, "all the rest", "t11 ink3")
+        if x + text_width("any remaining", "t11") < w - 8:
+            pen.label("words", x, 4, "any remaining", "t11 ink3")
     else:
         r, dash = (13.0, "4 3") if node.kind == "star" else (7.0, "")
         pen.rect("box", 0, -13, w, 26, classes, r, width=width, dash=dash)
         base = 6.0 if node.text == "*" else 4.5
         pen.label("text", w / 2, base, fit(node.text, w - 10, "t12 mono"), ink + " middle")
     pattern = sanitize_text(".".join(node.prefix))
-    title, details = f"{pattern}: {pluralize(sub_count, 'subscription')} from here on.", {"pattern": pattern}
+    title, details = (
+        f"{pattern}: {pluralize(sub_count, 'subscription')} at or below this token.",
+        {"pattern": pattern},
+    )
     return pen.group(
         title, x=node.left, y=node.y, state={**details, "subscriptions": sub_count}, light=linked
     )
@@ -349,15 +350,15 @@ def _draw_publishers(
             subject = message.published_as if message is not None and active else publisher.subject
             title, second = sanitize_text(name), fit(subject, plan.at.pub - 33, "t11 mono")
             tooltip = (
-                f"{title} published {pluralize(publisher.count, 'message')}, the last to "
+                f"{title} published {pluralize(publisher.count, 'message')}, most recently to "
                 f"{sanitize_text(subject)}."
             )
             if state.foreign:
                 tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
             elif name not in state.publishers and name in state.sent:
-                second = "only counted"
+                second = "counted only"
                 sent = pluralize(state.sent[name], "message")
-                tooltip = f"{title} is no client of this lab: its server counted {sent} from it."
+                tooltip = f"{title} is an external client. Its server counted {sent} from it."
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
             title, second = f"×{len(others)} more", ""
@@ -452,15 +453,15 @@ def _draw_streams(
             pen.label(f"stream/{name}/what", left, 17, tally, "t11 ink3", max_width=110)
         elif patterns:
             subjects = fit(patterns, max_width - 56, "t11 mono")
-            runs = [("stream of ", "t11 ink3"), (subjects, "t11 mono ink3")]
+            runs = [("captures ", "t11 ink3"), (subjects, "t11 mono ink3")]
             pen.label(f"stream/{name}/what", left, 17, runs)
         layers.foreground.append(
             Group(
                 key=f"stream/{name}",
                 y=round(y, 2),
                 marks=pen.marks,
-                title=f"The stream {sanitize_text(name)} keeps a copy of "
-                f"{sanitize_text(patterns) or 'what it captures'}: "
+                title=f"Stream {sanitize_text(name)} stores messages on "
+                f"{sanitize_text(patterns) or 'its subjects'} and holds "
                 f"{pluralize(stream.messages, 'message')}.",
                 state={"stream": name, "messages": stream.messages},
                 light=[f"way/store/{name}"],
@@ -485,7 +486,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     end = _dead_end_x(plan, shown, message)
     if end is not None:
         entry = simplify_polyline(_truncate(entry, end))
-        outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
+        outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "dropped")
         return [
             Flight(
                 key=f"fly/{message.id}",
@@ -498,7 +499,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
                 end="refused" if outcome == "refused" else "lost",
                 classes="dead fill",
                 label=outcome,
-                title=f"{sanitize_text(message.published_as)} ended here.",
+                title=f"The message on {sanitize_text(message.published_as)} stopped here.",
             )
         ]
     flights: list[Flight] = []
@@ -575,7 +576,7 @@ def _legend(shown: Shown) -> list[Legend]:
         entries.append(Legend("flight fill", "circle", "delivered", message.deliveries))
     missed = sum(1 for v in shown.verdicts if not v.got and not v.unknown)
     if shown.burst is not None:
-        entries.append(Legend("flight edge", "line", "a way with counted messages"))
+        entries.append(Legend("flight edge", "line", "path of counted messages"))
     for via, glyph in LINK_GLYPHS.items():
         crossings = (
             sum(h.step == "egress" and h.via == via and not h.error for h in message.hops) if message else 0
@@ -586,10 +587,12 @@ def _legend(shown: Shown) -> list[Legend]:
         entries.append(Legend("stored fill", "square", "stored", len(message.stored_in)))
     if message is not None and not message.deliveries and not message.stored_in and not shown.unknown:
         entries.append(
-            Legend("dead fill", "circle", message.outcome if message.outcome != "nobody" else "gone", 1)
+            Legend(
+                "dead fill", "circle", message.outcome if message.outcome != "nobody" else "no subscribers", 1
+            )
         )
     if missed:
         entries.append(Legend("ink3 edge base-ground", "ring", "not reached", missed))
     if shown.differs:
-        entries.append(Legend("dead fill", "diamond", "trace and matcher differ", len(shown.differs)))
+        entries.append(Legend("dead fill", "diamond", "trace differs from expected", len(shown.differs)))
     return entries

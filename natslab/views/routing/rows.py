@@ -81,7 +81,7 @@ def _draw_hit_area(key: str, height: float, width: float) -> Rect:
 def _draw_port(key: str, reached: bool, has_message: bool = True, differs: bool = False) -> Mark:
     """Return a subscription's port mark, dimmed if not reached; a diamond if trace and matcher differ."""
     if differs:
-        title = "Δ The server's trace and the matcher differ here."
+        title = "Δ The server's trace differs from the expected subject matching here."
         return path(f"{key}/port", "M0 -7L7 0L0 7L-7 0Z", "fill dead halo", title=title)
     return port(f"{key}/port", 0, 0, reached or not has_message)
 
@@ -165,8 +165,10 @@ def _draw_leaf_heading(leaf: Leaf, at: Coords, name: str, has_message: bool) -> 
         left = right - at.text - 14 - runs_width(pattern)
         runs = join_runs(pattern, _fit_reason(miss, left) if miss else [])
         pen.label("subject", at.text, leaf.top + 14, runs)
-    lead = f"The queue group {sanitize_text(leaf.queue)} asks" if leaf.queue else "These subscriptions ask"
-    title = f"{lead} for {sanitize_text(leaf.pattern)}: {pluralize(leaf.size, 'subscription')}."
+    lead = (
+        f"The queue group {sanitize_text(leaf.queue)} subscribes" if leaf.queue else "These clients subscribe"
+    )
+    title = f"{lead} to {sanitize_text(leaf.pattern)} ({pluralize(leaf.size, 'subscription')})."
     return Group(key=f"{leaf.key}/head", marks=pen.marks, title=title, light=leaf.lights)
 
 
@@ -234,7 +236,7 @@ def _draw_line(
 def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers) -> None:
     """Add a queue group to `layers`: its box, heading and port, and a path and line for each member."""
     x, y, width, height = at.port + 0.5, leaf.top + 0.5, at.right - at.port - 1, leaf.height - 1
-    title = f"The queue group {sanitize_text(leaf.queue)}: one member gets each message."
+    title = f"Queue group {sanitize_text(leaf.queue)}: each message goes to one member."
     hull = rect(leaf.key, x, y, width, height, "edge line none", 12, light=leaf.lights, title=title)
     layers.foreground += [hull, _draw_leaf_heading(leaf, at, leaf.queue, has_message)]
     for i in range(leaf.lines):
@@ -254,18 +256,18 @@ def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers)
 
 def _tooltip(v: Verdict, has_message: bool) -> str:
     """Return a sentence on a subscription: its pattern, whether it got the message, and its total."""
-    lead = f"{sanitize_text(v.sub.client)} asked for {sanitize_text(v.sub.subject)}"
+    lead = f"{sanitize_text(v.sub.client)} subscribed to {sanitize_text(v.sub.subject)}"
     if v.sub.queue:
         lead += f" in the queue group {sanitize_text(v.sub.queue)}"
     so_far = f"{pluralize(v.sub.received, 'message')} so far."
     if not has_message:
         return f"{lead}; {so_far}"
     if v.got:
-        return f"{lead} and got it; {so_far}"
+        return f"{lead} and received this message; {so_far}"
     if v.unknown:
-        return f"{lead}; it is not known whether it got it: {sanitize_text(v.reason)}; {so_far}"
+        return f"{lead}; delivery is unknown ({sanitize_text(v.reason)}); {so_far}"
     why = f": {sanitize_text(v.reason)}" if v.reason else ""
-    return f"{lead} and did not get it{why}; {so_far}"
+    return f"{lead} and did not receive this message{why}; {so_far}"
 
 
 def _details(v: Verdict) -> dict[str, Any]:

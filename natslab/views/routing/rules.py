@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from natslab._util.text import format_int, join_names
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import short_name
 from natslab.tape.event import Hop
 from natslab.views.routing.state import Message, State, find_branch, with_remainder
@@ -52,17 +52,18 @@ class Rule:
         return self.total * p, 2 * math.sqrt(max(0.0, self.total * p * (1 - p)))
 
     def format_share(self, branch: Branch) -> str:
-        """Return a branch's weight and observed share, e.g. "configured 80 %, seen 78 %"."""
-        seen = f"seen {round(100 * branch.seen / self.total)} %" if self.total else "not seen yet"
+        """Return a branch's weight and observed share, e.g. "configured 80 %, observed 78 %"."""
+        seen = f"observed {round(100 * branch.seen / self.total)} %" if self.total else "none observed yet"
         return f"configured {branch.weight} %, {seen}"
 
     @property
     def summary(self) -> str:
-        """A sentence with each destination's count, e.g. "Of 10 traced: 8 to a and 2 lost." """
+        """A sentence with each destination's count, e.g. "Of 10 traced messages: 8 to a and 2 dropped." """
         parts = [
-            f"{format_int(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'lost'}" for b in self.branches
+            f"{format_int(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'dropped'}"
+            for b in self.branches
         ]
-        return f"Of {format_int(self.total)} traced: {join_names(parts)}."
+        return f"Of {pluralize(self.total, 'traced message')}: {join_names(parts)}."
 
 
 def relevant_mappings(state: State) -> dict[str, list[tuple[str, int]]]:

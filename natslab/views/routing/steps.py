@@ -35,12 +35,12 @@ def make_step(message: Message, i: int, hop: Hop) -> Step:
     if hop.step == "in":
         step.detail = f"from {hop.client or message.publisher}"
         if hop.error:
-            step.style, step.word, step.detail = "dead", "refused", hop.error
+            step.style, step.word, step.detail = "dead", "rejected", hop.error
     elif hop.step == "map":
         if not hop.to:
-            step.style, step.word, step.detail = "dead", "lost", "in mapping"
+            step.style, step.word, step.detail = "dead", "dropped", "by mapping"
         elif hop.to == message.published_as:
-            step.word, step.detail = "kept", "by the mapping"
+            step.word, step.detail = "unchanged", "by mapping"
         else:
             step.word, step.detail = "mapped", _format_change(message.published_as, hop.to)
     elif hop.step == "store":
@@ -49,7 +49,7 @@ def make_step(message: Message, i: int, hop: Hop) -> Step:
             step.style, step.word, step.detail = "dead", "not stored", hop.error
     elif hop.step == "egress":
         step.word = f"{ARROWS.get(hop.via, '→')} {hop.client}"
-        step.detail = f"of {hop.queue}" if hop.queue else ""
+        step.detail = f"in {hop.queue}" if hop.queue else ""
         step.delivery = is_delivery(hop)
         if hop.error:
             step.style, step.detail = "none", hop.error

@@ -34,22 +34,20 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
     if message.error:
         verdict = ""
     elif message.torn:
-        verdict = "is not complete"
+        verdict = "is incomplete"
     elif state.foreign:  # subscriptions may be outdated, so they are not compared
-        verdict = "" if len(message.hops) < state.most_hops else "is too long to keep"
+        verdict = "" if len(message.hops) < state.most_hops else "is too long to store"
     elif shown.missed:
-        verdict = "agrees with the matcher, where it went"
+        verdict = "is as expected on the servers it reached"
     elif differs:
-        verdict = (
-            f"differs from the matcher: {fit(join_names(sorted(set(differs))), min(240, right - 330), 't12')}"
-        )
+        verdict = f"is unexpected for {fit(join_names(sorted(set(differs))), min(240, right - 330), 't12')}"
     else:
-        verdict = "agrees with the matcher"
+        verdict = "is as expected"
     pen = Pen("trace")
     x = 24.0
     if differs:
         d = translate_path("M5 -9L10 -4L5 1L0 -4Z", x, y)
-        pen.path("delta", d, "fill dead", title="The trace and the matcher differ.")
+        pen.path("delta", d, "fill dead", title="The trace differs from the expected subject matching.")
         x += 15
     runs = join_runs(
         [(name, "t12 w5")], [(verdict, "t12 ink2" if differs else "t12 ink3")] if verdict else []
@@ -65,7 +63,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
         return [*pen.marks, *journey], low + 60
     steps = make_steps(message)
     if not steps:
-        pen.label("none", 24, y + 34, "The server reported no step.", "t12 ink3")
+        pen.label("none", 24, y + 34, "The server reported no steps.", "t12 ink3")
         return pen.marks, bottom + 106
     max_lines = 2
     per_line = 6 if len(steps) <= 6 else 9
@@ -126,7 +124,9 @@ def _describe_burst(state: State, shown: Shown, max_width: float) -> str:
     burst = shown.burst
     assert burst is not None
     publishers = (
-        join_names([sanitize_text(p) for p in sorted(burst.publishers)][:3]) if burst.publishers else "nobody"
+        join_names([sanitize_text(p) for p in sorted(burst.publishers)][:3])
+        if burst.publishers
+        else "no client"
     )
     got = sorted((v for v in shown.verdicts if v.got), key=lambda v: (-v.sub.burst, v.sub.client))
     text = f"{format_int(burst.count)} published by {publishers}"

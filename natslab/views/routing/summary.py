@@ -22,13 +22,10 @@ def _receiver_names(shown: Shown) -> list[str]:
     got = [v for v in shown.verdicts if v.got]
     phrases = []
     for name, n in sorted(Counter(v.sub.client for v in got if not v.sub.queue).items()):
-        phrases.append(name if n == 1 else f"{name} twice" if n == 2 else f"{name} several times")
+        phrases.append(name if n == 1 else f"{name} (twice)" if n == 2 else f"{name} (several times)")
     for v in sorted((v for v in got if v.sub.queue), key=lambda v: (v.sub.queue, v.sub.client)):
         queue, name = v.sub.queue, v.sub.client
-        if queue.isalpha() and queue.endswith("s") and not queue.endswith("ss"):
-            phrases.append(f"one {queue[:-1]}, {name}")
-        else:
-            phrases.append(f"{name} of {queue}")
+        phrases.append(f"{name} (queue {queue})")
     return [sanitize_text(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
 
 
@@ -38,7 +35,7 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     If neither is shown, it says that there is no server, subscription or publish yet.
     """
     if not state.servers and not state.subs and not state.published:
-        return [("There is no server yet.", "")]
+        return [("There are no servers yet.", "")]
     if shown.message is None and shown.burst is None:
         n = len(shown.verdicts)
         about = f" to {fit(join_names(list(state.of)), 240, 't16')}" if state.of else ""
@@ -46,27 +43,29 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
         senders = join_names([*external[:2], "others"] if len(external) > 3 else external)
         if not n and external:
             if about:
-                return [(f"Nobody subscribes yet, and no client of this lab published{about}.", "")]
-            return [(f"{senders} sent messages, and nobody subscribes yet.", "")]
+                return [
+                    (f"There are no subscriptions yet, and no client in this lab has published{about}.", "")
+                ]
+            return [(f"{senders} sent messages, but there are no subscriptions yet.", "")]
         if not n:
-            return [(f"Nobody subscribes yet, and nothing was published{about}.", "")]
+            return [(f"There are no subscriptions yet, and nothing has been published{about}.", "")]
         received = sum(v.sub.received for v in shown.verdicts)
         if received and not state.published:
             # Of two subscriptions, both may have got the same message.
             several = sum(v.sub.received > 0 for v in shown.verdicts) > 1
             quantity = (
-                f"{pluralize(received, 'copy', 'copies')} of messages"
+                (pluralize(received, "message copy", "message copies"))
                 if several
                 else pluralize(received, "message")
             )
             if state.now - state.rush <= GAP:
                 # Receivers report at once, but a lab publisher only when it is done.
-                return [(f"{quantity} came, and no client of this lab said yet that it sent them.", "")]
-            return [(f"{quantity} came from clients this lab does not see.", "")]
-        waits = "subscription waits" if n == 1 else "subscriptions wait"
+                return [(f"{quantity} arrived, but no client in this lab has reported publishing yet.", "")]
+            return [(f"{quantity} arrived from external clients.", "")]
+        waits = "subscription is waiting" if n == 1 else "subscriptions are waiting"
         if external:
-            return [(f"No client of this lab published{about} yet: {format_int(n)} {waits}.", "")]
-        return [(f"Nothing was published{about} yet: {format_int(n)} {waits}.", "")]
+            return [(f"No client in this lab has published{about} yet; {format_int(n)} {waits}.", "")]
+        return [(f"Nothing has been published{about} yet; {format_int(n)} {waits}.", "")]
     if shown.burst is not None:
         burst = shown.burst
         if burst.count == 1:
@@ -78,31 +77,31 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
             runs.append(
                 (f"{len(burst.subjects)}{'+' if len(burst.subjects) >= MAX_MESSAGES else ''} subjects", "")
             )
-        return [*runs, (", counted, not drawn singly.", "")]
+        return [*runs, (" were counted but not drawn individually.", "")]
     message = shown.message
     assert message is not None
     routed = message.outcome not in ("refused", "lost")
     subject = (fit(shown.subject if routed else message.published_as, 330, "t15 mono"), "mono")
     if message.outcome == "refused":
-        return [("The server refused ", ""), subject, (".", "")]
+        return [("The server rejected ", ""), subject, (".", "")]
     if message.outcome == "lost":
-        return [subject, (" was lost in a mapping.", "")]
+        return [subject, (" was dropped by a subject mapping.", "")]
     verb = "would reach" if message.dry else "reached"
     if state.foreign and not shown.there:
-        return [subject, (f" {verb} no subscription.", "")]
+        return [subject, (f" {verb} no subscriptions.", "")]
     return _describe_reach(shown, subject, verb)
 
 
 def _describe_reach(shown: Shown, subject: Run, verb: str) -> list[Run]:
     """Return headline runs that say how many subscriptions the subject reached, and which."""
     if not shown.there:
-        return [subject, (f" {verb} nobody: there is no subscription.", "")]
+        return [subject, (f" {verb} no subscribers, because there are no subscriptions.", "")]
     unknown = shown.unknown
     if not shown.reached:
         if unknown and shown.message:
-            return [subject, (" matches only MQTT clients, which a trace leaves out.", "")]
+            return [subject, (" matches only MQTT clients, which traces do not include.", "")]
         if unknown:
-            return [subject, (" was not traced, and it is not known who got it.", "")]
+            return [subject, (" was not traced, so its recipients are unknown.", "")]
         if shown.there == 1:
             return [
                 subject,
@@ -136,31 +135,30 @@ def build_note(state: State, shown: Shown) -> list[Run]:
         f"{n} is {s}" for n, s in sorted(state.servers.items()) if s not in ("up", "starting", "lame duck")
     ]
     if down:
-        pieces.append([(f"{join_names(down)} now.", "")])
+        pieces.append([(f"Currently, {join_names(down)}.", "")])
     if not state.servers and not state.subs and not state.published:
-        pieces.append([("Start one: ", ""), ("%natslab up", "mono")])
+        pieces.append([("To start one: ", ""), ("%natslab up", "mono")])
     elif message is None and shown.burst is None:
-        noun = "one" if not shown.verdicts else "a message"
         if state.sent:
-            pieces.append([("What others than this lab's clients send, their server only counts.", "")])
+            pieces.append([("Messages from external clients are only counted, not traced.", "")])
         else:
-            pieces.append(
-                [("This picture follows each message from its publisher to whoever subscribed.", "")]
-            )
+            pieces.append([("This view follows each message from its publisher to its subscribers.", "")])
         subject = sanitize_text(example(state.of[0])) if state.of else "orders.new"
-        pieces.append([(f"Publish {noun}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
+        pieces.append([("To publish a message: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.burst is not None:
         stored = _describe_stored(shown.burst)
         if shown.burst.bulk:
-            pieces.append([("Tracing each would slow it down; the clients count exactly.", "")])
+            pieces.append(
+                [("Tracing every message would be too slow, so these are the clients' exact counts.", "")]
+            )
         elif stored:
-            pieces.append([(f"{stored}; what a stream stores is not traced but counted.", "")])
+            pieces.append([(f"{stored}. Messages that a stream stores are counted, not traced.", "")])
         elif not shown.burst.refused:
-            pieces.append([("The server did not trace this; the clients counted.", "")])
+            pieces.append([("The server did not trace this, so the counts come from the clients.", "")])
         if stored and shown.burst.bulk:
             pieces.append([(f"{stored}.", "")])
         for stream, error in sorted(shown.burst.refused.items()):
-            it = "it" if shown.burst.count == 1 else "all"
+            it = "it" if shown.burst.count == 1 else "every message"
             pieces.append([(f"{sanitize_text(stream)} did not store {it}: {sanitize_text(error)}.", "")])
         if not shown.reached and not shown.burst.streams and not shown.unknown:
             capturing = sorted(
@@ -168,15 +166,15 @@ def build_note(state: State, shown: Shown) -> list[Run]:
                 for name, info in state.streams.items()
                 if any(matches(p, subject) for p in info.subjects for subject in shown.burst.subjects)
             )
-            text = f"{join_names([short_name(name, 24) for name in capturing[:3]])} stored none of it yet."
-            pieces.append([("No client received any of it.", "")])
+            text = join_names([short_name(name, 24) for name in capturing[:3]])
+            pieces.append([("No client received anything.", "")])
             if capturing and not shown.burst.refused:
-                pieces.insert(0, [(f"A stream takes it: {text}", "")])
+                pieces.insert(0, [(f"The subject matches {text}, but nothing has been stored yet.", "")])
         if shown.unknown:
             clients = [sanitize_text(name) for name in shown.unknown]
-            text = join_names(clients) if len(clients) < 4 else "clients that are not the lab's"
-            it = "it" if shown.burst.count == 1 else "any"
-            pieces.insert(0, [(f"It is not known whether {text} got {it}.", "")])
+            text = join_names(clients) if len(clients) < 4 else "external clients"
+            it = "it" if shown.burst.count == 1 else "any of them"
+            pieces.insert(0, [(f"It is unknown whether {text} received {it}.", "")])
     elif message is not None:
         pieces += _explain_message(state, shown, message)
     runs: list[Run] = []
@@ -210,47 +208,81 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
     if message.dry and copy:
         copy = f"a copy would be stored in {join_names(stored)}"
     if message.outcome == "refused":
-        return [[(f"In its words: {sanitize_text(message.error)}", "")]]
+        return [[(f"The server's error: {sanitize_text(message.error)}", "")]]
     shares = [
         [(r.summary, "")] for r in shown_rules(state, message) if r.applied and r.weighted and r.total > 1
     ]
     if message.outcome == "lost":
         return [
             *shares,
-            [("Its destinations leave a rest of the weight, and this message fell into it.", "")],
-            [("Nothing told the publisher.", "")],
+            [
+                (
+                    "The destination weights add up to less than 100 %, and this message fell in the "
+                    "remainder.",
+                    "",
+                )
+            ],
+            [("The publisher was not notified.", "")],
         ]
     if shown.differs:
         clients = sorted({sanitize_text(v.sub.client) for v in shown.differs})
-        pieces.append([(f"Δ The server's trace and the matcher differ: {join_names(clients[:4])}.", "")])
+        pieces.append(
+            [
+                (
+                    "Δ The server's trace differs from the expected subject matching for "
+                    f"{join_names(clients[:4])}.",
+                    "",
+                )
+            ]
+        )
     if message.dry:
-        pieces.append([("A dry run: nothing was delivered or stored.", "")])
+        pieces.append([("This was a dry run, so nothing was delivered or stored.", "")])
     isolated = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
     if isolated is not None:
         client, account = short_name(isolated.sub.client, 24), short_name(isolated.account, 24)
-        pieces.append([(f"{client} listens in account {account}, and the message stayed in its own.", "")])
+        pieces.append(
+            [
+                (
+                    f"{client} subscribes in account {account}, but the message stayed in the publisher's "
+                    "account.",
+                    "",
+                )
+            ]
+        )
     route = describe_route(state, shown, message)
     if route:
         pieces.append([(route, "")])
     if message.mapped_to:
         piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
-        pieces.append([*piece, (f", mapped on the way in{', and ' + copy if copy else ''}.", "")])
+        pieces.append([*piece, (f" and mapped by the server{'; ' + copy if copy else ''}.", "")])
     pieces += shares
     if not shown.reached and not shown.unknown:
         if copy:
             if not message.mapped_to:
-                pieces.append([(f"Nobody was listening, but {copy}.", "")])
+                pieces.append([(f"No subscriber received it, but {copy}.", "")])
         elif message.dry or isolated is not None:
             pass
         elif state.foreign:  # a trace does not say whether it was a request
-            pieces.append([("Its trace names no receiver.", "")])
+            pieces.append([("Its trace lists no recipients.", "")])
         elif message.reply:
             pieces.append(
-                [("Nobody was listening, and the server told the requester so at once: no responders.", "")]
+                [
+                    (
+                        "There were no subscribers, so the server immediately sent the requester a no "
+                        "responders status.",
+                        "",
+                    )
+                ]
             )
         else:
             pieces.append(
-                [("Nobody was listening: the message is gone, and nothing told the publisher.", "")]
+                [
+                    (
+                        "There were no subscribers, so the message was dropped. The publisher was not "
+                        "notified.",
+                        "",
+                    )
+                ]
             )
     elif copy and not message.mapped_to:
         pieces.append([(f"{copy[0].upper()}{copy[1:]}.", "")])
@@ -268,12 +300,15 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
     if len(state.servers) < 2 or not message.hops:
         return ""
     first = message.hops[0].place
-    start = f"It came in at {short_name(first, 24)}"
+    start = f"It entered at {short_name(first, 24)}"
     missed = join_names([short_name(name, 24) for name in shown.missed[:3]]) if shown.missed else ""
-    end = f"; {missed} did not get it." if missed else "."
+    end = f"; {missed} did not receive it." if missed else "."
     onward = [h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error]
     if not onward:
-        return f"{start} and stayed there{end if missed else ': no other server asks for it.'}"
+        return (
+            f"{start} and stayed "
+            f"there{end if missed else ', because no other server has interest in the subject.'}"
+        )
     parts: list[str] = []
     for place in dict.fromkeys(h.place for h in onward):
         legs = []
@@ -281,12 +316,12 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
             targets = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural_key)
             names = [short_name(name, 24) for name in targets]
             extra = [f"{len(names) - 4} more"] if len(names) > 4 else []
-            legs.append(f"by {via} to {join_names([*names[:4], *extra])}")
-        begin = " and went " if place == first else f"; from {short_name(place, 24)} "
+            legs.append(f"via {via} to {join_names([*names[:4], *extra])}")
+        begin = " and was forwarded " if place == first else f"; from {short_name(place, 24)} "
         parts.append(f"{begin}{join_names(legs)}")
     sentence = f"{start}{''.join(parts)}{end}"
     if text_width(sentence, "t13") > 852:
-        return f"{start} and went on to {pluralize(len(onward), 'server')}{end}"
+        return f"{start} and was forwarded to {pluralize(len(onward), 'server')}{end}"
     return sentence
 
 
@@ -345,7 +380,7 @@ def table(state: State) -> Table:
     qualifier = "at least " if shown.unknown else ""
     reached = f"{qualifier}{format_int(shown.reached)} of {format_int(shown.there)}" if rows else ""
     if shown.unknown and not shown.reached:
-        reached = "not known"
+        reached = "unknown"
     if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):
         reached = ""  # there is no message to inspect
     if shown.burst is not None:
@@ -358,13 +393,13 @@ def table(state: State) -> Table:
         keys.append(shown.key)
     for rule in shown_rules(state, shown.message):
         for branch in rule.branches:
-            mapping = f"{rule.source} ⇒ {branch.to or 'lost'}"
+            mapping = f"{rule.source} ⇒ {branch.to or 'dropped'}"
             rows.append(["(mapping)", mapping, "", "", format_int(branch.seen), rule.format_share(branch)])
             keys.append(rule.key)
     if state.foreign:
         counted = build_chart(state).table()
         rows += [
-            [detail, name, "", "", total, f"{rate} a second"] for name, detail, rate, total in counted.rows
+            [detail, name, "", "", total, f"{rate} per second"] for name, detail, rate, total in counted.rows
         ]
         keys += counted.keys
-    return Table(["subscription", "subject", "queue", "matched", "received", "why"], rows, keys)
+    return Table(["subscription", "subject", "queue", "matched", "received", "reason"], rows, keys)

@@ -52,8 +52,8 @@ def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mar
     if at is FULL:
         heads.label("title", 24, top + 22, "Mappings", "t12 w5")
         heads.label("count", at.right, top + 22, "messages", "t11 ink3 end")
-    heads.label("rules", at.box + 13.5, top + 22, "as the server has them configured", "t11 ink3")
-    heads.label("seen", at.bar, top + 22, "seen in traces", "t11 ink3")
+    heads.label("rules", at.box + 13.5, top + 22, "as configured on the server", "t11 ink3")
+    heads.label("seen", at.bar, top + 22, "observed in traces", "t11 ink3")
     y = top + 34
     for rule in rules:
         pen = Pen(rule.key)
@@ -66,9 +66,10 @@ def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mar
             pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", max_width=at.box - 34)
             pen.label("total", 24, entry + 14, f"{format_int(rule.total)} traced", "t11 ink3")
         shares = "; ".join(
-            f"{sanitize_text(b.to) or 'lost'}: {rule.format_share(b)}" for b in rule.branches[:MAX_BRANCHES]
+            f"{sanitize_text(b.to) or 'dropped'}: {rule.format_share(b)}"
+            for b in rule.branches[:MAX_BRANCHES]
         )
-        heads.add(pen.group(f"The mapping of {sanitize_text(rule.source)}. {shares}.", y=y))
+        heads.add(pen.group(f"Mapping for {sanitize_text(rule.source)}. {shares}.", y=y))
         y += height + 12
     if hidden := len(relevant_mappings(state)) - len(rules):
         heads.label("more", at.box + 12, y + 6, f"and {pluralize(hidden, 'more mapping')}", "t11 ink3")
@@ -114,7 +115,7 @@ def _draw_switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
             )
         else:
             pen.add(*glyphs.message(f"{pen.key}/{i}/lost", "terminated", at.pill + 12, y, 8))
-            runs = [("lost", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
+            runs = [("dropped", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
             pen.label(f"{i}/to", at.pill + 28, y + 4, runs)
         _draw_bar(pen, str(i), rule, branch, at, y)
     if rule.weighted:

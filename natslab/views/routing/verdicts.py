@@ -44,9 +44,9 @@ class Verdict:
 
     @property
     def status(self) -> str:
-        """Its table cell: "yes", "no", "chosen", "not chosen" or "not known", with "Δ" on a mismatch."""
+        """Its table cell: "yes", "no", "chosen", "not chosen" or "unknown", with "Δ" on a mismatch."""
         if self.unknown:
-            return "not known"
+            return "unknown"
         if self.sub.queue and self.matched:
             text = "chosen" if self.got else "not chosen"
         else:
@@ -143,7 +143,7 @@ def select_shown(state: State) -> Shown:
             # One message goes to one member of a queue group.
             taken = burst.count == 1 and (v.sub.subject, v.sub.queue) in served
             if v.sub.foreign and matching and not taken:
-                v.unknown, v.note = True, "not a client of this lab"
+                v.unknown, v.note = True, "external client"
                 v.why, v.short, v.fail = [], [], -1
     return Shown(None, burst, subject, verdicts, hidden)
 
@@ -175,7 +175,7 @@ def _mark_other_account(v: Verdict, account: str) -> None:
     Also set its `account`, `why` and `short`.
     """
     v.matched, v.account = False, account
-    v.why, v.short = [("is in another account", "")], [("other account", "")]
+    v.why, v.short = [("in another account", "")], [("other account", "")]
 
 
 def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
@@ -210,16 +210,16 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         if hop is not None and hop.error:
             v.why = [(hop.error, "")]
         elif v.got:
-            location = f"at {hop.place}" if several and hop is not None and hop.place else ""
-            v.note = location if sub.open else ", ".join(w for w in ("left since", location) if w)
+            location = f"on {hop.place}" if several and hop is not None and hop.place else ""
+            v.note = location if sub.open else ", ".join(w for w in ("since unsubscribed", location) if w)
         elif routed and not same_account and matches(sub.subject, subject):
             _mark_other_account(v, account)
         elif not existed and state.foreign:
             v.why = [("reported later", "")]
         elif not existed:
-            v.why = [("was away" if sub.spans[0][0] < message.n else "joined later", "")]
+            v.why = [("was not subscribed" if sub.spans[0][0] < message.n else "subscribed later", "")]
         elif not same_account:
-            v.why = [("is in another account", "")]
+            v.why = [("in another account", "")]
         elif routed and not matched:
             _explain_mismatch(v, subject)
         elif matched and sub.client in state.mqtt:
@@ -228,7 +228,7 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
             v.why = [("not in the trace", "")]  # it may have left since the last report
         elif several and matched and not sub.queue and state.places.get(sub.client, "") not in ("", *visited):
             v.missed = state.places[sub.client]
-            v.why = [(f"{v.missed} did not get it", "")]
+            v.why = [(f"did not reach {v.missed}", "")]
         verdicts.append(v)
 
     began = message.hops[0].t if message.hops else message.t
@@ -249,7 +249,7 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         served = any(v.got or (v.why and v.matched) for v in group)
         for v in group:
             if v.matched and not served and not v.why and began - v.sub.since < RACE:
-                v.why = [("subscribed at that moment", "")]
+                v.why = [("subscribed at the same time", "")]
             if v.got:
                 v.note = f"chosen, 1 of {alive}" + (f", {v.note}" if v.note else "")
             v.differs = (
@@ -259,12 +259,12 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         if not v.sub.queue and complete and not crossed:
             if v.matched and not v.got and not v.why:
                 if 0 < v.sub.limit <= v.sub.received:
-                    v.why = [(f"had the {format_int(v.sub.limit)} it asked for", "")]
+                    v.why = [(f"reached its limit of {format_int(v.sub.limit)}", "")]
                 elif began - v.sub.since < RACE:
-                    v.why = [("subscribed at that moment", "")]
+                    v.why = [("subscribed at the same time", "")]
             v.differs = v.got if not v.matched else not v.got and not v.why
         if v.differs and not v.why:
-            v.why = [("the matcher says no" if v.got else "matches, not delivered", "")]
+            v.why = [("delivered without a match" if v.got else "matches, not delivered", "")]
     return verdicts
 
 
@@ -275,16 +275,16 @@ def _explain_mismatch(v: Verdict, subject: str) -> None:
         if i >= len(given):
             v.fail = i
             if token == ">":
-                v.why = [("wants more after ", ""), (given[-1], "mono")]
+                v.why = [("needs a token after ", ""), (given[-1], "mono")]
             else:
-                v.why = [(f"wants {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
+                v.why = [(f"needs {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
             v.short = [("too short", "")]
             return
         if token not in ("*", ">", given[i]):
             v.fail = i
-            v.why = [("wants ", ""), (token, "mono"), (", got ", ""), (given[i], "mono")]
-            v.short = [("wants ", ""), (token, "mono")]
+            v.why = [("needs ", ""), (token, "mono"), (", got ", ""), (given[i], "mono")]
+            v.short = [("needs ", ""), (token, "mono")]
             return
     v.fail = len(pattern) - 1
-    v.why = [(f"wants {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
+    v.why = [(f"needs {pluralize(len(pattern), 'token')}, got {len(given)}", "")]
     v.short = [("too long", "")]

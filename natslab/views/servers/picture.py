@@ -15,7 +15,7 @@ from natslab.views.servers import summary
 from natslab.views.servers.state import RATES, State
 
 TITLE = "Servers"
-SOURCES = "seen in the servers' reports (varz)"
+SOURCES = "from the servers' monitoring data (varz)"
 
 TOP, ROW, CHART, GAP = 156, 104, 48, 10
 _MIN_SCALE = {"cpu": 100}  # so that an idle server looks idle
@@ -58,7 +58,7 @@ def draw(state: State) -> Scene:
             f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", max_width=column.width + 4
         )
     end = TOP + ROW * len(shown)
-    span = f"Each chart spans {format_elapsed(columns[0].span)}; below it stands its newest value."
+    span = f"Each chart covers {format_elapsed(columns[0].span)}, with the latest value below it."
     pen.label("span", 24, end + 14, span, "t11 ink3")
     scene.marks += pen.marks
     for i, name in enumerate(shown):
@@ -93,7 +93,7 @@ def _draw_row(state: State, name: str, columns: list[_Column]) -> Pen:
     status = [] if state.answers(name) else [(f"  {state.servers[name]}", "t12 ink2")]
     pen.label("name", 24, 20, [(fit(name, state.width - 370, "t13 w6"), "t13 w6"), *status])
     if count := state.series[name][-1].slow_consumers:
-        slow = f"{pluralize(count, 'slow consumer')} since its start"
+        slow = f"{pluralize(count, 'slow consumer')} since startup"
         pen.label("slow", state.width - 24, 20, slow, "t11 ink2 end")
     for column in columns:
         _draw_chart(pen, state, name, column)

@@ -9,7 +9,7 @@ from natslab.views.servers.state import MAX_SERVERS, State
 
 #: The fields of VARZ that are shown, with their headings.
 FIELDS = {
-    "cpu": "processor",
+    "cpu": "CPU",
     "mem": "memory",
     "in_msgs": "msgs in/s",
     "out_msgs": "msgs out/s",
@@ -45,12 +45,14 @@ def describe(state: State) -> tuple[str, str]:
     """Return a headline on a server's problem, or else the peak message rate, and a note."""
     if not state.series:
         if state.of and state.servers and not state.servers.keys() & set(state.of):
-            return "No server has that name.", "All of them: %natslab view servers"
-        hint = "Only the system account is told: %natslab attach CONTEXT --system CONTEXT"
+            return "No server has that name.", "To show all servers: %natslab view servers"
+        hint = "This data requires the system account: %natslab attach CONTEXT --system CONTEXT"
         return describe_outage(state) or "No server has reported its load.", hint if state.foreign else ""
-    note = "The figures include what servers send each other, and natslab's own connections and questions."
+    note = (
+        "The figures include traffic between servers and natslab's own connections and monitoring requests."
+    )
     if len(state.series) > MAX_SERVERS:
-        note = "These are in trouble or the busiest. Others: %natslab view servers NAME"
+        note = "Only servers with problems and the busiest are shown. For another: %natslab view servers NAME"
     return describe_outage(state) or _headline(state), note
 
 
@@ -59,20 +61,20 @@ def _headline(state: State) -> str:
     shown = state.shown
     for name in shown:
         if not state.answers(name):
-            return f"{short_name(name)} is {state.servers[name]}: its lines end with its last report."
+            return f"{short_name(name)} is {state.servers[name]}, so its charts end at its last report."
     name = max(shown, key=lambda name: _count_slow(state, name))
     if count := _count_slow(state, name):
-        return f"{short_name(name)} counted {pluralize(count, 'slow consumer')} in this time."
+        return f"{short_name(name)} reported {pluralize(count, 'slow consumer')} in this period."
     for name in shown:
         if state.restarts(name):
-            return f"{short_name(name)} has restarted, and its counters began anew."
+            return f"{short_name(name)} restarted, which reset its counters."
     if not any(state.points(name, "in_msgs") for name in shown):
-        return "Rates come with the next report."
+        return "Rates will appear after the next report."
     name = max(shown, key=lambda name: _peak_rate(state, name))
-    qualifier = " the most:" if len(shown) > 1 else ""
+    qualifier = " was the busiest and" if len(shown) > 1 else ""
     return (
-        f"{short_name(name)} took in{qualifier} up to "
-        f"{pluralize(_peak_rate(state, name), 'message')} a second."
+        f"{short_name(name)}{qualifier} received up to {pluralize(_peak_rate(state, name), 'message')} "
+        "per second."
     )
 
 

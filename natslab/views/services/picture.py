@@ -25,7 +25,7 @@ from natslab.views.services.state import (
 )
 
 TITLE = "Services"
-SOURCES = "seen in their statistics and by the lab's clients"
+SOURCES = "from service stats and the lab's clients"
 
 TOP, ROW = 120, 42
 # offsets in a block: right edges of its two counts, start of its axis
@@ -55,7 +55,7 @@ def draw(state: State) -> Scene:
         state,
         "services",
         TITLE,
-        "seen in their statistics" if state.foreign else SOURCES,
+        "from service stats" if state.foreign else SOURCES,
         *summary.describe(state),
     )
     scene.width = state.width
@@ -68,11 +68,11 @@ def draw(state: State) -> Scene:
         if hull.rows:
             _draw_service(scene, hull, decades)
     if omitted := summary.format_omitted(services):
-        foot = f"{omitted}: narrow the view by a name"
+        foot = f"{omitted}; filter the view by name to see them"
     elif any(e.sid for e in endpoints_of(drawn)):
-        foot = f"from a request's arrival to its answer; the newest {MAX_ANSWERS} of each"
+        foot = f"time from request to reply, for the latest {MAX_ANSWERS} of each"
     else:
-        foot = "as the instances counted when they were last asked"
+        foot = "counts as last reported by the instances"
     scene.marks.append(
         label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", max_width=scene.width - 48)
     )
@@ -130,7 +130,7 @@ def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
     """Draw an endpoint's subject, column captions, and latency axis with grid lines `height` px long."""
     n, x = block.number, block.left
     pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", max_width=block.right - x)
-    pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "asked", "t11 ink3 end")
+    pen.label(f"{n}/asked", x + REQUESTS_X, y - 9, "requests", "t11 ink3 end")
     pen.label(f"{n}/errors", x + ERRORS_X - 4, y - 9, "errors", "t11 ink3 end")
     next_x = 0.0
     for power in range(block.low, block.high + 1):
@@ -170,7 +170,7 @@ def _draw_instance(instance: Instance, band: int, max_width: float, y: float, sh
         pen.path("cross", cross(45, 0, 3), "edge ink3")
     classes = "t13 ink3 strike" if instance.gone else "t13 w5"
     pen.label("name", 57, 4.5, fit(instance.name, max_width, classes, tail=2), classes)
-    if below := instance.gone or (
+    if below := (instance.gone and summary.format_state(instance)) or (
         ", ".join(sorted({e.queue for e in endpoints_of([instance])})) if show_queues else ""
     ):
         pen.label("below", 57, 19, below, "t11 ink3", max_width=max_width)
@@ -178,11 +178,12 @@ def _draw_instance(instance: Instance, band: int, max_width: float, y: float, sh
     if not instance.gone and any(e.sid for e in endpoints_of([instance])):
         actions = [Action(command("natslab kill", instance.name), "Kill")]
     elif not instance.gone and "@" not in instance.service:  # the command cannot query another account
-        actions = [Action(command("nats service stats", instance.service), "Ask for its counters")]
+        actions = [Action(command("nats service stats", instance.service), "Request its stats")]
         if not instance.endpoints:
-            pen.label("ask", max_width + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", max_width=250)
+            pen.label("ask", max_width + 136, 4, f"for stats: %{actions[0].line}", "t12 ink3", max_width=250)
     title = (
-        f"{instance.name}, an instance of {instance.service} {instance.version}: {instance.gone or 'runs'}."
+        f"{instance.name}, an instance of {instance.service} {instance.version}: "
+        f"{summary.format_state(instance)}."
     )
     return pen.group(sanitize_text(title), y=y, actions=actions)
 
@@ -215,11 +216,13 @@ def _draw_cell(instance: Instance, block: Block, y: float) -> Group:
         icon_x = round(x + ERRORS_X - 9 - text_width(errors, "t12 w6"))
         pen.add(*legend_glyph("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
-        pen.label("open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} unanswered", "t11 ink2 end")
+        pen.label(
+            "open", x + ERRORS_X, 19, f"{format_int(endpoint.unanswered)} without reply", "t11 ink2 end"
+        )
     _draw_latencies(pen, endpoint, block, "stored" if instance.gone else "done")
     stats = ", ".join(filter(None, [summary.format_counts([endpoint]), summary.format_latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""
-    return pen.group(sanitize_text(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
+    return pen.group(sanitize_text(f"{block.subject} on {instance.name}: {stats}.{last}"), y=y)
 
 
 def _draw_latencies(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
@@ -248,13 +251,13 @@ def _build_legend(drawn: list[Instance]) -> list[Legend]:
     timed, errors = any(e.answers for e in all_endpoints), sum(e.errors for e in all_endpoints)
     past = any(e.latency for e in endpoints_of(instance for instance in drawn if instance.gone))
     entries = [
-        (timed, Legend("done fill", "dot", "an answer")),
+        (timed, Legend("done fill", "dot", "reply")),
         (errors, Legend("dead edge", "lost", "error", errors)),
-        (past, Legend("stored fill", "dot", "of one that is gone")),
-        (timed, Legend("edge ink diff", "wall", "median: half are faster")),
+        (past, Legend("stored fill", "dot", "reply from an ended instance")),
+        (timed, Legend("edge ink diff", "wall", "median")),
         (
             any(e.latency and not e.answers for e in all_endpoints),
-            Legend("done fill", "diamond", "mean, as it reports"),
+            Legend("done fill", "diamond", "reported mean"),
         ),
     ]
     return [entry for present, entry in entries if present]

@@ -32,6 +32,11 @@ def _sum_counts(stats: list[Endpoint]) -> tuple[int, int, int]:
     return sum(e.requests for e in stats), sum(e.errors for e in stats), sum(e.unanswered for e in stats)
 
 
+def format_state(instance: Instance) -> str:
+    """Return the label for an instance's state, e.g. "running" or "stopped"."""
+    return {"": "running", "silent": "not responding"}.get(instance.gone, instance.gone)
+
+
 def format_counts(stats: list[Endpoint]) -> str:
     """Return the endpoints' total requests and errors, e.g. "13 requests, 1 error"."""
     requests, errors, _ = _sum_counts(stats)
@@ -51,18 +56,21 @@ def describe(state: State) -> tuple[str, str]:
     """
     services = select_services(state)
     if not services:
-        nothing = "No such service was seen." if state.of else "No service was seen."
+        nothing = "No matching service was found." if state.of else "No services were found."
         if state.foreign:
             return (
                 nothing,
-                "Services answer $SRV.STATS in their account. Plain responders: %natslab view routing",
+                "Services are found through $SRV.STATS in their account. For plain responders: %natslab "
+                "view routing",
             )
         return describe_outage(state) or nothing, "" if describe_outage(
             state
-        ) else "Start one: %nats service serve demo"
+        ) else "To start one: %nats service serve demo"
     instances = [instance for hull in services for instance in hull.instances]
     subject = (
-        f"{short_name(services[0].service)} runs" if len(services) == 1 else f"{len(services)} services run"
+        f"{short_name(services[0].service)} is running"
+        if len(services) == 1
+        else f"{len(services)} services are running"
     )
     opening = f"{subject} on {_format_running(instances)}"
     sentence = (
@@ -84,7 +92,7 @@ def describe(state: State) -> tuple[str, str]:
 def _stats_hint(state: State, instances: list[Instance]) -> str:
     """Return a hint about $SRV.STATS access if an external system's instances have no stats, else ""."""
     if state.foreign and not endpoints_of(instances):
-        return "Their statistics need a login of their account that may ask $SRV.STATS."
+        return "Reading their stats requires a user in their account who may send requests to $SRV.STATS."
     return ""
 
 
@@ -93,7 +101,10 @@ def _warn_queue_groups(hull: ServicePanel) -> Iterator[str]:
     for subject in hull.subjects:
         serving = [instance for instance in hull.rows if not instance.gone and subject in instance.endpoints]
         if len({instance.endpoints[subject].queue for instance in serving} - {""}) > 1:
-            yield f"{short_name(subject, 30)} has several queue groups: each of them gets every request."
+            yield (
+                f"{short_name(subject, 30)} has several queue groups, and each of them receives every "
+                "request."
+            )
 
 
 def _warn_slow_version(hull: ServicePanel) -> Iterator[str]:
@@ -114,9 +125,9 @@ def _warn_ended(hull: ServicePanel) -> Iterator[str]:
     for instance in hull.rows:
         name = short_name(instance.name)
         if instance.gone == "silent":
-            yield f"{name} does not answer any more."
+            yield f"{name} is no longer responding."
         elif instance.gone and any(e.unanswered for e in endpoints_of([instance])):
-            yield f"{name} {instance.gone} before it had answered all that it got."
+            yield f"{name} {instance.gone} before replying to all the requests it had received."
         elif instance.gone == "died":
             yield f"{name} died."
 
@@ -126,7 +137,7 @@ def _describe_errors(hull: ServicePanel) -> Iterator[str]:
     for row in hull.rows:
         for subject in hull.subjects:
             if (e := row.endpoints.get(subject)) and e.last_error:
-                yield f"Last error of {short_name(row.name)}: {short_name(e.last_error, 50).rstrip('.')}."
+                yield f"Last error from {short_name(row.name)}: {short_name(e.last_error, 50).rstrip('.')}."
 
 
 def format_omitted(services: list[ServicePanel]) -> str:
@@ -148,7 +159,7 @@ def table(state: State) -> Table:
     services = select_services(state)
     for hull in services:
         for instance in hull.rows:
-            cells = [instance.service, instance.name, instance.version, instance.gone or "runs"]
+            cells = [instance.service, instance.name, instance.version, format_state(instance)]
             rows = {
                 f"{instance.key}/{i}": [
                     *cells,

@@ -15,7 +15,7 @@ from natslab.views.slow.axis import LONG_PAUSE, PAUSE, Axis
 from natslab.views.slow.state import Lane, State, select_lanes
 
 TITLE = "Slow consumers"
-SOURCES = "seen in reports of servers and of the lab's clients"
+SOURCES = "from the servers and the lab's clients"
 
 TOP, TANK_HEIGHT = 122, 64  # y of the first lane; from a tank's floor to its ceiling
 BAR_PITCH = 7  # px of the time axis per bar of drops
@@ -48,7 +48,9 @@ def draw(state: State) -> Scene:
     scene.marks += _draw_ticks(axis, y - 2)
     if omitted := summary.format_omitted(state):
         y += 24
-        scene.marks.append(label("more", 24, y, f"{omitted}: %natslab view slow NAME", "t12 ink3"))
+        scene.marks.append(
+            label("more", 24, y, f"{omitted}; to filter by name: %natslab view slow NAME", "t12 ink3")
+        )
     scene.height, scene.legend = y + 14, _build_legend(lanes)
     return scene
 
@@ -56,8 +58,8 @@ def draw(state: State) -> Scene:
 def _draw_name(pen: Pen, lane: Lane, wide: bool) -> None:
     """Draw a lane's reader, where its buffer is, and what it reads."""
     locations = {
-        "library": "in its library",
-        "server": f"in the server {lane.place}",
+        "library": "in the client library",
+        "server": f"on server {lane.place}",
         "stream": "in the stream",
     }
     if wide:
@@ -101,7 +103,7 @@ def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     pen.path("floor", f"M{axis.left} {floor}H{stop}", "edge ink2", 1.5)
     if pauses := axis.pause_xs():
         zigzag = "".join(translate_path("M-8 0L-5 -4L-1 4L3 -4L6 4L8 0", x, floor) for x in pauses)
-        pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Time in which nothing changed is left out.")
+        pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Periods without changes are omitted.")
     if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
     name, limit_text = summary.format_limit(lane)
@@ -114,7 +116,7 @@ def _draw_tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
         pen.add(*legend_glyph("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
     status = fit(summary.format_server_view(lane), 320, "t12 w6")
-    pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (status, "t12 w6")])
+    pen.label("says", axis.left, floor + 18, [("server reports ", "t12 ink3"), (status, "t12 w6")])
 
 
 def _draw_drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
@@ -159,14 +161,14 @@ def _build_legend(lanes: list[Lane]) -> list[Legend]:
     kinds = {lane.where for lane in lanes}
     lost, cut = sum(lane.lost for lane in lanes), sum(bool(lane.cut) for lane in lanes)
     entries = [
-        (kinds - {"stream"}, Legend("flight fill", "circle", "sent, waits")),
-        ("stream" in kinds, Legend("stored fill", "circle", "stored, waits")),
+        (kinds - {"stream"}, Legend("flight fill", "circle", "sent, waiting")),
+        ("stream" in kinds, Legend("stored fill", "circle", "stored, waiting")),
         (lost, Legend("dead fill", "square", "dropped", lost)),
-        (cut, Legend("dead fill", "cross", "cut off", cut)),
+        (cut, Legend("dead fill", "cross", "disconnected", cut)),
         (any(lane.limit for lane in lanes), Legend("edge ink", "line", "limit")),
         (
             kinds - {"library"},
-            Legend("fill ink2", "dot", "a report", title="Between two, the level is not known."),
+            Legend("fill ink2", "dot", "server report", title="The level between two reports is unknown."),
         ),
     ]
     return [entry for present, entry in entries if present]

@@ -24,7 +24,7 @@ def format_limit(lane: Lane) -> tuple[str, str]:
     if is_byte_limited(lane):
         return "pending_bytes_limit", format_size(lane.size_limit)
     if lane.where == "server":
-        return "max_pending", format_size(lane.limit) if lane.limit else "not known"
+        return "max_pending", format_size(lane.limit) if lane.limit else "unknown"
     return "max_msgs" if lane.where == "stream" else "pending_msgs_limit", format_int(
         lane.limit
     ) if lane.limit else "none"
@@ -34,20 +34,24 @@ def describe_reader(lane: Lane) -> str:
     """Return a clause on a lane's reader: cut off, dropped messages, caught up, gone or behind."""
     name = short_name(lane.reader)
     if lane.cut:
-        return f"{name} was cut off"
+        return f"{name} was disconnected"
     if lane.lost:
         return f"{name} dropped {pluralize(lane.lost, 'message')}"
     if not lane.waiting:
         return f"{name} has caught up"
-    return f"{name} is gone" if lane.ended else f"{name} is {format_level(lane, lane.waiting)} behind"
+    return (
+        f"{name} is no longer active"
+        if lane.ended
+        else f"{name} is {format_level(lane, lane.waiting)} behind"
+    )
 
 
 def format_server_view(lane: Lane) -> str:
-    """Return what the server would report about a lane, e.g. "2 ack pending, 40 to come"."""
+    """Return what the server would report about a lane, e.g. "2 ack pending, 40 unprocessed"."""
     if lane.where == "library":
-        return "delivered: it knows no more"
+        return "delivered, no backlog visible"
     if lane.where == "stream":
-        return f"{format_int(lane.unacked)} ack pending, {format_int(lane.waiting)} to come"
+        return f"{format_int(lane.unacked)} ack pending, {format_int(lane.waiting)} unprocessed"
     return lane.cut or ("no such connection" if lane.ended else f"{format_size(lane.waiting)} pending")
 
 
@@ -55,28 +59,28 @@ def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
     """Return a lane's four figures as (colour class, label, value); the first is drawn large."""
     if lane.where == "library":
         return [
-            ("", f"lost, of {format_int(lane.sent)}", format_int(lane.lost)),
-            ("done", "went to the handler", format_int(lane.taken)),
-            ("dead", "left when it ended", format_int(lane.waiting))
+            ("", f"lost out of {format_int(lane.sent)}", format_int(lane.lost)),
+            ("done", "passed to the handler", format_int(lane.taken)),
+            ("dead", "pending when closed", format_int(lane.waiting))
             if lane.ended and lane.waiting
-            else ("flight", "wait in the library", format_int(lane.waiting)),
-            ("dead", "found no room", format_int(lane.dropped)),
+            else ("flight", "pending in the client", format_int(lane.waiting)),
+            ("dead", "dropped (buffer full)", format_int(lane.dropped)),
         ]
     if lane.where == "stream":
         return [
-            ("", "to come", format_int(lane.waiting)),
-            ("stored", "waited at most", format_int(lane.peak)),
-            ("flight", "in hand, not acked", format_int(lane.unacked)),
+            ("", "unprocessed", format_int(lane.waiting)),
+            ("stored", "peak backlog", format_int(lane.peak)),
+            ("flight", "ack pending", format_int(lane.unacked)),
             ("", "deliveries", format_int(lane.sent)),
         ]
     return [
         (
             "",
-            "cut off with" if lane.cut else "last seen" if lane.ended else "pending",
+            "at disconnect" if lane.cut else "last seen" if lane.ended else "pending",
             format_size(lane.waiting),
         ),
-        ("flight", "waited at most", format_size(lane.peak)),
-        ("", "messages for it", format_int(lane.sent)),
+        ("flight", "peak backlog", format_size(lane.peak)),
+        ("", "messages sent to it", format_int(lane.sent)),
         ("", "publisher stalls", format_int(lane.stalls)),
     ]
 
@@ -86,13 +90,13 @@ def explain_lane(lane: Lane) -> str:
     if lane.cut:
         return "The server closes a connection that reads too slowly."
     if lane.dropped:
-        return "A full library drops what comes, and tells only error_cb."
+        return "When its buffer is full, the client drops new messages and reports this only to error_cb."
     if lane.lost:
-        return "What waits when a subscription ends is lost, unless it drains."
+        return "Pending messages are lost when a subscription ends without draining."
     return {
-        "library": "Messages wait in the library while the handler is busy.",
-        "server": "What does not fit into the sockets waits in the server.",
-        "stream": "A stream keeps what waits, within its limits.",
+        "library": "Messages wait in the client library while the handler is busy.",
+        "server": "Data that does not fit in the socket buffers waits on the server.",
+        "stream": "A stream stores the backlog, up to its limits.",
     }[lane.where]
 
 
@@ -100,11 +104,17 @@ def describe(state: State) -> tuple[str, str]:
     """Return a headline on up to three of the most urgent readers, and a note that explains why."""
     lanes = sorted(select_lanes(state), key=lambda lane: lane.urgency, reverse=True)
     if not lanes:
-        nobody = "No such reader" if state.of else "No reader"
-        note = "One is shown when messages wait for it: in its library, in the server, or in a stream."
+        nobody = "No matching subscriber or consumer" if state.of else "No subscriber or consumer"
+        note = (
+            "One appears here when messages queue up for it in the client library, on the server or "
+            "in a stream."
+        )
         if state.foreign:
-            note = "The servers know what waits with them. What waits in a client's library is not seen."
-        return describe_outage(state) or f"{nobody} was seen to fall behind.", note
+            note = (
+                "Servers report only their own backlogs. Messages pending in a client library are not "
+                "visible."
+            )
+        return describe_outage(state) or f"{nobody} has been seen falling behind.", note
     clauses = list(dict.fromkeys(map(describe_reader, lanes)))
     sentence = first_fitting(*(f"{', '.join(clauses[:n])}." for n in (3, 2, 1)))
     stale = describe_staleness(
@@ -121,7 +131,7 @@ def format_omitted(state: State) -> str:
 
 def table(state: State) -> Table:
     """Return a table with a row per drawn lane, and one that counts the omitted lanes if there are any."""
-    columns = ["reader", "reads", "waits in", "waiting", "at most", "limit", "dropped", "the server says"]
+    columns = ["subscriber", "source", "buffer", "waiting", "peak", "limit", "dropped", "server reports"]
     result = Table(columns, [], [])
     for lane in select_lanes(state):
         levels = [

@@ -80,7 +80,7 @@ class Row:
         parts = [f"Message {slot.seq}, {short_name(slot.subject, 80)}{sender}, {size}{text}."]
         if remaining >= 0:
             age = max(0.0, self.state.now - slot.t)
-            parts.append(f"{format_duration(age)} old, it goes in {format_duration(remaining)}.")
+            parts.append(f"It is {format_duration(age)} old and expires in {format_duration(remaining)}.")
         if slot.id:
             parts.append(f"Nats-Msg-Id {short_name(slot.id, 40)}.")
         status = describe_slot_status(self.stream, slot)
@@ -92,9 +92,7 @@ class Row:
         """Return the fading outline of a removed message, with the reason in its tooltip."""
         gone, key = self.removed.get(column.first), self.key(column.first)
         subject = f", {short_name(gone.subject, 80)}," if gone is not None and gone.subject else ""
-        inferred = (
-            ", which follows from what is known" if gone is not None and gone.inferred and gone.why else ""
-        )
+        inferred = " (inferred)" if gone is not None and gone.inferred and gone.why else ""
         opacity = glyphs.ghost_opacity(gone.t, self.state.now) if gone is not None else glyphs.FADED_OPACITY
         return Group(
             key=key,
@@ -103,7 +101,7 @@ class Row:
             marks=glyphs.draw_ghost(
                 key, str(column.first), self.belt.box, self.height, opacity, self.is_selected(column.first)
             ),
-            title=f"Message {column.first}{subject} is gone: "
+            title=f"Message {column.first}{subject} was removed: "
             f"{describe_removal(self.stream, column.first)}{inferred}.",
             state={"seq": column.first, "state": "gone", "why": gone.why if gone is not None else ""},
             light=self.linked_keys(column.first),
@@ -114,11 +112,11 @@ class Row:
         pen, n = Pen(f"gap/{self.stream.name}/{column.first}"), column.last - column.first + 1
         box, height = self.belt.box, self.height
         reasons = {g.why for g in self.stream.gone if g.seq <= column.last and column.first <= g.last}
-        why = describe_removal(self.stream, column.last) if len(reasons) < 2 else "for several reasons"
+        why = describe_removal(self.stream, column.last) if len(reasons) < 2 else "several reasons"
         x0, y0, span = 0.5 - box / 2, 0.5 - height / 2, low - y
         pen.rect("box", x0, y0, box - 1, span + height - 1, "ghost", 5, opacity=glyphs.FADED_OPACITY)
         pen.label("n", 0, 4, f"×{format_int(n)}", "t11 ink3 middle", max_width=box)
-        title = f"{format_int(column.first)} to {format_int(column.last)} are gone: {why}."
+        title = f"Messages {format_int(column.first)} to {format_int(column.last)} were removed: {why}."
         return pen.group(title, x=column.x, y=y, state={"messages": n, "state": "gone"})
 
     def draw_histogram(self, column: Column, y: float, subjects: set[str] | None, key: str) -> list[Mark]:
@@ -136,7 +134,7 @@ class Row:
                 x = column.x - column.w / 2 + i * step
                 pen.rect(f"{i}", x + 0.5, y - height, step - 1, height, "line fill", 1)
         n, span = sum(counts), f"{format_int(column.first)} to {format_int(column.last)}"
-        title = f"{pluralize(n, 'message')} of {span}, not drawn singly."
+        title = f"{pluralize(n, 'message')} in the range {span}, not drawn individually."
         return [pen.group(title, state={"messages": n})] if pen.marks else []
 
     # --- consumers ---------------------------------------------------------------------------
@@ -185,7 +183,7 @@ class Row:
                 continue
             torn = reader.settled(seq) or slot is None
             name = f"{self.key(seq)}@{reader.name}"
-            status = "is done with" if torn else "still wants"
+            status = "has finished with" if torn else "has not yet acked"
             pen.add(
                 Group(
                     key=name,
@@ -264,11 +262,14 @@ class Row:
         if status == "acked":
             return f"{client} acked message {seq}."
         if status in ("term", "exhausted"):
-            return f"Message {seq} is given up: {status}."
+            return f"Message {seq} {'was terminated' if status == 'term' else 'reached max_deliver'}."
         if status in ("nak", "expired"):
-            return f"Message {seq} comes again: {'nak' if status == 'nak' else 'its ack_wait passed'}."
+            return (
+                f"Message {seq} will be redelivered "
+                f"{'after a nak' if status == 'nak' else 'because ack_wait expired'}."
+            )
         return (
-            f"{client} has message {seq} and "
+            f"{client} received message {seq} and has "
             f"{format_duration(max(0.0, remaining * reader.wait))} left to ack it."
         )
 

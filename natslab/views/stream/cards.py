@@ -106,7 +106,7 @@ class Cards:
         details = {"messages": stream.messages, "bytes": stream.bytes}
         if not stream.exists:
             return [pen.group(title, state=details)]
-        actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
+        actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]
         marks: list[Mark] = [pen.group(title, state=details, actions=actions)]
         belt = layout_belt(stream, x + 19.5 + self.name_width + 10, x + w - 18, 0, LEAD)
         self.columns[stream.name] = belt.columns
@@ -114,7 +114,7 @@ class Cards:
         readers, _ = draw_consumers(row, y + ROWS, x + 19.5, self.name_width, 0.0)
         centre = y + SLOT + 22 * rows
         marks += readers
-        marks.append(label(f"row/{stream.name}/slot", x + 19.5, centre + 4, "slot", "t12 ink3"))
+        marks.append(label(f"row/{stream.name}/slot", x + 19.5, centre + 4, "stream", "t12 ink3"))
         for c in belt.columns:
             if c.kind == "slot":
                 marks.append(row.draw_slot(c, centre))
@@ -133,7 +133,7 @@ class Cards:
                 pen.label(
                     "words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", max_width=c.w + 10
                 )
-                marks += [pen.group(f"{span} are not drawn singly."), *bars]
+                marks += [pen.group(f"Messages {span} are not drawn individually."), *bars]
         left, right = self.captions(stream, belt.columns)
         start, foot = belt.columns[0].x - belt.box / 2 if belt.columns else x + 100, centre + 37
         max_width = x + w - 20 - start
@@ -150,17 +150,21 @@ class Cards:
     def describe_retention(self, stream: Stream) -> str:
         """Return a sentence on what removes messages from this stream, or on how the stream ended."""
         if not stream.exists:
-            return f"It {describe_end(stream)}, and its messages with it."
+            return f"The stream {describe_end(stream)}, along with its messages."
         if stream.limits.retention == "workqueue":
-            return "A slot empties when its worker acks."
+            return "A message is removed when a worker acks it."
         if stream.limits.retention == "interest":
             return (
-                "A slot falls when its last tab is torn."
+                "A message is removed once every consumer acks it."
                 if stream.readers
-                else "Nobody is interested: nothing is kept."
+                else "With no consumers, no messages are kept."
             )
         limits = format_limits(stream).removeprefix("limits").removeprefix(", ")
-        return f"A slot falls to a limit: {limits}." if limits else "Without a limit nothing falls."
+        return (
+            f"Messages are removed by limits: {limits}."
+            if limits
+            else "With no limits, every message is kept."
+        )
 
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
         """Return a card's two captions: why its drawn messages were removed, and what the rest await.
@@ -190,17 +194,17 @@ class Cards:
             clauses = [
                 f"{format_ranges(seqs)} {singular if len(seqs) == 1 else plural}"
                 for seqs, singular, plural in (
-                    (due, "waits for a pull", "wait for a pull"),
-                    (unmatched, "waits for a consumer", "wait for a consumer"),
-                    (exhausted, "was given up", "were given up"),
+                    (due, "awaits a pull", "await a pull"),
+                    (unmatched, "awaits a consumer", "await a consumer"),
+                    (exhausted, "reached max_deliver", "reached max_deliver"),
                 )
                 if seqs
             ]
             right = "; ".join(clauses)
         elif stream.limits.retention == "interest" and stream.slots and stream.readers:
-            right = f"{pluralize(stream.messages, 'message')} with a tab left"
+            right = f"{pluralize(stream.messages, 'message')} not acked by all"
         elif stream.missing > 0 and stream.by_events:
-            right = f"{pluralize(stream.missing, 'message')} only counted"
+            right = f"{pluralize(stream.missing, 'message')} counted only"
         return left, right
 
 

@@ -118,7 +118,7 @@ class Large:
         if runs := self.discard_runs():
             pen.label("discard", self.discard_end(), 142, runs)
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
-        actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
+        actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]
         return pen.group(title, actions=actions, state={"messages": stream.messages, "bytes": stream.bytes})
 
     def discard_runs(self) -> list[tuple[str, str]]:
@@ -177,7 +177,7 @@ class Large:
             else:
                 pen.label("size", LABEL, y + 15, pluralize(n, "message"), "t11 num ink2")
             title = f"{short_name(subject, 80) if is_named else caption}: {pluralize(n, 'message')}"
-            title += f", {format_int(limit)} fit on its shelf." if limit and is_named else "."
+            title += f"; the limit per subject is {format_int(limit)}." if limit and is_named else "."
             line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
             actions = [Action(line, f"Purge {short_name(subject, 24)}")] if is_named and subject else []
             marks.append(pen.group(title, state={"messages": n}, actions=actions))
@@ -246,7 +246,7 @@ class Large:
             return ""
         successor = displaced_by(self.stream, gone)
         text = (
-            f"{column.first} made room for {successor}"
+            f"{column.first} replaced by {successor}"
             if successor
             else SHORT_REASONS.get(gone.why, short_name(gone.why, 14))
         )
@@ -255,7 +255,7 @@ class Large:
     def draw_collapsed(self, column: Column) -> list[Mark]:
         """Return the marks of a collapsed column: a "not drawn" label, and a histogram on each shelf."""
         pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.count_collapsed(column)
-        text = f"{format_int(column.first)} to {format_int(column.last)} not drawn"
+        text = f"{format_int(column.first)} to {format_int(column.last)} not shown"
         pen.label("words", column.x, 160, text, "t11 ink3 middle")
         marks: list[Mark] = [
             pen.group(f"{text}: {pluralize(hidden, 'message')}.", state={"messages": hidden})
@@ -314,7 +314,7 @@ class Large:
                 end = min(end, self.at.right - text_width(f"first {format_int(stream.first)}", "t12 w6") - 10)
             pen.path("wedge", f"M{x - 3:.2f} {TOP:g}H{x + 3:.2f}L{x + 0.4:.2f} {self.bottom:g}Z", "ink fill")
             pen.label("words", end, y + 16 * i, [(f"{limit} ", "t12 ink2 end"), (value, "t12 num w6")])
-            title = f"{limit} {value} cuts here, the oldest first."
+            title = f"The limit {limit} {value} removes the oldest messages from this end."
             title += f" To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
             marks.add(pen.group(title, state={"limit": limit, "value": value}))
         if self.gated:
@@ -348,9 +348,13 @@ class Large:
                 top = y + 15
         parts.append(f"M{self.at.gate:g} {top:g}V{self.bottom:g}")
         shut = [s for s in self.named if not stream.lets_in(s)]
-        status = f"shut for {', '.join(short_name(s, 24) for s in shut[:4])}" if shut else "open"
+        status = (
+            f"It currently rejects {', '.join(short_name(s, 24) for s in shut[:4])}"
+            if shut
+            else "It currently accepts them"
+        )
         pen.path("bar", "".join(parts), "edge ink none", 3)
-        title = f"discard new: a full stream refuses what comes. The gate is {status}."
+        title = f"With discard new, a full stream rejects new messages. {status}."
         return pen.group(title, state={"shut": len(shut)})
 
     # --- publish acks ------------------------------------------------------------------------
@@ -391,14 +395,14 @@ class Large:
                 name, detail = f"duplicate of {format_int(answer.seq)}", "same Nats-Msg-Id"
             else:
                 pen.add(*glyphs.draw_cross(key, x, line))
-                name = "refused" if answer.count == 1 else f"refused {format_int(answer.count)} times"
+                name = "rejected" if answer.count == 1 else f"rejected {format_int(answer.count)} times"
                 detail = f"error {answer.code}, {refusal_reason(answer)}"
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
             x += text_width(name_, "t13 w6") + 8 if narrow else 0
             pen.label("why", x, line + (4.5 if narrow else 14), detail, "t12 ink3", max_width=self.at.end - x)
             client = f" to {short_name(answer.client)}" if answer.client else ""
-            title = f"The server's answer{client}, {short_name(answer.subject, 60)}: {name}, {detail}."
+            title = f"The server's reply{client} for {short_name(answer.subject, 60)}: {name}, {detail}."
             light = [self.row.key(answer.seq)] if answer.seq else []
             details = {"answer": answer.what, "seq": answer.seq, "code": answer.code}
             marks.append(pen.group(title, state=details, light=light))
@@ -408,10 +412,10 @@ class Large:
         """Return a remark on a stored message: what it displaced, why it is gone, who sent it, or ""."""
         displaced = [g.seq for g in self.stream.gone[-20:] if displaced_by(self.stream, g) == answer.seq]
         if displaced:
-            return f"{format_int(displaced[-1])} made room"
+            return f"replaced {format_int(displaced[-1])}"
         if answer.seq not in self.stream.slots:
             fate = describe_removal(self.stream, answer.seq)
-            return "gone" if fate == "gone" else f"gone: {fate}"
+            return "removed" if fate == "reason unknown" else f"removed: {fate}"
         return f"from {short_name(answer.client)}" if answer.client else ""
 
     # --- gauges ------------------------------------------------------------------------------
@@ -430,11 +434,11 @@ class Large:
         since = self.state.now - stream.limits.window
         inside = [c for c in self.belt.columns if c.kind == "slot" and stream.slots[c.first].t >= since]
         text = f"duplicate window {format_duration(stream.limits.window)}"
-        title = "A second message with an id of the last "
+        title = "A message that repeats a Nats-Msg-Id from the last "
         title += f"{format_duration(stream.limits.window)} is not stored."
         half = text_width(text, "t12") / 2 + 8
         if not inside:
-            text += ": over for all"
+            text += ": expired for all"
             x = min(self.belt.left, self.at.right - text_width(text, "t12"))
             pen.label("words", x, y + 10, text, "t12 ink2")
             return [pen.group(title)]
@@ -499,8 +503,12 @@ class Large:
         if stream.differs and self.state.now > max(stream.reported, stream.changed) + 1:
             pen, x = Pen(f"differs/{stream.name}"), self.at.notes
             pen.path("sign", f"M{x + 5:g} {y - 9:g}L{x + 10:g} {y:g}H{x:g}Z", "dead edge none", 1.5)
-            pen.label("words", x + 16, y, f"the slots say {format_int(stream.counted)}", "t12 ink2")
-            marks.append(pen.group("The server's count and the messages seen one by one disagree."))
+            pen.label("words", x + 16, y, f"this view counts {format_int(stream.counted)}", "t12 ink2")
+            marks.append(
+                pen.group(
+                    "The server's message count differs from the number of messages that this view observed."
+                )
+            )
             y += 20
         return marks, y - 12
 
@@ -521,11 +529,11 @@ class Large:
             if answer.what == "stored" and column is not None:
                 flight.x = round(column.x + column.w / 2 + 8, 2)
                 flight.d = f"M{self.at.start:g} {y:g}H{flight.x:g}"
-                flight.title = f"Message {answer.seq} goes into {short_name(name)}."
+                flight.title = f"Message {answer.seq} is stored in {short_name(name)}."
             elif answer.what == "refused":
                 flight.d = f"M{self.at.start:g} {y:g}H{self.at.gate + 6:g}"
                 flight.end, flight.classes = "refused", "dead fill"
-                flight.title = f"{short_name(answer.subject, 60)} was refused."
+                flight.title = f"A message on {short_name(answer.subject, 60)} was rejected."
             else:
                 continue
             flights.append(flight)

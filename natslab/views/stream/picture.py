@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_int
+from natslab._util.text import command, pluralize
 from natslab.drawing.scene import Action, Legend, Scene
 from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
@@ -12,7 +12,7 @@ from natslab.views.stream.state import State, Stream
 from natslab.views.stream.summary import MAX_CARDS, describe, make_table, table_rows, timed_headline
 
 TITLE = "Stream"
-SOURCES = "seen in stream state and publish answers"
+SOURCES = "from stream state and PubAcks"
 
 
 def draw(state: State) -> Scene:
@@ -49,14 +49,14 @@ def table(state: State) -> Table:
         cards = Cards(state)
         cards.draw()
         if len(shown) > 1:
-            total = format_int(sum(s.messages for s in shown))
-            rows.append(("streams", ["all", f"{len(shown)} streams", "", f"{total} messages", ""]))
+            total = sum(s.messages for s in shown)
+            rows.append(("streams", ["all", f"{len(shown)} streams", "", (pluralize(total, "message")), ""]))
         for stream in shown[:MAX_CARDS]:
             rows += table_rows(stream, cards.columns.get(stream.name, []), False)
         if len(shown) > MAX_CARDS:
             rest = shown[MAX_CARDS:]
-            total = format_int(sum(s.messages for s in rest))
-            rows.append(("more/streams", [f"{len(rest)} more", "", "", f"{total} messages", ""]))
+            total = sum(s.messages for s in rest)
+            rows.append(("more/streams", [f"{len(rest)} more", "", "", (pluralize(total, "message")), ""]))
     return make_table(rows)
 
 
@@ -81,16 +81,16 @@ def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
     kept = sum(s.messages for s in shown)
     aging = any(s.limits.age or any(slot.ttl > 0 for slot in s.slots.values()) for s in shown)
     entries = (
-        [Legend("stored edge none", "square", "kept, drains with age" if aging else "kept", kept)]
+        [Legend("stored edge none", "square", "stored (fill shows time left)" if aging else "stored", kept)]
         if kept
         else []
     )
     if any(c.kind == "gone" for drawn in columns.values() for c in drawn):
-        entries.append(Legend("ghost", "square", "gone", sum(s.came - s.messages for s in shown)))
+        entries.append(Legend("ghost", "square", "removed", sum(s.came - s.messages for s in shown)))
     entries += _delivery_legend(shown, columns)
     refused = sum(s.refused for s in shown)
     if refused:
-        entries.append(Legend("dead fill", "cross", "refused", refused))
+        entries.append(Legend("dead fill", "cross", "rejected", refused))
     duplicates = sum(s.duplicates for s in shown)
     if duplicates:
         entries.append(Legend("edge ink", "twin", "duplicate, not stored", duplicates))
@@ -118,11 +118,11 @@ def _delivery_legend(shown: list[Stream], columns: dict[str, list[Column]]) -> l
                     for seq in seqs
                 )
     if waiting:
-        entries.append(Legend("flight fill", "half", "delivered, not acked", waiting))
+        entries.append(Legend("flight fill", "half", "ack pending", waiting))
     if acked:
         entries.append(Legend("done fill", "tick", "acked", acked))
     if exhausted:
-        entries.append(Legend("dead fill", "cross", "given up", exhausted))
+        entries.append(Legend("dead fill", "cross", "reached max_deliver", exhausted))
     if tabs:
-        entries.append(Legend("line fill", "square", "still wanted", tabs))
+        entries.append(Legend("line fill", "square", "not yet acked", tabs))
     return entries

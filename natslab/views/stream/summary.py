@@ -17,9 +17,9 @@ RETENTION_LABELS = {"limits": "limits", "workqueue": "work queue", "interest": "
 ERROR_LABELS = {
     10077: "max_msgs",
     10054: "max_msg_size",
-    10166: "no TTL allowed",
+    10166: "TTL not allowed",
     10071: "wrong last sequence",
-    10070: "wrong last id",
+    10070: "wrong last message ID",
 }
 
 
@@ -76,7 +76,7 @@ def timed_headline(state: State) -> str:
         return sentence
     stream = shown[0]
     due = next_to_expire(stream)
-    if due is None or not sentence.endswith(f"message {format_int(due.seq)} falls off."):
+    if due is None or not sentence.endswith(f"message {format_int(due.seq)} expires."):
         return sentence
     timed = f"{sentence[:-1]} in {format_duration(max(0.0, stream.expires(due) - state.now))}."
     return timed if len(timed) <= SENTENCE else sentence
@@ -91,28 +91,28 @@ def _summarize(state: State) -> tuple[str, Iterator[str]]:
         return _describe_streams(shown), _notes_for_streams(state, shown)
     stream = shown[0]
     if not stream.exists:
-        return f"{display_name(stream)} {describe_end(stream)}, and its messages with it.", iter(
-            [f"Make one: {stream_add_command(stream.name)}"]
+        return f"{display_name(stream)} {describe_end(stream)}, along with its messages.", iter(
+            [f"To create it again: {stream_add_command(stream.name)}"]
         )
     return _describe_stream(stream), _notes(state, stream)
 
 
 def describe_end(stream: Stream) -> str:
-    """Return how a stream ceased to exist: "was deleted" or "went with the server's memory"."""
-    return "went with the server's memory" if stream.lost else "was deleted"
+    """Return how a stream ceased to exist: "was deleted" or "was lost from the server's memory"."""
+    return "was lost from the server's memory" if stream.lost else "was deleted"
 
 
 def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
     """Return the headline and note sentences for when there is no stream to show."""
     if describe_outage(state):
-        return describe_outage(state), iter(["Streams appear here when one is up."])
+        return describe_outage(state), iter(["Streams appear here once a server is running."])
     name = state.of[0] if state.of else "ORDERS"
     if state.of:
-        return f"There is no stream called {join_names([short_name(o, 24) for o in state.of])}.", iter(
-            [f"Make one: {stream_add_command(name)}"]
+        return f"There is no stream named {join_names([short_name(o, 24) for o in state.of])}.", iter(
+            [f"To create it: {stream_add_command(name)}"]
         )
-    return "No stream yet: nothing that is published is kept.", iter(
-        [f"Make one: {stream_add_command(name)}"]
+    return "There are no streams yet, so published messages are not stored.", iter(
+        [f"To create one: {stream_add_command(name)}"]
     )
 
 
@@ -125,7 +125,7 @@ def _describe_stream(stream: Stream) -> str:
             if stream.limits.subjects
             else ""
         )
-        return f"{name} is empty: it waits for {kept}." if kept else f"{name} is empty."
+        return f"{name} is empty. It stores messages published to {kept}." if kept else f"{name} is empty."
     if n and stream.limits.discard == "new" and stream.full:
         return _describe_full(stream)
     gone = {why: k for why, k in stream.gap_reasons().most_common() if k > 0}
@@ -135,44 +135,51 @@ def _describe_stream(stream: Stream) -> str:
             return f"{name} is empty: {_format_all(k)} {_reason_predicate(why, k)}."
         return first_short(
             f"{name} is empty: {_format_reasons(gone)}.",
-            f"{name} is empty: {pluralize(total, 'message')} came and went.",
+            f"{name} is empty: {pluralize(total, 'message was', 'messages were')} stored and then removed.",
         )
     if not gone:
         if stream.limits.retention == "workqueue":
-            return f"{name} holds {pluralize(n, 'job')}; none is acked yet."
+            return f"{name} stores {pluralize(n, 'message')}; none has been acked yet."
         if stream.limits.retention == "interest":
             if any(r.settled(seq) for r in stream.readers.values() for seq in stream.slots):
-                return f"{name} keeps {_format_all(n)}: every consumer must be done with a message first."
-            return f"{name} keeps {_format_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
+                return (
+                    f"{name} keeps {_format_all(n)} until every consumer has acked "
+                    f"{'it' if n == 1 else 'them'}."
+                )
+            return (
+                f"{name} keeps {_format_all(n)} because no consumer has acked "
+                f"{'it' if n == 1 else 'any'} yet."
+            )
         return (
-            f"{name} keeps {_format_all(n)} that came."
+            f"{name} stores {_format_all(n)} that it received."
             if n > 1
-            else f"{name} keeps the one message that came."
+            else f"{name} stores the one message that it received."
         )
-    start = f"{name} keeps {format_int(n)} of {format_int(total)}"
+    start = f"{name} keeps {format_int(n)} of {pluralize(total, 'message')}"
     return first_short(
         f"{start}: {_format_reasons(gone)}.",
-        f"{start}: {pluralize(total - n, 'message')} went for {spell_number(len(gone))} reasons.",
+        f"{start}: {pluralize(total - n, 'was', 'were')} "
+        f"removed{' for several reasons' if len(gone) > 1 else ''}.",
     )
 
 
 def _format_all(n: int) -> str:
-    """Return "all 5 messages", "both messages" or "its message", depending on `n`."""
-    return f"all {format_int(n)} messages" if n > 2 else "both messages" if n == 2 else "its message"
+    """Return "all 5 messages", "both messages" or "its only message", depending on `n`."""
+    return f"all {format_int(n)} messages" if n > 2 else "both messages" if n == 2 else "its only message"
 
 
 def _reason_predicate(why: str, n: int) -> str:
-    """Return the predicate for `n` messages removed for reason `why`, such as "are purged" or "rolled up"."""
+    """Return the predicate for `n` messages removed for reason `why`, such as "were purged"."""
     phrase = LONG_REASONS.get(why, short_name(why, 20))
     if n == 1:
         phrase = phrase.replace("their", "its")
-    if why in ("acked", "terminated", "deleted", "purged") and n:
-        return f"{'is' if n == 1 else 'are'} {phrase}"
+    if why not in ("max_age", "ttl", "no interest") and n:
+        return f"{'was' if n == 1 else 'were'} {phrase}"
     return phrase
 
 
 def _format_reasons(gone: dict[str, int]) -> str:
-    """Return removal counts by reason as text, e.g. "4 fell to max_msgs, 2 deleted"."""
+    """Return removal counts by reason as text, e.g. "4 discarded by max_msgs, 2 deleted"."""
     phrases = {why: LONG_REASONS.get(why, short_name(why, 20)) for why in gone}
     return ", ".join(
         f"{format_int(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
@@ -188,20 +195,22 @@ def _describe_full(stream: Stream) -> str:
         size = f"{format_bytes(stream.bytes)} of {format_bytes(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
     shut = [s for s in (shut or stream.per_subject) if not stream.lets_in(s)]
-    refusal = f"refuses {short_name(shut[0], 24)}" if shut else "refuses every new subject"
+    refusal = f"rejects {short_name(shut[0], 24)}" if shut else "rejects new subjects"
     if not stream.limits.per_subject and stream.refused == 0:
-        refusal = "refuses what comes next"
+        refusal = "rejects new messages"
     due = next_to_expire(stream)
-    until = f" until message {format_int(due.seq)} falls off" if due is not None else " until a message goes"
-    start = f"{name} is full, {size}: it {refusal}"
-    return first_short(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
+    until = (
+        f" until message {format_int(due.seq)} expires" if due is not None else " until a message is removed"
+    )
+    start = f"{name} is full ({size}) and {refusal}"
+    return first_short(f"{start}{until}.", f"{start}.", f"{name} is full ({size}).")
 
 
 def _describe_streams(streams: list[Stream]) -> str:
     """Return the headline for several streams: each one's message count, or the total if that is too long."""
     parts = [f"{display_name(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
              else f"{display_name(s, 14)} {describe_end(s)}" for s in streams]  # fmt: skip
-    total = f"{len(streams)} streams keep {pluralize(sum(s.messages for s in streams), 'message')}."
+    total = f"{len(streams)} streams store {pluralize(sum(s.messages for s in streams), 'message')}."
     return first_short(f"{', '.join(parts)}.", total)
 
 
@@ -216,12 +225,15 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
         and len({s.limits.retention for s in streams}) > 1
         and streams[0].came
     ):
-        yield "As many messages came to each; its retention policy decides what it keeps."
+        yield "Each stream received the same number of messages; its retention policy decides which it keeps."
     for s in streams:
         yield from _origin_notes(s)
     if len(streams) > MAX_CARDS:
         hidden = len(streams) - MAX_CARDS
-        yield f"{hidden} more {'is' if hidden == 1 else 'are'} not shown: %natslab view stream NAME"
+        yield (
+            f"{pluralize(hidden, 'more stream is', 'more streams are')} not shown. To show one: "
+            "%natslab view stream NAME"
+        )
 
 
 def _describe_stale(state: State, streams: list[Stream]) -> str:
@@ -231,7 +243,10 @@ def _describe_stale(state: State, streams: list[Stream]) -> str:
         state, [s.place for s in existing], [s.name for s in existing]
     )
     noun = "the stream" if len(streams) == 1 else "the streams"
-    return outage and f"{outage.removesuffix('.').partition(':')[0]}: this is what {noun} held."
+    return (
+        outage
+        and f"{outage.removesuffix('.').partition(', so ')[0]}, so this is the last reported state of {noun}."
+    )
 
 
 def _origin_notes(stream: Stream) -> Iterator[str]:
@@ -240,7 +255,7 @@ def _origin_notes(stream: Stream) -> Iterator[str]:
         yield f"{display_name(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
         yield (
-            f"{display_name(stream)} copies from "
+            f"{display_name(stream)} sources messages from "
             f"{join_names([short_name(s) for s in stream.limits.sources[:4]])}."
         )
 
@@ -258,44 +273,54 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
             continue
         subject = short_name(gone.subject, 24)
         if stream.full and limits.discard == "new":
-            detail = f"message {format_int(successor)} came, message {format_int(gone.seq)} made room"
-            yield f"{subject} still gets in, because its own shelf is full: {detail}."
+            detail = f"message {format_int(successor)} replaced message {format_int(gone.seq)}"
+            yield f"{subject} is still accepted because it is at its per-subject limit: {detail}."
         else:
-            lead = f"A shelf of {format_int(limits.per_subject)} keeps its newest"
-            arrival = f"message {format_int(successor)} came to {subject}"
-            yield f"{lead}: {arrival}, message {format_int(gone.seq)} made room."
+            lead = (
+                "Each subject keeps its newest "
+                f"{'message' if limits.per_subject == 1 else pluralize(limits.per_subject, 'message')}"
+            )
+            arrival = f"message {format_int(successor)} on {subject}"
+            yield f"{lead}: {arrival} replaced message {format_int(gone.seq)}."
     gap, duplicate, refused = latest_incidents(stream)
     if duplicate is not None:
-        yield f"A second message with the id of {format_int(duplicate.seq)} was not stored."
+        yield f"A message with the same Nats-Msg-Id as message {format_int(duplicate.seq)} was not stored."
     if refused is not None and not (stream.full and limits.discard == "new"):
         yield (
-            f"{short_name(refused.subject, 30)} was refused: {refusal_reason(refused)}, error {refused.code}."
+            f"A message on {short_name(refused.subject, 30)} was rejected: {refusal_reason(refused)} "
+            f"(error {refused.code})."
         )
     yield from _retention_notes(stream)
     if gap is not None:
-        yield f"{format_int(gap.seq)} was deleted: no message gets that number again."
+        yield f"Message {format_int(gap.seq)} was deleted, and its sequence number is never reused."
     if stream.by_events:
-        cause = "Kept in memory" if limits.storage == "memory" else "Its files cannot be read along"
-        yield f"{cause}: its slots are reconstructed from events."
+        cause = (
+            "The stream is stored in memory"
+            if limits.storage == "memory"
+            else "The stream's files cannot be read"
+        )
+        yield f"{cause}, so this view is reconstructed from events."
     if stream.by_events and stream.missing > 0:
         are = "is" if stream.missing == 1 else "are"
-        yield f"{pluralize(stream.missing, 'message')} came unseen, and {are} only counted."
+        yield f"{pluralize(stream.missing, 'message')} {are} counted but not shown individually."
     if stream.came and not stream.messages:
-        yield f"The next message gets {format_int(stream.last + 1)}: no sequence is given twice."
+        yield (
+            f"The next message gets sequence {format_int(stream.last + 1)}; sequence numbers are never "
+            "reused."
+        )
     if stream.full and limits.discard == "old" and limits.retention == "limits":
-        yield "It is full: each new message pushes the oldest out."
+        yield "The stream is full, so each new message discards the oldest."
     if not stream.came and limits.mirror:
-        yield "It takes no other messages: what comes there is copied here."
+        yield "It accepts no direct publishes and only copies messages from its origin."
     elif not stream.came and limits.subjects:
-        yield "Publish there with -J, and the server answers when the message is stored."
+        yield "Publish with -J to get a PubAck when the message is stored."
     elif limits.retention == "limits" and stream.readers:
         n = len(stream.readers)
         yield (
-            f"{spell_number(n).capitalize()} cursor{'s' if n > 1 else ''} over it: reading takes "
-            f"nothing away."
+            f"It has {spell_number(n)} consumer{'s' if n > 1 else ''}; consuming does not remove messages."
         )
     elif limits.retention == "limits" and not stream.reasons:
-        yield "It keeps them whether or not anybody reads."
+        yield "It keeps messages whether or not they are consumed."
 
 
 def latest_incidents(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None]:
@@ -315,22 +340,22 @@ def _retention_notes(stream: Stream) -> Iterator[str]:
     names = join_names([short_name(r.name) for r in readers[:4]]) if readers else ""
     if limits.retention == "workqueue":
         if not readers and stream.messages:
-            yield "A work queue keeps its jobs until a consumer acks them; it has none."
+            yield "A work queue keeps messages until a consumer acks them, and this one has no consumers."
         elif stream.messages and readers:
             yield f"{describe_jobs(stream)}."
     elif limits.retention == "interest":
         if not readers:
-            yield "Nobody is interested: what comes is answered and not kept."
+            yield "There are no consumers, so new messages get a PubAck but are not kept."
         elif len(readers) == 1:
-            yield f"A slot falls when {names} has acked."
+            yield f"A message is removed when {names} has acked it."
         elif len(readers) == 2:
-            yield f"A slot falls when both {names} have acked."
+            yield f"A message is removed when both {names} have acked it."
         else:
-            yield f"A slot falls when the last of {len(readers)} consumers has acked."
+            yield f"A message is removed when all {len(readers)} consumers have acked it."
 
 
 def describe_jobs(stream: Stream) -> str:
-    """Return what a work queue's messages wait for, e.g. "2 jobs wait for an ack, 3 for a pull"."""
+    """Return what a work queue's messages wait for, e.g. "1 message is waiting for an ack"."""
     slots = stream.slots.values()
     unacked, exhausted, unmatched = (
         sum(f(stream, s) for s in slots) for f in (awaits_ack, is_exhausted, is_unwanted)
@@ -339,21 +364,21 @@ def describe_jobs(stream: Stream) -> str:
     counts = [
         (unacked, "for an ack"),
         (due, "for a pull"),
-        (unmatched, f"for a consumer that takes {'its subject' if unmatched == 1 else 'their subjects'}"),
+        (unmatched, "for a consumer with a matching filter"),
     ]
     parts = [(n, awaited) for n, awaited in counts if n > 0]
     text = ", ".join(f"{format_int(n)} {awaited}" for n, awaited in parts[1:])
     if parts:
         n, awaited = parts[0]
-        start = f"{pluralize(n, 'job')} {'waits' if n == 1 else 'wait'} {awaited}"
+        start = f"{pluralize(n, 'message is', 'messages are')} waiting {awaited}"
         text = f"{start}, {text}" if text else start
     if not exhausted:
         return text
-    predicate = f"{'was' if exhausted == 1 else 'were'} given up"
+    predicate = "reached max_deliver"
     return (
         f"{text}, {format_int(exhausted)} {predicate}"
         if text
-        else f"{pluralize(exhausted, 'job')} {predicate}"
+        else f"{pluralize(exhausted, 'message')} {predicate}"
     )
 
 
@@ -405,15 +430,15 @@ def format_limits(stream: Stream) -> str:
     if limits.msgs or limits.bytes or limits.per_subject:
         parts.append(f"discard {limits.discard}" + (" per subject" if limits.per_subject_too else ""))
     parts += [f"mirror of {short_name(limits.mirror)}"] if limits.mirror else []
-    parts += [f"copies from {join_names([short_name(s) for s in limits.sources])}"] if limits.sources else []
+    parts += [f"sources from {join_names([short_name(s) for s in limits.sources])}"] if limits.sources else []
     return ", ".join(parts)
 
 
 def format_answer(answer: Answer) -> str:
-    """Return a publish result as text: "stored as 5", "duplicate of 5" or "refused: error …"."""
+    """Return a publish result as text: "stored as 5", "duplicate of 5" or "rejected: error …"."""
     if answer.what == "refused":
         times = f" {format_int(answer.count)} times" if answer.count > 1 else ""
-        return f"refused{times}: error {answer.code}, {refusal_reason(answer)}"
+        return f"rejected{times}: error {answer.code}, {refusal_reason(answer)}"
     return (
         f"stored as {format_int(answer.seq)}"
         if answer.what == "stored"
@@ -422,31 +447,31 @@ def format_answer(answer: Answer) -> str:
 
 
 def describe_removal(stream: Stream, seq: int) -> str:
-    """Return a short phrase on why message `seq` was removed, with "≈" if guessed; "gone" if unknown."""
+    """Return a short phrase on why message `seq` was removed, with "≈" if guessed."""
     gone = next((g for g in reversed(stream.gone) if g.seq <= seq <= g.last), None)
     if gone is None:
-        return "gone"
+        return "reason unknown"
     successor = displaced_by(stream, gone)
     prefix = "≈ " if gone.guessed and gone.why else ""
     if successor:
-        return f"{prefix}made room for {format_int(successor)}"
+        return f"{prefix}replaced by {format_int(successor)}"
     if gone.why.startswith("new "):
         size = format_bytes(gone.limit) if gone.why == "new max_bytes" else format_int(gone.limit)
         return f"{prefix}over the new limit" + (f" of {size}" if gone.limit else "")
-    return prefix + (TABLE_REASONS.get(gone.why, gone.why) or "gone")
+    return prefix + (TABLE_REASONS.get(gone.why, gone.why) or "reason unknown")
 
 
 def format_position(reader: Reader, short: bool = False) -> str:
-    """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor.
+    """Return a consumer's status, e.g. "delivered 7, ack floor 5, 3 unprocessed"; `short` abridges it.
 
     With ack policy "none" acks are not mentioned, and a paused consumer's text ends in ", paused".
     """
-    parts = [f"at {format_int(reader.delivered)}"]
+    parts = [f"{'at' if short else 'delivered'} {format_int(reader.delivered)}"]
     if reader.ack != "none":
-        parts += [] if short else [f"acked to {format_int(reader.floor)}"]
+        parts += [] if short else [f"ack floor {format_int(reader.floor)}"]
         if reader.out:
-            parts.append(f"{format_int(reader.out)} unacked")
-    parts.append(f"{format_int(reader.due)} to come")
+            parts.append(f"{format_int(reader.out)} {'unacked' if short else 'ack pending'}")
+    parts.append(f"{format_int(reader.due)} {'waiting' if short else 'unprocessed'}")
     return ", ".join(parts) + (", paused" if reader.paused else "")
 
 
@@ -461,19 +486,19 @@ def describe_slot_status(stream: Stream, slot: Slot) -> str:
         if stream.limits.retention == "limits" or not reader.wants(slot.subject):
             continue
         if reader.settled(slot.seq):
-            parts.append(f"{short_name(reader.name)} acked")
+            parts.append(f"acked by {short_name(reader.name)}")
         elif hand is not None and hand.state == "exhausted":
-            parts.append(f"{short_name(reader.name)} gave it up")
+            parts.append(f"reached max_deliver on {short_name(reader.name)}")
         elif hand is not None:
-            client = f" by {short_name(hand.client)}" if hand.client else ""
-            parts.append(f"handed out{client}" if stream.limits.retention == "workqueue"
-                         else f"{short_name(reader.name)} holds it")  # fmt: skip
+            client = f" to {short_name(hand.client)}" if hand.client else ""
+            parts.append(f"delivered{client}" if stream.limits.retention == "workqueue"
+                         else f"ack pending on {short_name(reader.name)}")  # fmt: skip
         elif stream.limits.retention == "interest":
-            parts.append(f"waits for {short_name(reader.name)}")
+            parts.append(f"waiting for {short_name(reader.name)}")
     if slot.twice:
-        parts.append(f"came again {'once' if slot.twice == 1 else f'{slot.twice} times'}, not stored")
+        parts.append(f"{pluralize(slot.twice, 'duplicate')} not stored")
     if slot.marker:
-        parts.append(f"a marker: {sanitize_text(slot.marker)}")
+        parts.append(f"marker: {sanitize_text(slot.marker)}")
     return ", ".join(parts)
 
 
@@ -487,7 +512,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
                 name,
                 "stream",
                 "",
-                "gone" if stream.lost else "deleted",
+                "lost" if stream.lost else "deleted",
                 describe_end(stream) if stream.lost else "",
             ],
         )
@@ -496,14 +521,14 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         f"{format_int(n)} {LONG_REASONS.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0
     )
     totals = (
-        f"{format_int(stream.came)} came, {format_int(stream.came - stream.messages)} went; "
+        f"{format_int(stream.came)} received, {format_int(stream.came - stream.messages)} removed; "
         if stream.came
         else ""
     )
     deleted, duplicate, refused = latest_incidents(stream)
     due = next_to_expire(stream)
-    why += f"; {format_int(due.seq)} falls off next" if due is not None else ""
-    why += f"; newest deleted {format_int(deleted.seq)}" if deleted is not None else ""
+    why += f"; {format_int(due.seq)} expires next" if due is not None else ""
+    why += f"; last deleted {format_int(deleted.seq)}" if deleted is not None else ""
     why += f"; {format_answer(duplicate)}" if duplicate is not None else ""
     why += f"; {format_answer(refused)}" if refused is not None else ""
     ends = f"next {format_int(stream.last + 1)}; "
@@ -512,7 +537,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
         why += f"; {describe_jobs(stream)}"
     why = why.removeprefix("; ")
-    mismatch = f"; the slots say {format_int(stream.counted)}" if stream.differs else ""
+    mismatch = f"; this view counts {format_int(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
         name, format_limits(stream), ", ".join(sanitize_text(s) for s in stream.limits.subjects),
         format_storage(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
@@ -524,29 +549,38 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
             n = stream.subjects.get(subject, 0)
             limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", sanitize_text(subject), f"{format_int(n)}{limit}",
+                name, "subject", sanitize_text(subject), f"{format_int(n)}{limit}",
                 format_answer(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
-            yield f"shelf/{stream.name}", [name, "shelf", f"{len(rest)} more subjects", format_int(n), ""]
+            yield (
+                f"shelf/{stream.name}",
+                [name, "subject", (pluralize(len(rest), "more subject")), format_int(n), ""],
+            )
     gone = {g.seq: g for g in stream.gone if g.seq == g.last}
     for c in columns:
         if c.kind == "slot" and c.first in stream.slots:
             slot = stream.slots[c.first]
             yield (
                 f"msg/{stream.name}/{c.first}",
-                [name, str(c.first), sanitize_text(slot.subject), "kept", describe_slot_status(stream, slot)],
+                [
+                    name,
+                    str(c.first),
+                    sanitize_text(slot.subject),
+                    "stored",
+                    describe_slot_status(stream, slot),
+                ],
             )
         elif c.kind == "gone":
             subject = gone[c.first].subject if c.first in gone else ""
             yield (
                 f"msg/{stream.name}/{c.first}",
-                [name, str(c.first), sanitize_text(subject), "gone", describe_removal(stream, c.first)],
+                [name, str(c.first), sanitize_text(subject), "removed", describe_removal(stream, c.first)],
             )
         else:
             span = f"{format_int(c.first)} to {format_int(c.last)}"
-            state = ["not drawn", ""] if c.kind == "rest" else ["gone", describe_removal(stream, c.last)]
+            state = ["not shown", ""] if c.kind == "rest" else ["removed", describe_removal(stream, c.last)]
             yield f"{c.kind}/{stream.name}/{c.first}", [name, span, "", *state]
     for reader in list(stream.readers.values())[:MAX_READERS]:
         filters = ", ".join(sanitize_text(f) for f in reader.filters)
@@ -559,7 +593,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
 def make_table(rows: list[tuple[str, list[str]]]) -> Table:
     """Return the stream view's Table from (mark key, cells) pairs."""
     return Table(
-        columns=["stream", "what", "subject", "state", "why"],
+        columns=["stream", "item", "subject", "state", "details"],
         rows=[cells for _, cells in rows],
         keys=[key for key, _ in rows],
     )

@@ -58,7 +58,7 @@ def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adja
     )
     if rates is not None:
         from_, back = (pluralize(round(r), "message") for r in rates)
-        title += f" {from_} per second from {sanitize_text(a.group.name)}, {back} back."
+        title += f" {from_} per second from {sanitize_text(a.group.name)}, and {back} in the other direction."
     return Group(
         key=key,
         marks=marks,

@@ -44,9 +44,9 @@ def panel_notes(topo: Seen, group: Group) -> list[str]:
     if not group.cluster:
         if group.leaf:
             hub = hub_of(topo, group)
-            dials = [f"dials {sanitize_text(hub.name)}"] if hub is not None else []
+            dials = [f"connects to {sanitize_text(hub.name)}"] if hub is not None else []
             if topo.state.foreign and not group.nodes[0].version:  # known only from its link
-                return ["sends no reports", *dials]
+                return ["not reporting", *dials]
             return ["leafnode" if group.domain else "no domain", *dials]
         version = group.nodes[0].version
         return (
@@ -61,14 +61,14 @@ def panel_notes(topo: Seen, group: Group) -> list[str]:
         votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
         count = count_voters(group.domain, topo.groups)
         if votes < count and any(node.live for node in group.nodes):
-            notes = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
+            notes = ["meta quorum" if 2 * votes > count else "no meta quorum", f"{votes} of {count}"]
     if any(n.cluster != group.name for n in group.nodes):
-        verb = "says" if len(group.nodes) == 1 else "say"
+        verb = "reports" if len(group.nodes) == 1 else "report"
         notes.insert(0, f"{format_names(group.names)} {verb} cluster {sanitize_text(group.name)}")
     if server_versions(group.nodes)[1:]:
         notes.append("mixed versions")
     if topo.leads(group):
-        notes.append(f"{local_name(group, topo.leads(group))} leads meta")
+        notes.append(f"meta leader {local_name(group, topo.leads(group))}")
     if group.domain and group.domain != group.name:
         notes.append(f"domain {sanitize_text(group.domain)}")
     return notes

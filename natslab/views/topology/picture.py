@@ -23,15 +23,15 @@ from natslab.views.topology.wires import draw_links
 TITLE = "Topology"
 #: Captions for the rates on the links, longest first; the first that fits is used.
 RATE_CAPTIONS = (
-    "at the wires: messages a second, the servers' own talk included; thicker = ten times more",
-    "at the wires: messages a second, the servers' own talk included",
-    "messages a second, the servers' own included",
-    "messages/s, the servers' own too",
+    "numbers on links: messages per second, including server traffic; each step thicker is 10× more",
+    "numbers on links: messages per second, including server traffic",
+    "messages per second, with server traffic",
+    "messages/s, with server traffic",
     "messages/s",
 )
 #: Caption for the subjects under a leafnode link.
-SUBJECTS_CAPTION = "under wires: what passes, → towards who asks for it"
-SOURCES = "seen in the servers' own reports"
+SUBJECTS_CAPTION = "below links: subjects with interest, → towards the subscriber"
+SOURCES = "from the servers' monitoring data"
 
 
 def draw(state: State) -> Scene:
@@ -42,7 +42,7 @@ def draw(state: State) -> Scene:
     scene.width = topo.plan.width
     if not topo.nodes:
         if state.of:
-            text, max_width = f"looked for: {short_name(state.of[0], 60)}", topo.plan.right - LABELS
+            text, max_width = f"filter: {short_name(state.of[0], 60)}", topo.plan.right - LABELS
             scene.marks = [label("nothing/", LABELS, 124, text, "t11 ink3", max_width=max_width)]
         return scene
     scene.sentence = _style_subjects(topo, scene.sentence)
@@ -50,7 +50,7 @@ def draw(state: State) -> Scene:
     marks: list[Mark] = []
     if plan.outline is not None:
         x, y, w, h = plan.outline
-        title = "A supercluster: clusters that are joined by gateways."
+        title = "A supercluster: clusters connected by gateways."
         marks.append(rect("outline", x, y, w, h, "edge line none", 18, title=title))
     drawn = [(box, node) for box in plan.boxes for node in box.nodes]
     marks += [draw_panel(topo, box) for box in plan.boxes]
@@ -86,17 +86,17 @@ def _draw_row_labels(topo: Seen) -> list[Mark]:
     """Return the client and server counts that label the rows, or one totals line if space is short."""
     count = topo.count
     clients_text, summary = pluralize(count, "client"), format_totals(topo)
-    title = f"{clients_text[0].upper()}{clients_text[1:]} of the learner's account."
-    title += " The lab's own two connections are not drawn."
+    title = f"{clients_text[0].upper()}{clients_text[1:]} in your account."
+    title += " The lab's own two connections are not shown."
     if topo.state.foreign:
-        title = f"{clients_text} that these logins see; natslab's own are not drawn."
+        title = f"{clients_text} visible with these credentials. natslab's own connections are not shown."
     if not topo.plan.labels:
         return [
             label("total/", LABELS, topo.plan.bottom + 16, _format_summary(topo), "t11 ink3", title=title)
         ]
     servers, y = pluralize(len(topo.nodes), "server"), topo.plan.boxes[0].axis + 4
     return [
-        label("clients/", LABELS, CLIENTS, clients_text if count else "no client", "t11 ink3", title=title),
+        label("clients/", LABELS, CLIENTS, clients_text if count else "no clients", "t11 ink3", title=title),
         label("total/", LABELS, y, servers, "t11 ink3", title=f"{summary}."),
     ]
 
@@ -122,7 +122,7 @@ def _draw_footer(topo: Seen, links: list[Mark]) -> list[Text]:
         left += text_width(_format_summary(topo), "t11") + 24
     rest = [short_name(g.name, 20) for g in topo.plan.rest]
     if rest and right - left > 90:
-        text = f"not drawn: {', '.join(rest)}"
+        text = f"not shown: {', '.join(rest)}"
         marks.append(label("foot/rest", left, y, text, "t11 ink3", max_width=right - left))
     if any("/subject" in m.key for m in walk(links)):
         # Beside the other captions if it fits, otherwise below them.
@@ -209,9 +209,9 @@ def _build_legend(topo: Seen) -> list[Legend]:
         Legend("fill ink2", "circle", "clients", topo.count),
     ]
     if any(topo.leads(box.group) in {n.name for n in box.nodes} for box in topo.plan.boxes):
-        entries.append(Legend("edge ink none", "ring", "L: leads the meta group"))
+        entries.append(Legend("edge ink none", "ring", "L: meta group leader"))
     lost = sum(c.lost for c in topo.state.clients.values())
-    entries.append(Legend("edge ink3 none", "ring", "looking for a server", lost))
+    entries.append(Legend("edge ink3 none", "ring", "reconnecting", lost))
     return [entry for entry in entries if entry.count != 0]
 
 

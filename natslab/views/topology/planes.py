@@ -49,7 +49,8 @@ def _draw_plane(topo: Seen, name: str, y: float) -> Mark:
         if members and box.row == 0:
             pen.add(*_draw_dots(f"{pen.key}/{box.group.name}", box, len(members), y + HEIGHT / 2))
     title = (
-        f"Account {sanitize_text(name)}: {pluralize(count, 'client')}. What its clients publish stays in it."
+        f"Account {sanitize_text(name)}: {pluralize(count, 'client')}. Messages that its clients "
+        "publish stay in the account unless exported."
     )
     return pen.group(title, state={"clients": count})
 
@@ -84,8 +85,8 @@ def _draw_import(topo: Seen, name: str, y: float, rows: dict[str, float]) -> lis
             pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", max_width=108)
             pen.label(f"{side}/word", x + 13, end_y + 4, caption, "t11 ink3")
         title = (
-            f"{sanitize_text(name)} takes the {kind} {sanitize_text(remote)} of "
-            f"{sanitize_text(exporter)}, as {sanitize_text(local)}."
+            f"{sanitize_text(name)} imports the {kind} {sanitize_text(remote)} from "
+            f"{sanitize_text(exporter)} as {sanitize_text(local)}."
         )
         marks.append(pen.group(title))
     return marks

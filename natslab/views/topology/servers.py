@@ -26,7 +26,7 @@ def draw_panel(topo: Seen, box: Box) -> Mark:
         runs.append((f" {suffix}", "t11 ink3"))
     notes = panel_notes(topo, box.group)
     if box.hidden:
-        notes.insert(1, f"{box.hidden} not drawn")
+        notes.insert(1, f"{box.hidden} not shown")
     all_notes = ", ".join(notes)
     while len(notes) > 1 and text_width(", ".join(notes), "t11") > max_width:
         notes.pop()
@@ -73,10 +73,10 @@ def draw_server(topo: Seen, box: Box, node: Node) -> Mark:
     clients = topo.clients(node.name)
     title = f"{sanitize_text(node.name)} is {node.state}"
     if leads:
-        title += " and leads the meta group: it decides what streams there are"
+        title += " and is the leader of the meta group, which manages streams and their placement"
     if node.says and node.says != node.cluster:
-        title += f". It says that its cluster is {sanitize_text(node.says)}"
-    client_text = pluralize(len(clients), "client") if clients else "No client"
+        title += f". It reports its cluster name as {sanitize_text(node.says)}"
+    client_text = pluralize(len(clients), "client") if clients else "No clients"
     details = {"state": node.state, "clients": len(clients)}
     if node.version:
         details["version"] = node.version
@@ -103,7 +103,7 @@ def _draw_name(pen: Pen, name: str, r: float, ink: str) -> None:
 
 def _draw_state(pen: Pen, node: Node, r: float) -> None:
     """Add a server's state to `pen`: a word below its circle, and a badge if it is down or frozen."""
-    pen.label("word", 0, r + 15, _STATE_LABELS.get(node.state, node.state), "t11 ink2 middle")
+    pen.label("word", 0, r + 15, node.state, "t11 ink2 middle")
     if node.state in ("down", "frozen"):
         offset = round(r * 0.72, 2)
         pen.circle("sign", offset, offset, 9, "fill ink")
@@ -113,9 +113,6 @@ def _draw_state(pen: Pen, node: Node, r: float) -> None:
             else translate_path("M-2.6 -3.6V3.6M2.6 -3.6V3.6", offset, offset)
         )
         pen.path("cross", d, "edge ground round", 2)
-
-
-_STATE_LABELS = {"lame duck": "leaving"}
 
 
 def server_actions(topo: Seen, node: Node) -> list[Action]:
@@ -133,7 +130,7 @@ def server_actions(topo: Seen, node: Node) -> list[Action]:
     ]
     links = [w for w in topo.state.wires.values() if node.name in (w.a, w.b) and w.laid]
     if any(not w.blocked for w in links):
-        menu.append(Action(command("natslab cut --isolate", name), "Cut off", "X", "┇"))
+        menu.append(Action(command("natslab cut --isolate", name), "Isolate", "X", "┇"))
     if any(w.state != "open" for w in links):
         menu.append(Action(command("natslab heal", name), "Heal", "H", "="))
     return menu
@@ -211,7 +208,7 @@ def _draw_dots(
     names = ", ".join(short_name(c.label, 20) for c in members[:8]) + (", …" if len(members) > 8 else "")
     pen = Pen(f"clients/{server_}")
     pen.label("n", left + DOT_PITCH * (per_row - 1) + 9, baseline, number, "t11 ink2 num")
-    return [*marks, pen.group(f"{pluralize(len(members), 'client')} of {sanitize_text(server_)}: {names}.")]
+    return [*marks, pen.group(f"{pluralize(len(members), 'client')} on {sanitize_text(server_)}: {names}.")]
 
 
 def _draw_client(client: Client, x: float, y: float, text: str = "", *, above: bool = False) -> Mark:
@@ -226,7 +223,7 @@ def _draw_client(client: Client, x: float, y: float, text: str = "", *, above: b
     name, server_ = sanitize_text(client.label), sanitize_text(client.place)
     title = f"{name} is connected to {server_}."
     if client.lost:
-        title = f"{name} has lost its connection to {server_} and looks for another server."
+        title = f"{name} lost its connection to {server_} and is trying to reconnect."
     details = {"server": server_} | ({"account": sanitize_text(client.account)} if client.account else {})
     kill = Action(command("natslab kill", client.label), "Kill")
     menu = [kill] if client.own and not client.lost else []

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from natslab._util.text import format_interval, join_names, natural_key, pluralize, spell_number
+from natslab._util.text import format_int, format_interval, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
@@ -26,7 +26,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     """Return the headline and note for the visible topology, covering up to two problems."""
     state = topo.state
     if not topo.nodes and state.of and state.nodes:
-        return f"There is no server or cluster called {short_name(state.of[0], 30)}.", describe_available(
+        return f"There is no server or cluster named {short_name(state.of[0], 30)}.", describe_available(
             state
         )
     if state.foreign:
@@ -34,7 +34,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     if describe_outage(state):
         return describe_outage(state), _recovery_hint(topo)
     if not topo.nodes:
-        return "There is no server yet.", "Start one: %natslab up"
+        return "There are no servers yet.", "To start one: %natslab up"
     findings = list(_find_problems(topo)) or [_describe_healthy(topo)]
     sentence, notes = findings[0][0], [findings[0][1]]
     if len(findings) > 1 and text_width(f"{sentence} {findings[1][0]}", "t16") <= LINE_WIDTH:
@@ -47,7 +47,7 @@ def summarize(topo: Seen) -> tuple[str, str]:
     return shorten(sentence, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
 
 
-_LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode link"}
+_LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
 
 def _describe_external(topo: Seen) -> Summary:
@@ -57,27 +57,30 @@ def _describe_external(topo: Seen) -> Summary:
     """
     state = topo.state
     if not topo.nodes:
-        return "No server has reported.", "What this login may see: %natslab view overview"
+        return (
+            "No server has reported yet.",
+            "To see what these credentials can access: %natslab view overview",
+        )
     clusters = [group.name for group in topo.groups if group.cluster]
     text = pluralize(len(topo.nodes), "server")
     text += f" in {format_names(clusters, 3)}" if len(clusters) == len(topo.groups) else ""
     text += (
-        f"; {pluralize(topo.count, 'client is', 'clients are')} seen."
+        f"; {pluralize(topo.count, 'client is', 'clients are')} visible."
         if topo.count
-        else "; no client is seen."
+        else "; no clients are visible."
     )
     if down := [node.name for node in topo.nodes if not node.live]:
-        text = f"{format_names(down)} {'do' if down[1:] else 'does'} not answer. {text}"
-    note = "Links between servers are not known."
+        text = f"{format_names(down)} {_is_or_are(down)} not responding. {text}"
+    note = "The links between the servers are not visible."
     if state.has_varz:
         kinds = Counter(wire.type for wire in topo.wires)
         links = [pluralize(kinds[kind], noun) for kind, noun in _LINK_NOUNS.items() if kinds[kind]]
-        note = f"The servers report {join_names(links)}." if links else "The servers report no link."
+        note = f"The servers report {join_names(links)}." if links else "The servers report no links."
     drawn = {name for wire in topo.wires if wire.type == "leafnode" for name in (wire.a, wire.b)}
     if hubs := [node.name for node in topo.nodes if node.leafnodes and node.name not in drawn]:
-        note += f" Leafnode connections: at {format_names(hubs)}."
+        note += f" There are leafnode connections on {format_names(hubs)}."
     if state.broken_links:
-        text = f"A link of {format_names(state.broken_links)} is down. {text}"
+        text = f"A link is down on {format_names(state.broken_links)}. {text}"
     return shorten(text, LINE_WIDTH, "t16"), shorten(note, LINE_WIDTH, "t13")
 
 
@@ -85,7 +88,7 @@ def describe_available(state: State) -> str:
     """Return a hint that lists the existing clusters and single servers; "" if there are none."""
     available = {n.cluster or n.name for n in state.nodes.values() if n.state != "removed"}
     names = format_names(sorted(available, key=natural_key), 6) if available else ""
-    return f"There {'is' if len(available) == 1 else 'are'} {names}." if names else ""
+    return f"Available: {names}." if names else ""
 
 
 def _recovery_hint(topo: Seen) -> str:
@@ -93,10 +96,11 @@ def _recovery_hint(topo: Seen) -> str:
     frozen = [n.name for n in topo.nodes if n.state == "frozen"]
     if frozen:
         return (
-            f"Connections stay open and nothing answers. Let it go on: %natslab thaw {short_name(frozen[0])}"
+            "Connections stay open but get no response. To resume the server: %natslab thaw "
+            f"{short_name(frozen[0])}"
         )
     down = [n.name for n in topo.nodes if n.state == "down"]
-    return f"Start it again: %natslab restart {short_name(down[0])}" if len(down) == 1 else ""
+    return f"To start it again: %natslab restart {short_name(down[0])}" if len(down) == 1 else ""
 
 
 def _is_or_are(names: list[str]) -> str:
@@ -123,16 +127,16 @@ def _find_problems(topo: Seen) -> Iterator[Summary]:
     slow = [w for w in topo.wires if w.state == "delayed"]
     if slow:
         pair = f"between {short_name(slow[0].a, 20)} and {short_name(slow[0].b, 20)}"
-        suffix = f" and on {pluralize(len(slow) - 1, 'more wire')}" if len(slow) > 1 else ""
-        note = "That much each way: an answer comes twice as late."
-        yield f"What passes {pair}{suffix} takes {format_interval(slow[0].delay)} longer.", note
+        suffix = f" and on {pluralize(len(slow) - 1, 'more link')}" if len(slow) > 1 else ""
+        note = "The delay applies in each direction, so a round trip is delayed by twice as much."
+        yield f"Traffic {pair}{suffix} is delayed by {format_interval(slow[0].delay)}.", note
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
-        yield f"{pluralize(lost, 'client')} {'looks' if lost == 1 else 'look'} for another server.", ""
+        yield f"{pluralize(lost, 'client is', 'clients are')} trying to reconnect.", ""
     if (mixed := server_versions(topo.nodes))[1:]:
         yield (
             f"The servers run versions {format_names(mixed)}.",
-            "Use a new feature only when all of them have it.",
+            "Use a new feature only after every server supports it.",
         )
 
 
@@ -152,20 +156,21 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
     text = f"{format_names(small)} {_is_or_are(small)} cut off from {format_names(large)}."
     if len(sides) > 2:
         parts = join_names([format_names(side, 3) for side in sides[:4]])
-        text = f"{short_name(group.name, 20)} is in {len(sides)} parts: {parts}."
+        text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions: {parts}."
         if len(text) > SENTENCE:
-            text = f"{short_name(group.name, 20)} is in {len(sides)} parts."
+            text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
-        text = (
-            f"{format_names(small)} {_is_or_are(small)} kept from {format_names(large)}: the wires are held."
-        )
+        text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
     count = count_voters(group.domain, topo.groups)
     majority = next((s for s in sides if 2 * len(s) > count), [])
-    note = f"No part has more than half of the {count} servers: JetStream waits, core NATS goes on in each."
+    note = (
+        f"No partition has a majority of the {count} servers, so JetStream stalls. Core NATS works "
+        "within each."
+    )
     if majority:
         note = (
-            f"{format_names(majority)} {_is_or_are(majority)} {len(majority)} of {count}, a majority: "
-            "JetStream can go on there only."
+            f"{format_names(majority)} {_is_or_are(majority)} a majority ({len(majority)} of {count}), "
+            "so JetStream works only on that side."
         )
     yield text, note
 
@@ -176,13 +181,13 @@ def _describe_strays(topo: Seen) -> Iterator[Summary]:
         expected = sorted({n.cluster for n in group.nodes if n.cluster != group.name}, key=natural_key)
         if not group.cluster or not expected:
             continue
-        names, verb = format_names(group.names), "says" if len(group.nodes) == 1 else "say"
+        names, verb = format_names(group.names), "reports" if len(group.nodes) == 1 else "report"
         where = f"cluster {short_name(group.name, 20)}, not in {short_name(expected[0], 20)}"
         count = sum(g.cluster for g in topo.groups)
-        note = "Only servers that give one name of their cluster make routes: look into %natslab conf"
+        note = "Routes require the same cluster name on every server. To check: %natslab conf"
         pronoun = "it is" if len(group.nodes) == 1 else "they are"
         yield (
-            f"{names} {verb} that {pronoun} in {where}: there are {spell_number(count)} clusters.",
+            f"{names} {verb} that {pronoun} in {where}, so there are {spell_number(count)} clusters.",
             f"{note} {short_name(group.names[0], 20)}",
         )
 
@@ -210,11 +215,11 @@ def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             names = f"{short_name(a.name, 20)} and {short_name(b.name, 20)}"
             if len(blocked) < len(wires):
                 are = "is" if len(blocked) == 1 else "are"
-                text = f"{len(blocked)} of {len(wires)} wires between {names} {are} {blocked_state(blocked)}."
-                yield text, "The gateways can still use the others."
+                text = f"{len(blocked)} of {len(wires)} links between {names} {are} {blocked_state(blocked)}."
+                yield text, "The gateways can still use the remaining links."
             elif blocked_state(blocked) == "held":
                 yield (
-                    f"{names} are kept from each other: the gateways are held.",
+                    f"{names} cannot reach each other because the gateway links are held.",
                     _describe_majority(topo, a.domain),
                 )
             else:
@@ -231,11 +236,16 @@ def _describe_majority(topo: Seen, domain: str) -> str:
         return ""
     if not quorate:
         subject = "Neither" if len(core) == 2 else "No side"
-        return f"{subject} has more than half of the {count} servers: no stream can be made or changed."
+        return f"{subject} has a majority of the {count} servers, so streams cannot be created or changed."
     if {votes[name] for name in quorate} != {sum(n.live for g in core if g.name in quorate for n in g.nodes)}:
-        return "No cluster relays for another. Streams can be made or changed where the meta leader is heard."
+        return (
+            "Clusters do not relay for each other. Stream changes work only where the meta leader is "
+            "reachable."
+        )
     subject = f"{format_names(quorate, 3)} {'have' if quorate[1:] else 'has'}"
-    return f"{subject} {votes[quorate[0]]} of {count} servers: only there streams can be made or changed."
+    return (
+        f"{subject} {votes[quorate[0]]} of {count} servers, so streams can be created or changed only there."
+    )
 
 
 def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
@@ -257,15 +267,15 @@ def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             names = join_names([short_name(subject, 24) for subject in lost])
             detail = f": {names} no longer {'reaches' if len(lost) == 1 else 'reach'} {hub_name}"
         elif lost:
-            detail = f": {len(lost)} subjects, like {short_name(lost[0], 20)}, no longer reach {hub_name}"
+            detail = f": {len(lost)} subjects, such as {short_name(lost[0], 20)}, no longer reach {hub_name}"
         text = f"{leaf_name} is cut off from {hub_name}{detail}."
         if blocked_state(blocked) == "held":
-            text = f"{leaf_name} is kept from {hub_name}: the wire is held."
+            text = f"{leaf_name} cannot reach {hub_name} because the link is held."
         count = count_stored_since(topo.state, blocked[0])
-        note = "Its clients still hear each other."
+        note = "Its clients can still exchange messages with each other."
         if leaf.domain and leaf.domain != hub.domain:
-            since = f": {pluralize(count, 'message')} since then" if count > 0 else ""
-            note = f"Its own JetStream goes on storing{since}."
+            since = f" ({format_int(count)} since the link went down)" if count > 0 else ""
+            note = f"Its own JetStream domain continues to store messages{since}."
         yield text if len(text) <= SENTENCE else f"{leaf_name} is cut off from {hub_name}.", note
 
 
@@ -273,12 +283,12 @@ def _describe_blocked(wires: list[Wire]) -> Summary:
     """Return the headline and note for cut or held links that do not partition anything."""
     wire = wires[0]
     a, b = short_name(wire.a, 20), short_name(wire.b, 20)
-    note = f"A message takes one route at most: clients of {a} and {b} do not hear each other."
+    note = f"Routes do not relay, so clients on {a} and {b} cannot exchange messages."
     if len(wires) > 1:
         mixed = {w.state for w in wires} == {"cut", "held"}
         status = "cut or held" if mixed else wire.state
-        return f"{len(wires)} wires are {status}.", note if wire.type == "route" else ""
-    return f"The wire between {a} and {b} is {wire.state}.", note if wire.type == "route" else ""
+        return f"{len(wires)} links are {status}.", note if wire.type == "route" else ""
+    return f"The link between {a} and {b} is {wire.state}.", note if wire.type == "route" else ""
 
 
 def count_meta_servers(topo: Seen, domain: str) -> tuple[int, int]:
@@ -289,7 +299,7 @@ def count_meta_servers(topo: Seen, domain: str) -> tuple[int, int]:
 
 def _describe_servers(topo: Seen) -> Iterator[Summary]:
     """Yield a headline and note per abnormal server state: down, frozen, lame duck, starting."""
-    labels = {"lame duck": "leaving", "starting": "starting", "down": "down", "frozen": "frozen"}
+    labels = {"lame duck": "in lame duck mode", "starting": "starting", "down": "down", "frozen": "frozen"}
     by_state: dict[str, list[Node]] = {}
     for node in topo.nodes:
         if node.state in labels:
@@ -302,13 +312,17 @@ def _describe_servers(topo: Seen) -> Iterator[Summary]:
         note = ""
         group = next(g for g in topo.groups if nodes[0] in g.nodes)
         if state == "frozen":
-            note = "Frozen is not down: connections stay open, so that nobody notices at once."
+            note = "A frozen server keeps its connections open, so the failure is not detected immediately."
         elif state == "lame duck":
-            note = "It sends its clients away, one by one, and then ends."
+            note = "In lame duck mode, a server disconnects its clients gradually and then shuts down."
         elif state == "down" and group.cluster and len(group.nodes) > 1:
             alive, count = count_meta_servers(topo, group.domain)
-            note = f"{alive} of {count} servers are left, "
-            note += "a majority: JetStream goes on." if 2 * alive > count else "no majority: JetStream waits."
+            note = f"{alive} of {count} servers {'is' if alive == 1 else 'are'} still running, "
+            note += (
+                "which is a majority, so JetStream keeps working."
+                if 2 * alive > count
+                else "which is not a majority, so JetStream stalls."
+            )
         yield f"{format_names(names)} {_is_or_are(names)} {labels[state]}.", note
 
 
@@ -319,8 +333,8 @@ def _describe_meta(topo: Seen) -> Iterator[Summary]:
         if groups and (meta.lost or not any(topo.leads(g) for g in groups)) and not topo.state.of:
             if not meta.lost and leader_of(topo.state, domain):
                 yield (
-                    "The meta group waits for a new leader.",
-                    "Until there is one, no stream can be made or changed.",
+                    "The meta group is waiting for a new leader.",
+                    "Streams cannot be created or changed until one is elected.",
                 )
             else:
                 yield _describe_leaderless(topo, domain, meta)
@@ -330,12 +344,12 @@ def _describe_leaderless(topo: Seen, domain: str, meta: Meta) -> Summary:
     """Return the headline and note for a meta group that has lost its leader or not yet elected one."""
     alive, count = count_meta_servers(topo, domain)
     if meta.led or meta.lost or 2 * alive <= count:
-        return "Nobody leads the meta group.", "Until somebody does, no stream can be made or changed."
+        return "The meta group has no leader.", "Streams cannot be created or changed until one is elected."
     if count == 1:
-        return "JetStream of a cluster waits for a second server.", "Add one: %natslab add"
+        return "Clustered JetStream is waiting for a second server.", "To add one: %natslab add"
     return (
         "The servers are electing a leader for JetStream's meta group.",
-        "It decides what streams there are; until it is elected, none can be made or changed.",
+        "The meta leader manages streams, so none can be created or changed until it is elected.",
     )
 
 
@@ -349,33 +363,43 @@ def _describe_healthy(topo: Seen) -> Summary:
     clusters = [g for g in core if g.cluster]
     if leafs and core:
         hubs = {hub.name for hub in (hub_of(topo, g) for g in leafs) if hub is not None}
-        names, reach = format_names([g.name for g in leafs], 3), "reaches" if len(leafs) == 1 else "reach"
+        names, reach = (
+            format_names([g.name for g in leafs], 3),
+            "is connected to" if len(leafs) == 1 else "are connected to",
+        )
         hub = short_name(next(iter(hubs)), 20) if len(hubs) == 1 else "their hubs"
         connected = all(any(w.there for w in topo.wires if {w.a, w.b} & set(g.names)) for g in leafs)
         if not connected:
-            reach = "does not reach" if len(leafs) == 1 else "do not all reach"
-        note = "A leafnode dials out. Only what the other side asks for passes."
+            reach = "is not connected to" if len(leafs) == 1 else "are not all connected to"
+        note = "A leafnode opens the connection. Only subjects that the other side has interest in cross it."
         return f"{names} {reach} {hub}{_clients_clause(topo)}.", note if connected else _disconnect_reason(
             topo
         )
     if len(clusters) > 1:
         names = format_names([g.name for g in clusters], 3)
         if any(w.type == "gateway" and w.there for w in topo.wires):
-            note = "Through a gateway passes only what the other cluster asks for."
-            return f"{names} are joined by gateways{_clients_clause(topo)}.", note
-        return f"{names} are {len(clusters)} clusters that do not know each other.", _disconnect_reason(topo)
+            note = "A gateway forwards only the subjects that the other cluster has interest in."
+            return f"{names} are connected by gateways{_clients_clause(topo)}.", note
+        return (
+            f"{names} are {len(clusters)} clusters that are not connected to each other.",
+            _disconnect_reason(topo),
+        )
     if clusters and len(clusters[0].nodes) > 1:
         return _describe_mesh(topo, clusters[0])
     name, count = short_name(topo.nodes[0].name, 20), topo.count
     if len(topo.nodes) > 1:
         return (
-            f"{pluralize(len(topo.nodes), 'server')} that do not know each other{_clients_clause(topo)}.",
+            f"{pluralize(len(topo.nodes), 'server')} are running but not linked to each "
+            f"other{_clients_clause(topo)}.",
             "",
         )
     if not count:
-        return f"One server, {name}, and no client yet.", "Connect one: %nats sub 'orders.>' --as billing"
-    note = "Clients never talk to each other: everything goes through the server."
-    return f"One server, {name}, with {pluralize(count, 'client')}.", note
+        return (
+            f"One server, {name}, is running with no clients yet.",
+            "To connect one: %nats sub 'orders.>' --as billing",
+        )
+    note = "Clients never connect to each other; all messages go through the server."
+    return f"One server, {name}, is running with {pluralize(count, 'client')}.", note
 
 
 def _describe_mesh(topo: Seen, group: Group) -> Summary:
@@ -383,22 +407,30 @@ def _describe_mesh(topo: Seen, group: Group) -> Summary:
     size, name = len(group.nodes), short_name(group.name, 20)
     routes = [w for w in topo.wires if w.type == "route"]
     if not routes:
-        return f"{size} servers in cluster {name}{_clients_clause(topo)}.", ""
+        return f"Cluster {name} has {size} servers{_clients_clause(topo)}.", ""
     connected, mesh = sum(w.there for w in routes), size * (size - 1) // 2
     if topo.state.of and connected < mesh:
-        return f"{size} servers of cluster {name}{_clients_clause(topo)}.", ""
+        return f"{size} servers from cluster {name} are shown{_clients_clause(topo)}.", ""
     if connected < mesh:
-        note = _disconnect_reason(topo) or "Every server makes a route to every other one."
-        return f"{size} servers, and {connected} of {mesh} routes between them{_clients_clause(topo)}.", note
-    peers = "the other" if size == 2 else "every other"
-    note = "Nobody relays: a message takes one route at most."
-    return f"{size} servers, each with a route to {peers}{_clients_clause(topo)}.", note
+        note = _disconnect_reason(topo) or "Every server opens a route to every other server."
+        return (
+            f"{size} servers have {connected} of {pluralize(mesh, 'route')} "
+            f"established{_clients_clause(topo)}.",
+            note,
+        )
+    peers = "a route" if size == 2 else "a full mesh of routes"
+    note = "Servers do not relay for each other, so a message crosses at most one route."
+    return f"{size} servers are linked by {peers}{_clients_clause(topo)}.", note
 
 
 def _clients_clause(topo: Seen) -> str:
-    """Return the headline's ending: "; 2 clients are connected" or "; no client yet"."""
+    """Return the headline's ending: "; 2 clients are connected" or the like for none."""
     count = topo.count
-    return f"; {pluralize(count, 'client is', 'clients are')} connected" if count else "; no client yet"
+    return (
+        f"; {pluralize(count, 'client is', 'clients are')} connected"
+        if count
+        else "; no clients are connected yet"
+    )
 
 
 def _disconnect_reason(topo: Seen) -> str:

@@ -28,7 +28,7 @@ def table(state: State) -> Table:
 
     Without visible servers it is empty, or has one row saying that the filter matches nothing.
     """
-    result = Table(columns=["what", "kind", "state", "clients", "per second", "note"], rows=[], keys=[])
+    result = Table(columns=["name", "kind", "state", "clients", "per second", "note"], rows=[], keys=[])
     topo = build_topology(state)
 
     def add_row(key: str, *cells: str) -> None:
@@ -37,7 +37,7 @@ def table(state: State) -> Table:
 
     if not topo.nodes:
         if state.of and state.nodes:
-            add_row("nothing/", state.of[0], "", "not there", "", "", describe_available(state))
+            add_row("nothing/", state.of[0], "", "not found", "", "", describe_available(state))
         return result
 
     for box in topo.plan.boxes:
@@ -73,18 +73,18 @@ def _format_gateways(wires: list[Wire]) -> str:
 
 
 def _format_kind(group: Group) -> str:
-    """Return the "kind" cell for a group's servers: "server of <cluster>", "leafnode" or "server"."""
+    """Return the "kind" cell for a group's servers: "server in <cluster>", "leafnode" or "server"."""
     if group.cluster:
-        return f"server of {group.name}"
+        return f"server in {group.name}"
     return "leafnode" if group.leaf else "server"
 
 
 def _server_notes(topo: Seen, group: Group, node: Node) -> Iterator[str]:
     """Yield the notes for a server's row: meta leadership, reported cluster, leafnodes, domain, clients."""
     if topo.leads(group) == node.name:
-        yield "leads meta"
+        yield "meta leader"
     if node.says and node.says != node.cluster:
-        yield f"says cluster {node.says}"
+        yield f"reports cluster {node.says}"
     if node.leafnodes:
         yield pluralize(node.leafnodes, "leafnode connection")
     if node.domain:
@@ -98,12 +98,12 @@ def _link_notes(state: State, wire: Wire) -> Iterator[str]:
     """Yield the notes for a link's row: subjects sent to the hub, stored messages, why it is down."""
     subjects = subjects_to_hub(wire)
     if subjects:
-        prefix = f"{len(subjects)} subjects like " if len(subjects) > 4 else ""
+        prefix = f"{len(subjects)} subjects such as " if len(subjects) > 4 else ""
         yield f"{prefix}{join_names(subjects[:4])} to {wire.b}"
     if 2 < len(subjects) < 5:
         yield pluralize(len(subjects), "subject")
     if count_stored_since(state, wire) > 0:
-        yield f"{format_int(count_stored_since(state, wire))} stored since"
+        yield f"{format_int(count_stored_since(state, wire))} stored since the link went down"
     if wire.why:
         yield wire.why
 
@@ -121,7 +121,7 @@ def _format_imports(state: State, name: str) -> str:
     """Return an account's first four imports as comma-separated text; "" if it has none."""
     account = state.accounts.get(name)
     imports = account.imports[:4] if account is not None else []
-    return ", ".join(f"{kind} {subject} of {exporter}" for kind, exporter, subject, _ in imports)
+    return ", ".join(f"{kind} {subject} from {exporter}" for kind, exporter, subject, _ in imports)
 
 
 def _total_notes(topo: Seen) -> Iterator[str]:
@@ -129,7 +129,7 @@ def _total_notes(topo: Seen) -> Iterator[str]:
     yield format_totals(topo)
     hidden = [n.name for n in topo.nodes if n.name not in topo.plan.places]
     if hidden:
-        yield f"{pluralize(len(hidden), 'server')} not drawn: {join_names(hidden)}"
+        yield f"{pluralize(len(hidden), 'server')} not shown: {join_names(hidden)}"
         yield " ".join(summarize(topo))
     clusters = [g for g in topo.groups if g.cluster]
     blocked = [w for w in topo.wires if w.blocked]
@@ -141,10 +141,13 @@ def _total_notes(topo: Seen) -> Iterator[str]:
         sides = partitions_of(group, topo.wires)
         if len(sides) > 1:
             sizes = join_names([str(len(s)) for s in sides])
-            yield f"{group.name} in {len(sides)} parts: {sizes} of {count_voters(group.domain, topo.groups)}"
+            yield (
+                f"{group.name} in {len(sides)} partitions: {sizes} of "
+                f"{count_voters(group.domain, topo.groups)}"
+            )
         elif any(w.type == "gateway" for w in blocked):
             votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
-            yield f"{group.name} reaches {votes}"
+            yield f"{group.name} reaches {pluralize(votes, 'server')}"
     for domain in sorted({g.domain for g in clusters}):
         alive, count = count_meta_servers(topo, domain)
         if alive < count or any(w.type == "gateway" for w in blocked):
@@ -157,10 +160,10 @@ def _total_notes(topo: Seen) -> Iterator[str]:
     if routes_known and connected < size * (size - 1) // 2:
         yield f"{connected} of {size * (size - 1) // 2} routes"
     if blocked:
-        yield f"{pluralize(len(blocked), 'wire')} {blocked_state(blocked)}"
+        yield f"{pluralize(len(blocked), 'link')} {blocked_state(blocked)}"
     lost = sum(c.lost for c in topo.state.clients.values())
     if lost:
-        yield f"{pluralize(lost, 'client')} without a server"
+        yield f"{pluralize(lost, 'client')} reconnecting"
     slow = [w for w in topo.wires if w.state == "delayed"]
     if len(slow) > 1:
-        yield f"{len(slow)} wires delayed"
+        yield f"{len(slow)} links delayed"

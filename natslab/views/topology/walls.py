@@ -47,7 +47,7 @@ def draw_wall(
     pen.label("word", x, label_y, status, "t12 w6 middle")
     pen.label("age", x, label_y + 14, format_age(now, wires), "t11 ink2 middle")
     return pen.group(
-        f"Nothing passes between {names}{suffix}.",
+        f"No data passes between {names}{suffix}.",
         state={"state": status, "wires": len(wires)},
         actions=[heal_action(wires, ends)],
         classes="menu",
@@ -71,7 +71,7 @@ def draw_short_wall(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark,
     key, curved = f"wall/{wire.a}|{wire.b}", y - y0 > 8
     pen = Pen(key)
     pen.path("line", f"M{x:g} {y - 17:g}V{y + 17:g}", "wall", 3)
-    title = f"The wire between {short_name(wire.a, 20)} and {short_name(wire.b, 20)} is {wire.state}."
+    title = f"The link between {short_name(wire.a, 20)} and {short_name(wire.b, 20)} is {wire.state}."
     mark = pen.group(title, state={"state": wire.state}, actions=[heal_action([wire])], classes="menu")
     text = f"{wire.state} {format_age(now, [wire])}"
     width = text_width(text, "t11")

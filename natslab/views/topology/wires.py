@@ -231,17 +231,16 @@ def _format_tooltip(wire: Wire, rates: Rates) -> str:
     a, b = short_name(wire.a, 30), short_name(wire.b, 30)
     text = f"The {wire.type} between {a} and {b} is {format_link_state(wire)}."
     if wire.type == "leafnode":
-        text += f" {a} dials {b}, and never the other way."
+        text += f" The connection is always opened by {a}, never by {b}."
     if rates is not None:
         text += (
-            f" {pluralize(round(rates[0]), 'message')} per second from {a}, "
-            f"{format_int(round(rates[1]))} back,"
-            " the servers' own included."
+            f" It carries {pluralize(round(rates[0]), 'message')} per second from {a} and "
+            f"{format_int(round(rates[1]))} in the other direction, including server traffic."
         )
     if subjects_to_hub(wire):
-        text += f" {b} asks {a} for {join_names(subjects_to_hub(wire)[:6])}."
+        text += f" {b} has interest in {join_names(subjects_to_hub(wire)[:6])}."
     if subjects_to_leaf(wire):
-        text += f" {a} asks {b} for {join_names(subjects_to_leaf(wire)[:6])}."
+        text += f" {a} has interest in {join_names(subjects_to_leaf(wire)[:6])}."
     if wire.why:
         text += f" {sanitize_text(wire.why)}."
     return text
@@ -251,7 +250,7 @@ def _link_details(wire: Wire, rates: Rates) -> dict[str, object]:
     """Return a link's state, rates and account as a dict for the inspector."""
     details: dict[str, object] = {"state": format_link_state(wire)}
     if rates is not None:
-        details["per second"] = f"{format_int(round(rates[0]))} there, {format_int(round(rates[1]))} back"
+        details["per second"] = f"{format_int(round(rates[0]))} out, {format_int(round(rates[1]))} back"
     if wire.account:
         details["account"] = sanitize_text(wire.account)
     return details

@@ -17,19 +17,19 @@ from natslab.views.trust.state import Account, Row, State
 from natslab.views.trust.summary import describe, display_name, format_omitted, format_signature
 
 TITLE = "Trust"
-SOURCES = "seen in logins; reasons by natslab's own check"
+SOURCES = "from logins; reasons determined by natslab"
 PITCH, GAP = 44, 20  # pitch of users; gap between accounts
 VALID, BROKEN, IDLE, CUT_OFF = "done edge none", "dead edge none", "edge ink3 none", "edge ink3 none dash"
 ICONS = {VALID: "acked", BROKEN: "terminated"}
 PROOFS = {
-    "certificate": "shows a certificate with its name",
-    "callout": "the auth callout vouches for it",
+    "certificate": "presents a certificate with its name",
+    "callout": "approved by the auth callout",
     "password": "sends a password",
-    "bcrypt": "sends a password; only its hash is kept",
-    "nkey": "signs a nonce; only its public key is kept",
+    "bcrypt": "sends a password; only a hash is stored",
+    "nkey": "signs a nonce; only the public key is stored",
     "token": "sends a token",
-    "JWT": "shows a JWT",
-    "none": "sends no secret",
+    "JWT": "presents a JWT",
+    "none": "sends no credentials",
 }
 
 
@@ -90,7 +90,7 @@ def _draw_background(state: State, cols: Columns, placed: list[tuple[Account, fl
     pen, heads = Pen("column"), {cols.account: "account", cols.port + 14: "user"}
     if kept := [y for account, y in placed if account.signed and account.kept]:
         pen.rect("floor", cols.account - 10, 120, cols.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
-        heads[cols.account] = f"kept by {state.trust.server}"
+        heads[cols.account] = f"stored on {state.trust.server}"
     if cols.login:
         heads[cols.login - 8] = "last login"
         heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
@@ -145,7 +145,7 @@ def _draw_operator(
         if account.signed:
             style = BROKEN if account.fault else VALID
             _draw_link(links, f"account/{account.id}", start, fork, (cols.account - 60, middle), style)
-    return pen.group(f"The operator {short_name(operator.name)}: the server's configuration holds its JWT.")
+    return pen.group(f"Operator {short_name(operator.name)}. Its JWT is in the server's configuration.")
 
 
 def _draw_account(account: Account, cols: Columns, y: float) -> Group:

@@ -7,15 +7,22 @@ from natslab.drawing.text import first_fitting, fit, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views.trust.state import Account, State
 
-SECRETS_NOTE = "A password or a token travels to the server. An nkey's seed never does."
+SECRETS_NOTE = "A password or token is sent to the server, but an nkey's seed never is."
 
 
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on what is broken and a note with its fix; without an operator, the last login."""
     if state.foreign:
-        return "Whom an attached NATS trusts is not known here.", "That takes its configuration and its JWTs."
+        return (
+            "This view is not available for an attached NATS system.",
+            "It needs the system's configuration and JWTs.",
+        )
     if not state.branches():
-        nothing = "There is no such account." if state.of and state.trust.server else "No login was seen."
+        nothing = (
+            "There is no such account."
+            if state.of and state.trust.server
+            else "No logins have been observed."
+        )
         return describe_outage(state) or nothing, ""
     sentence, note = _describe_notable(state) or _describe_healthy(state)
     return fit(sentence, 850, "t16 w5"), describe_staleness(state) or fit(note, 850, "t13")
@@ -29,8 +36,9 @@ def _describe_notable(state: State) -> tuple[str, str] | None:
     for account, _ in state.shown():
         if account.stale:
             return (
-                f"{short_name(account.name)} was changed but not pushed: the server goes by the old JWT.",
-                "Signing changes a file. Only a push tells the server.",
+                f"{short_name(account.name)} was changed but not pushed, so the server still uses the old "
+                "JWT.",
+                "Signing changes only the local file. The server gets the new JWT when you push it.",
             )
     order = {key: n for n, key in enumerate(state.logins)}
     rows = [row for _, rows in state.shown() for row in rows]
@@ -43,14 +51,14 @@ def _describe_notable(state: State) -> tuple[str, str] | None:
                 f"{refusal}: {row.fault.why}.", f"{refusal}: {row.fault.label}."
             ), row.fault.fix
         if row.login and not row.login.answer and not state.trust.operator:
-            proof = "without a login" if row.login.method == "none" else f"with its {row.login.method}"
-            return f"{short_name(row.user.user) or 'A client'} got in {proof}.", SECRETS_NOTE
+            proof = "without credentials" if row.login.method == "none" else f"with its {row.login.method}"
+            return f"{short_name(row.user.user) or 'A client'} connected {proof}.", SECRETS_NOTE
         if row.refused:
-            return f"{refusal}.", "No reason was found; the server's log may have one."
+            return f"{refusal}.", "natslab could not determine why. Check the server's log."
     for account, _ in state.shown():
         if account.fault:
             return (
-                f"Nobody can log in to {short_name(display_name(account))}: {account.fault.label}.",
+                f"No user can log in to {short_name(display_name(account))}: {account.fault.label}.",
                 account.fault.fix,
             )
     return None
@@ -60,10 +68,10 @@ def _describe_healthy(state: State) -> tuple[str, str]:
     """Return the headline and note for when no account or user has a fault."""
     if operator := state.trust.operator:
         return (
-            f"Every signature holds, from the operator {short_name(operator.name)} down to each user.",
-            "The server keeps the accounts. It keeps no user: each brings its own JWT.",
+            f"Every signature is valid, from the operator {short_name(operator.name)} down to each user.",
+            "The server stores account JWTs but not users. Each user presents its own JWT when it connects.",
         )
-    return ("Nobody is known to be locked out.", SECRETS_NOTE)
+    return ("No user is known to be locked out.", SECRETS_NOTE)
 
 
 def display_name(account: Account) -> str:

@@ -16,7 +16,7 @@ from natslab.views.wire import summary
 from natslab.views.wire.state import Capture, Row, State
 
 TITLE = "Wire"
-SOURCES = "seen by a relay between client and server"
+SOURCES = "from a relay between client and server"
 
 TOP, LINE = 120, 16
 _BYTES = "t11 mono"
@@ -36,12 +36,14 @@ def draw(state: State) -> Scene:
         for name, row in capture.rows.items():
             y = _draw_row(pen, name, row, _frame_classes(capture, row), y, state.width)
         if capture.full:
-            pen.label("full", 24, y + 12, "The capture is full: later frames pass unseen.", "t12 ink3")
+            pen.label(
+                "full", 24, y + 12, "The capture is full, so later frames are not recorded.", "t12 ink3"
+            )
             y += 20
         scene.marks.append(pen.group(f"The tap could read {summary.describe_readable(capture)}.", y=top))
         scene.height = top = top + y + 12
     paints = {_frame_classes(capture, row) for capture in state.shown for row in capture.rows.values()}
-    entries = ((_PLAIN, "plain text"), (_SECRET, "a secret in plain text"), (_TLS, "TLS records, in hex"))
+    entries = ((_PLAIN, "plain text"), (_SECRET, "secret in plain text"), (_TLS, "TLS records, in hex"))
     scene.legend = [Legend(paint, "square", word) for paint, word in entries if paint in paints]
     return scene
 

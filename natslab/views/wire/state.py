@@ -67,7 +67,8 @@ class State(ViewState, kw_only=True):
             if capture.client == client:
                 return capture
         raise CommandError(
-            f"No tap has seen {client!r}.", command("Before it connects: %natslab tap", client)
+            f"No connection from {client!r} has been tapped.",
+            command("Tap the client before it connects: %natslab tap", client),
         )
 
 

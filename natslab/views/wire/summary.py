@@ -10,10 +10,10 @@ from natslab.views.wire.state import MAX_SHOWN, Capture, State
 def describe_readable(capture: Capture) -> str:
     """Return what the tap could read of a connection, e.g. "everything" or "only the server's INFO"."""
     if capture.tls == "first":
-        return "nothing of NATS"
+        return "none of the NATS protocol"
     if capture.readable == ["INFO"]:
         return "only the server's INFO"
-    return f"everything, the {capture.secret} too" if capture.secret else "everything"
+    return f"everything, including the {capture.secret}" if capture.secret else "everything"
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -22,21 +22,25 @@ def describe(state: State) -> tuple[str, str]:
     Without captures, or for an attached NATS, say why there is none.
     """
     if state.foreign:
-        return "Only clients of a lab can be tapped.", ""
+        return "Only clients in a lab can be tapped.", ""
     if not state.shown:
-        return describe_outage(
-            state
-        ) or "No tap has seen a connection.", "Before ann connects: %natslab tap ann"
+        return (
+            describe_outage(state) or "No connections have been tapped.",
+            "Tap a client before it connects, for example: %natslab tap ann",
+        )
     capture = max(reversed(state.shown), key=lambda capture: (bool(capture.secret), capture.tls == "none"))
     if capture.secret:
-        note = f"The **** is natslab's: on the wire stood the {capture.secret} itself."
+        note = f"natslab masks it as ****, but the {capture.secret} itself was sent in plain text."
     elif capture.tls == "none":
-        note = "This connection has no TLS."
+        note = "This connection does not use TLS."
     else:
-        note = "It still sees who talks to whom, when, and how much."
+        note = "The tap can still see which hosts communicate, when, and how much data they send."
     if len(state.captures) > MAX_SHOWN:
-        note += " Older ones: %natslab view wire NAME"
-    return f"Of {short_name(capture.client)} the tap could read {describe_readable(capture)}.", note
+        note += " For older connections: %natslab view wire NAME"
+    return (
+        f"On {short_name(capture.client)}'s connection, the tap could read {describe_readable(capture)}.",
+        note,
+    )
 
 
 def table(state: State) -> Table:
