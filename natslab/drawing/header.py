@@ -34,7 +34,7 @@ def header(scene: Scene) -> list[Mark]:
         )
         x += 13
     n = len(scene.servers)
-    text = f"{scene.lab} · {pluralize(n, 'server')}" if n else f"{scene.lab} · no server"
+    text = f"{scene.lab} · {pluralize(n, 'server')}" if n else f"{scene.lab} · no servers"
     max_width = scene.width - BUTTONS_WIDTH - x
     if scene.foreign and (not n or text_width(text, "t12") > min(max_width, 220)):
         text = shorten(scene.lab, 220, "t12")
@@ -54,7 +54,7 @@ def header(scene: Scene) -> list[Mark]:
 
 
 def _external_badge(x: float) -> Mark:
-    """Return the "not ours" badge with a padlock, whose left edge is at `x`.
+    """Return the "external" badge with a padlock, whose left edge is at `x`.
 
     It is one Group with a tooltip.
     """
@@ -64,8 +64,10 @@ def _external_badge(x: float) -> Mark:
         "shackle", translate_path("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25
     )
     pen.rect("lock", x + 10, 22, 8, 6.5, "fill ink", 1.2)
-    pen.label("words", x + 50, 27.5, "not ours", "t11 w6 middle")
-    return pen.group("This NATS is attached: no click changes it, and a line that does needs -f.")
+    pen.label("words", x + 50, 27.5, "external", "t11 w6 middle")
+    return pen.group(
+        "This is an external NATS system. Clicking never changes it, and commands that do require -f."
+    )
 
 
 def _server_icon(key: str, state: str, x: float) -> Mark:

@@ -43,10 +43,13 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     view = player.view
     if not hasattr(view, "moments"):
         if player.tape.foreign:
-            raise CommandError("The reports of an attached NATS make no filmstrip.", "Take a still instead.")
+            raise CommandError(
+                "Filmstrips are not available for an attached NATS system.", "Take a single picture instead."
+            )
         supported = [name for name in views.list_views() if hasattr(views.load_view(name), "moments")]
         raise CommandError(
-            f"The {player.name} view has no filmstrip.", f"There is one of {join_names(supported)}."
+            f"The {player.name} view has no filmstrip.",
+            f"Filmstrips are available for {join_names(supported)}.",
         )
     tape, last = player.tape, player.at(n)
     film: Film = view.moments(last)
@@ -64,7 +67,10 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     # a new entity has no row in its first frames
     usable = [i for i, frame in enumerate(drawn) if frame.row]
     if len(usable) < MIN_FRAMES:
-        raise CommandError("The tape has too little of what happened last to show in frames.", "Do it again.")
+        raise CommandError(
+            "The tape does not contain enough of the latest episode for a filmstrip.",
+            "Repeat the steps and try again.",
+        )
     moments, states, frames = (
         [moments[i] for i in usable],
         [states[i] for i in usable],
@@ -81,7 +87,7 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
         scene.marks += marks
         scene.flights += flights
     scene.height = TOP + bottom + 8
-    columns = ["Frame", "Is", *frames[0].row, "What"]
+    columns = ["Frame", "Phase", *frames[0].row, "Summary"]
     rows = [
         [str(i + 1), moments[i][0].word, *frame.row.values(), view.describe(state)[0]]
         for i, (frame, state) in enumerate(zip(frames, states, strict=True))

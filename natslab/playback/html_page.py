@@ -323,7 +323,9 @@ def renderer_script() -> str:
     try:
         return (STATIC / "page.js").read_text(encoding="utf-8").strip().replace("</", "<\\/")
     except OSError:
-        raise LabError("The stage was not built.", "In a checkout: pip install -e .") from None
+        raise LabError(
+            "The JavaScript renderer has not been built.", "In a checkout, build it with: pip install -e ."
+        ) from None
 
 
 def security_policy() -> str:
@@ -368,7 +370,10 @@ def export(
     if chosen is not None:
         players = [player_of(*([key] if isinstance(key, str) else key)) for key in chosen]
     if not players:
-        raise LabError("No view was opened.", "Name some, for example: %natslab export page.html routing")
+        raise LabError(
+            "There is nothing to export because no view has been opened.",
+            "Name the views to export, for example: %natslab export page.html routing",
+        )
     target = Path(path)
     try:
         with rewriting(target) as out:
@@ -379,10 +384,13 @@ def export(
                 figures.append(
                     f"<noscript>{svg}<p>{summary}</p></noscript>{placeholder(**page_data.add(player))}"
                 )
-            lead = "A recording: nothing here is live. Space goes on, ← and → go from event to event."
+            lead = (
+                "This is a recording, not a live system. Press Space to play or pause, and ← or → to "
+                "step through the events."
+            )
             out.write(
                 render_page(f"NATS: {tape.lab}", lead, figures, page_data.build()).encode(errors="replace")
             )
     except OSError as e:
-        raise LabError(f"{path} cannot be written: {e.strerror}.", "Choose another place.") from None
+        raise LabError(f"Cannot write {path}: {e.strerror}.", "Choose another path.") from None
     return target

@@ -100,10 +100,10 @@ class Recording:
         views = ", ".join(f".view({name!r})" for name in list_views())
         tape, parts = self._tape, ["a recording"]  # not `self.tape`: a block being recorded has none yet
         if tape.torn:
-            parts.append(f"its file was cut off, and what came after {tape.now():.1f} s is missing")
+            parts.append(f"its file is truncated, so events after {tape.now():.1f} s are missing")
         if tape.damaged_lines:
-            parts.append(f"damaged in its file, and skipped: {describe_lines(tape.damaged_lines)}")
-        return "; ".join([*parts, f"its views: {views}"])
+            parts.append(f"damaged parts of its file were skipped: {describe_lines(tape.damaged_lines)}")
+        return "; ".join([*parts, f"available views: {views}"])
 
 
 class Block(Recording):
@@ -155,7 +155,8 @@ class Block(Recording):
         """The recorded part of the lab's tape. Raises LabError until the recording has ended."""
         if not self._ended:
             raise LabError(
-                "This recording is not over.", "End it first: leave the with block, or %natslab record off"
+                "This recording is still in progress.",
+                "To end it, leave the with block or run: %natslab record off",
             )
         return self._tape
 

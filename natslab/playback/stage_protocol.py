@@ -39,7 +39,9 @@ def _format_output(result: object) -> str:
     """Return the repr of a command's result, cut after MAX_OUTPUT characters with a note; "" for None."""
     text = "" if result is None else repr(result)
     return (
-        text if len(text) <= MAX_OUTPUT else f"{text[:MAX_OUTPUT]}…\n\nFor the rest, run the line in a cell."
+        text
+        if len(text) <= MAX_OUTPUT
+        else f"{text[:MAX_OUTPUT]}…\n\nTo see the rest, run the command in a cell."
     )
 
 
@@ -205,7 +207,7 @@ class FrameSender:
                 except NatslabError as e:
                     error = str(e)
                 except Exception as e:  # a bug in natslab must not leave the button waiting
-                    error = f"This could not be done: {type(e).__name__}."
+                    error = f"The action failed with {type(e).__name__}."
                 loop().post(self._send, {"op": "said", "line": command, "error": error, **extra})
 
             loop().asyncio.run_in_executor(None, run)
@@ -270,7 +272,7 @@ class FrameSender:
                 self._send_frame()
             except Exception as e:
                 # A bug in the view: report it, and continue with the next frame.
-                error = f"This picture could not be drawn: {type(e).__name__}."
+                error = f"This view could not be drawn: {type(e).__name__}."
                 self._send({"op": "said", "line": self._player.name, "error": error})
             took = time.monotonic() - started
             # Ignore a single slow frame, which garbage collection or another process may cause.

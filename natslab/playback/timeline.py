@@ -99,7 +99,7 @@ class Timeline:
             term = f", term {event.term}" if event.term else ""
             bands.append({
                 "n": event.n, "t0": round(event.t, 3), "name": event.leader[:20], "term": event.term,
-                "text": f"{event.leader[:20]} leads{term}",
+                "text": f"{event.leader[:20]} is the leader{term}",
             })  # fmt: skip
             del bands[:-MAX_TERMS]
 
@@ -131,9 +131,9 @@ class Timeline:
             self._changed = [pair]
         common = sorted(set.intersection(*(set(p) for p in self._changed)))
         count = len(self._changed)
-        name = "–".join(pair) if count == 1 else common[0] if common else f"{count} wires"
-        status = {"cut": "cut", "held": "held", "delayed": "slow", "open": "whole again"}[event.state]
-        text = f"the wire {name} is {status}" if count == 1 else f"the wires of {name} are {status}"
+        name = "–".join(pair) if count == 1 else common[0] if common else f"{count} links"
+        status = {"cut": "cut", "held": "held", "delayed": "delayed", "open": "healed"}[event.state]
+        text = f"the link {name} is {status}" if count == 1 else f"the links to {name} are {status}"
         if count > 1 and not common:
             text = f"{name} are {status}"
         self._add_sign(event.n, event.t, glyph, text, name)

@@ -155,10 +155,11 @@ class View:
             graphs = [name for name in views.list_views() if hasattr(views.load_view(name), "dot")]
             if self.name in graphs:
                 raise CommandError(
-                    f"Of an attached NATS the {self.name} view is no graph.", "Use view.table()."
+                    f"The {self.name} view has no graph for an attached NATS system.",
+                    "Use view.table() instead.",
                 )
             hint = f"view.dot() works for {join_names(graphs)}."
-            raise CommandError(f"The {self.name} view is not a graph.", hint)
+            raise CommandError(f"The {self.name} view has no graph.", hint)
         return Graph(source)
 
     def widget(self) -> ViewWidget:
