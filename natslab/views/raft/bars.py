@@ -29,7 +29,7 @@ def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
     quorum_x = x0 + pitch * group.quorum - 1.5
     pen = Pen(key)
     pen.label("needed", quorum_x, plan.bars - 20, "quorum", "t12 ink2 middle")
-    pen.label("head", plan.names, plan.bars + 4, "reachable", "t11 ink3")
+    pen.label("head", plan.names, plan.bars + 4, "peers", "t11 ink3")
     for i, side in enumerate(sides):
         pen.add(*_draw_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, width, quorum_x))
     text = "; ".join(format_verdict(state, group, s) for s in sides)
