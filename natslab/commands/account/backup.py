@@ -24,32 +24,32 @@ _COLUMNS = ["Stream", "Messages", "Bytes"]
     "snapshot",
     example="%nats account backup ./account -f",
     records="",
-    why="Each stream is written as `nats stream backup` does it, one after the other.",
+    why="Backs up the streams one at a time, in the same way as `nats stream backup`.",
     wire=lambda _: ["(for each stream)", *api_request_lines("STREAM.SNAPSHOT.…", {"deliver_subject": INBOX})],
 )
 @click.argument("target", type=FILE)
-@switch("--check", help="let the server check the streams first")
-@switch("--consumers", default=True, help="with the consumers")
+@switch("--check", help="have the server check each stream's health first")
+@switch("--consumers", default=True, help="include the consumers")
 @FORCE
-@switch("--critical-warnings", "-w", help="fail when a stream in memory is left out")
+@switch("--critical-warnings", "-w", help="fail if a memory stream is skipped")
 async def backup(
     context: Context, target: Path, check: bool, consumers: bool, force: bool, critical_warnings: bool
 ) -> Listing:
-    """Write all streams into a folder, each into one of its own; streams in memory are left out."""
+    """Back up every stream to its own subfolder of a folder. Memory streams are skipped."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         streams = await list_streams(api, None, unavailable)
         if unavailable and not force:
             raise ClientError(
-                f"{join_names(unavailable)} cannot be asked now: nobody leads.",
-                f"Without them: {command('%nats account backup', target, flags='-f')}",
+                f"{join_names(unavailable)} cannot be backed up right now because there is no leader.",
+                f"To back up the other streams, run: {command('%nats account backup', target, flags='-f')}",
             )
         if not streams:
-            raise CommandError("There is no stream in this account.", "Nothing was written.")
+            raise CommandError("This account has no streams.", "Nothing was written.")
         total = sum(s["state"]["bytes"] for s in streams)
         require_force(
             force,
-            f"This writes {pluralize(len(streams), 'stream')} with {format_size(total)} to {target}.",
+            f"This writes {pluralize(len(streams), 'stream')} ({format_size(total)}) to {target}.",
             command("%nats account backup", target, flags="-f"),
         )
         in_memory = [s["config"]["name"] for s in streams if s["config"]["storage"] == "memory"]
@@ -82,19 +82,19 @@ async def backup(
 @ACCOUNT.verb(
     "restore",
     example="%nats account restore ./account",
-    why="Each stream is restored as `nats stream restore` does it, one after the other.",
+    why="Restores the streams one at a time, in the same way as `nats stream restore`.",
     wire=lambda _: [
         "(for each stream)",
         *api_request_lines("STREAM.RESTORE.…", {"config": "…", "state": "…"}),
     ],
 )
 @click.argument("directory", type=FILE)
-@flag("--cluster", help="in this cluster")
-@multi_flag("--tag", help="on servers with this tag")
+@flag("--cluster", help="place the streams in this cluster")
+@multi_flag("--tag", help="place the streams on servers with this tag")
 async def restore(context: Context, directory: Path, cluster: str | None, tag: tuple[str, ...]) -> Listing:
-    """Make all streams of a backup, where none of them is there yet.
+    """Restore all streams from an account backup. None of them may exist yet.
 
-    A stream whose backup is damaged is reported, and the others are restored.
+    If the backup of one stream is damaged, that stream is reported and the others are restored.
     """
     failures: list[NatslabError] = []
     folders = _find_backups(directory, failures)
@@ -102,9 +102,9 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
         taken = [name for name in await api.list_all("STREAM.NAMES", "streams") if name in folders]
         if taken:
             raise CommandError(
-                f"{join_names(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing "
-                f"was restored.",
-                f"Restore one alone: {command('%js stream restore', directory / 'NAME')}",
+                f"{join_names(taken)} already {'exists' if len(taken) == 1 else 'exist'}, so nothing was "
+                "restored.",
+                f"To restore a single stream, run: {command('%js stream restore', directory / 'NAME')}",
             )
         streams = []
         for path in folders.values():
@@ -130,9 +130,9 @@ def _find_backups(directory: Path, failures: list[NatslabError]) -> dict[str, Pa
     Errors for damaged or duplicate backups are appended to `failures`. Raises CommandError if no backup is
     usable.
     """
-    hint = "A backup is a folder that %nats account backup wrote."
+    hint = "Specify a folder created by %nats account backup."
     if not directory.is_dir():
-        raise CommandError(f"There is no folder {directory}.", hint)
+        raise CommandError(f"The folder {directory} does not exist.", hint)
     folders = sorted(path for path in directory.iterdir() if not path.name.startswith("."))
     if not folders:
         raise CommandError(f"{directory} is empty.", hint)
@@ -141,7 +141,9 @@ def _find_backups(directory: Path, failures: list[NatslabError]) -> dict[str, Pa
         try:
             name = str(read_backup_meta(path)["config"].get("name"))
             if streams.setdefault(name, path) != path:
-                raise CommandError(f"{path} was not restored: {streams[name]} holds stream {name} too.", hint)
+                raise CommandError(
+                    f"{path} was not restored because {streams[name]} also contains stream {name}.", hint
+                )
         except CommandError as e:
             failures.append(e)
     if not streams:

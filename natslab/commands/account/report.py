@@ -20,8 +20,9 @@ from natslab.commands.server.report import SORTS, connection_report, fetch_conne
 REPORT = ACCOUNT.group(
     "report",
     "rep",
-    help="What the servers say of this account.",
-    why="Each server answers $SYS.REQ.ACCOUNT.PING.… for the account of who asks; no system user is needed.",
+    help="Show server reports for the current account.",
+    why="Each server replies to $SYS.REQ.ACCOUNT.PING.… with data for the caller's account, so no system "
+    "user is needed.",
 )
 
 
@@ -52,16 +53,16 @@ class _AccountServers(Servers):
     records="",
     wire=lambda _: request_lines("$SYS.REQ.ACCOUNT.PING.CONNZ"),
 )
-@flag("--sort", type=click.Choice(SORTS), default="subs", show_default=True, help="sort by this")
-@flag("--top", type=NUMBER, default="1000", show_default=True, help="only so many")
-@flag("--subject", help="only those that subscribe to what matches this subject")
-@flag("--username", help="only this user")
-@switch("--reverse", "-R", help="the other way round")
+@flag("--sort", type=click.Choice(SORTS), default="subs", show_default=True, help="field to sort by")
+@flag("--top", type=NUMBER, default="1000", show_default=True, help="maximum number of connections to show")
+@flag("--subject", help="show only connections with a subscription that matches this subject")
+@flag("--username", help="show only this user's connections")
+@switch("--reverse", "-R", help="reverse the sort order")
 @flag(
     "--state", type=click.Choice(["open", "closed", "all"]), default="open", show_default=True,
-    help="open ones, or those that were",
+    help="show open connections, closed connections or both",
 )  # fmt: skip
-@flag("--closed-reason", help="only those that were closed for a reason that matches this expression")
+@flag("--closed-reason", help="show only connections whose close reason matches this regular expression")
 @full_flag
 async def report_connections(
     context: Context, sort: str, top: int, reverse: bool, state: str, closed_reason: str | None, full: bool,
@@ -92,7 +93,7 @@ _FULL_COLUMNS = {
 )
 @full_flag
 async def report_statistics(context: Context, full: bool) -> Report:
-    """Show what this account does on each server."""
+    """Show this account's statistics on each server."""
     servers = _AccountServers(context)
     replies = await servers.request("STATZ", {"include_unused": True})
     by_server = [(reply, (reply.facts.get("account_statz") or [{}])[0]) for reply in replies]

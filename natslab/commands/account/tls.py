@@ -20,21 +20,27 @@ _PEM = 1  # the encoding argument of Certificate.public_bytes
     "tls",
     example="%nats account tls --server tls://127.0.0.1:4222 --tlsca ca.pem",
     records="",
-    why="The connection is made; what the server showed for it is read from the connection.",
+    why="Connects to the server and reads the certificate chain that it presented in the TLS handshake.",
 )
-@flag("--expire-warn", type=DURATION, default="1w", show_default=True, help="tell what ends this soon")
-@switch("--ocsp", help="accepted: Python's TLS asks for no OCSP answer")
-@switch("--pem", default=True, help="with the certificates themselves, in --json")
+@flag(
+    "--expire-warn",
+    type=DURATION,
+    default="1w",
+    show_default=True,
+    help="warn about certificates that expire within this time",
+)
+@switch("--ocsp", help="ignored: Python's TLS library does not request OCSP responses")
+@switch("--pem", default=True, help="include the PEM-encoded certificates in the --json output")
 async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Facts:
-    """Show the verified chain of certificates of the server, and which of them end soon."""
+    """Show the server's verified certificate chain, and warn about certificates that expire soon."""
     async with context.client() as client:
         transport: Any = getattr(client, "_transport", None)
         writer = getattr(transport, "_io_writer", None)
         connection = writer.get_extra_info("ssl_object") if writer is not None else None
         if connection is None:
             raise ClientError(
-                f"The connection to {context.target_name} is without TLS.",
-                "Say which CA to trust: --tlsca ca.pem",
+                f"The connection to {context.target_name} does not use TLS.",
+                "Specify the CA to trust with --tlsca ca.pem.",
             )
         chain = connection._sslobj.get_verified_chain() or []
     now = datetime.now(UTC)
@@ -54,7 +60,7 @@ async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Fa
             }
         )
         if expire_warn and expires < now + timedelta(seconds=expire_warn):
-            warnings.append(f"{name} ends on {expires:%Y-%m-%d}.")
+            warnings.append(f"{name} expires on {expires:%Y-%m-%d}.")
         sections[f"Certificate {number}"] = [
             ("Subject", one_line(name)),
             ("Issuer", one_line(certs[-1]["issuer"])),
