@@ -2,4 +2,6 @@
 
 from natslab.commands.common.registry import NATS
 
-AUDIT = NATS.group("audit", help="Keep what all servers say in a file, and look through it for trouble.")
+AUDIT = NATS.group(
+    "audit", help="Save the monitoring data of all servers to an archive, and check it for problems."
+)

@@ -57,29 +57,37 @@ class Analysis(Result):
 
 @AUDIT.verb("analyze", example="%nats audit analyze servers.zip", records="")
 @click.argument("archive", required=False, type=FILE)
-@flag("--max-examples", type=NUMBER, default="5", show_default=True, help="of each check show only so many")
-@multi_flag("--skip", help="leave out this check: SERVER_007")
-@flag("--load", type=FILE, help="show an analysis that was saved")
+@flag(
+    "--max-examples",
+    type=NUMBER,
+    default="5",
+    show_default=True,
+    help="maximum number of findings to show per check",
+)
+@multi_flag("--skip", help="skip this check, such as SERVER_007")
+@flag("--load", type=FILE, help="show a previously saved analysis")
 @flag("--save", type=FILE, help="save the analysis to this file")
-@switch("--force", "-f", help="write over the file of --save")
+@switch("--force", "-f", help="overwrite the file given with --save")
 @JSON
-@switch("--markdown", help="as Markdown")
-@switch("--verbose", help="accepted: everything that was found is there")
+@switch("--markdown", help="format the report as Markdown")
+@switch("--verbose", help="ignored: the result always contains all findings")
 def analyze(
     context: Context, archive: Path | None, max_examples: int, skip: tuple[str, ...], load: Path | None,
     save: Path | None, force: bool, markdown: bool, verbose: bool,
 ) -> Analysis:  # fmt: skip
-    """Look through an audit archive for trouble."""
+    """Check an audit archive for problems."""
     if (archive is None) == (load is None):
         raise CommandError(
-            "analyze needs an archive, or an analysis with --load.", "Make one: %nats audit gather"
+            "analyze needs either an archive or a saved analysis (--load).",
+            "To create an archive, run: %nats audit gather",
         )
     if save is not None and save.exists() and not force:
-        raise CommandError(f"{save} is there already.", "Write over it: -f")
+        raise CommandError(f"{save} already exists.", "Add -f to overwrite it.")
     skipped = {code.upper() for code in split_commas(skip)}
     if unknown := skipped - {check.code for check in CHECKS}:
         raise CommandError(
-            f"There is no check {one_line(min(unknown), 40)}.", "See them all: %nats audit checks"
+            f"There is no check named {one_line(min(unknown), 40)}.",
+            "To list the checks, run: %nats audit checks",
         )
     problems = context.problems
     analysis = (
@@ -94,19 +102,19 @@ def analyze(
 
 def _load_analysis(path: Path) -> dict[str, Any]:
     """Return the analysis saved in a JSON file. Raises CommandError if it is unreadable or invalid."""
-    hint = "Make one: %nats audit analyze ARCHIVE --save FILE"
+    hint = "To save an analysis, run: %nats audit analyze ARCHIVE --save FILE"
     try:
         analysis = read_json(path)
         if analysis["type"] == "io.nats.audit.v1.analysis" and isinstance(analysis["checks"], list):
             Analysis(analysis, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
             return dict(analysis)
     except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the name of the file.") from None
+        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the file name.") from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", hint) from None
     except (ValueError, KeyError, TypeError, AttributeError):
         pass
-    raise CommandError(f"{path} is no saved analysis.", hint)
+    raise CommandError(f"{path} is not a saved analysis.", hint)
 
 
 def _run_checks(archive: AuditArchive, skipped: set[str], problems: list[str]) -> dict[str, Any]:
@@ -141,7 +149,9 @@ def _run_check(check: Check, archive: AuditArchive, problems: list[str]) -> dict
     except NoData:
         findings, outcome = [], "SKIP"
     except (LookupError, TypeError, AttributeError, ValueError):
-        problems.append(f"{check.code} was skipped: an answer in {archive.path} lacks what it needs.")
+        problems.append(
+            f"{check.code} was skipped because a response in {archive.path} lacks the data that it needs."
+        )
         findings, outcome = [], "SKIP"
     examples = {"examples": [message for _, message in findings]} if findings else {}
     return {
@@ -154,7 +164,7 @@ def _run_check(check: Check, archive: AuditArchive, problems: list[str]) -> dict
 
 @AUDIT.verb("checks", "ls", example="%nats audit checks", records="")
 def list_checks(context: Context) -> Rows:
-    """List what `audit analyze` looks for."""
+    """List the checks that `audit analyze` runs."""
     rows = [
         [
             check.suite,

@@ -157,7 +157,7 @@ def _check_account_limits(archive: AuditArchive, limits: Mapping[str, float]) ->
 
 @_register("CLUSTER_001", units="", memory=1.5)
 def _check_memory_balance(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """The servers of a cluster use about the same memory."""
+    """Memory usage is similar across the servers of a cluster."""
     clusters: dict[_Cluster, dict[str, int]] = {}
     for cluster, server, varz in _server_reports(archive, "VARZ"):
         clusters.setdefault(cluster, {})[server] = int(varz.get("mem") or 0)
@@ -168,7 +168,7 @@ def _check_memory_balance(archive: AuditArchive, limits: Mapping[str, float]) ->
                 average = format_size(round(mean))
                 yield (
                     WARN,
-                    f"{server} uses {format_size(mem)}, the servers of {cluster.name} {average} on average",
+                    f"{server} uses {format_size(mem)}, while the average in {cluster.name} is {average}",
                 )
 
 
@@ -184,7 +184,11 @@ def _check_gateways(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
         }
         first_server, expected = first.setdefault(cluster, (server, gateways))
         if gateways != expected:
-            yield FAIL, f"{server} has gateways to {sorted(gateways)}, {first_server} to {sorted(expected)}"
+            yield (
+                FAIL,
+                f"{server} has gateways to {sorted(gateways)}, but {first_server} has gateways to "
+                f"{sorted(expected)}",
+            )
 
 
 @_register("CLUSTER_003", units="", assets=1000)
@@ -197,7 +201,7 @@ def _check_ha_assets(archive: AuditArchive, limits: Mapping[str, float]) -> Find
 
 @_register("CLUSTER_004")
 def _check_cluster_names(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """No cluster has white space in its name."""
+    """No cluster name contains whitespace."""
     for cluster in sorted({cluster.name for cluster, _server, _varz in _server_reports(archive, "VARZ")}):
         if cluster.split() != [cluster]:
             yield FAIL, f"the cluster {cluster!r}"
@@ -205,7 +209,7 @@ def _check_cluster_names(archive: AuditArchive, _: Mapping[str, float]) -> Findi
 
 @_register("JETSTREAM_001", last_seq=10)
 def _check_replica_lag(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """No replica of a stream is far behind."""
+    """No stream replica lags far behind."""
     streams: dict[_Stream, dict[str, int]] = {}
     for key, server, info in _stream_replicas(archive):
         streams.setdefault(key, {})[server] = int(info["state"]["last_seq"])
@@ -213,7 +217,7 @@ def _check_replica_lag(archive: AuditArchive, limits: Mapping[str, float]) -> Fi
         newest = max(last_seqs.values())
         for server, seq in last_seqs.items():
             if seq < newest * (1 - limits["last_seq"] / 100):
-                yield FAIL, f"{key}: {server} has messages up to {seq:,} of {newest:,}"
+                yield FAIL, f"{key}: {server} is at sequence {seq:,} of {newest:,}"
 
 
 @_register("JETSTREAM_002", units="", subjects=1_000_000)
@@ -250,7 +254,7 @@ def _health_findings(health: Health, label: str) -> Findings:
 
 @_register("JETSTREAM_004")
 def _check_monitored_streams(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """Streams are as their metadata io.nats.monitor.* wants them."""
+    """Streams meet the thresholds in their io.nats.monitor.* metadata."""
     for key, server, info in _stream_replicas(archive):
         if _is_leader(info, server) and _is_monitored(info):
             health, flags = _empty_health(check_stream)
@@ -260,7 +264,7 @@ def _check_monitored_streams(archive: AuditArchive, _: Mapping[str, float]) -> F
 
 @_register("JETSTREAM_005")
 def _check_monitored_consumers(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """Consumers are as their metadata io.nats.monitor.* wants them."""
+    """Consumers meet the thresholds in their io.nats.monitor.* metadata."""
     for key, server, stream_info in _stream_replicas(archive):
         for info in stream_info.get("consumer_detail") or []:
             if _is_leader(info, server) and _is_monitored(info):
@@ -281,20 +285,20 @@ def _is_monitored(info: Mapping[str, Any]) -> bool:
 
 @_register("LEAF_001")
 def _check_leaf_names(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """No leafnode has white space in its name."""
+    """No leafnode name contains whitespace."""
     for _cluster, server, leafz in _server_reports(archive, "LEAFZ"):
         for leaf in leafz.get("leafs") or []:
             if (name := str(leaf.get("name") or "-")).split() != [name]:
-                yield WARN, f"{name!r}, which {server} knows"
+                yield WARN, f"{name!r}, connected to {server}"
 
 
 @_register("META_001")
 def _check_meta_peers(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """The servers of the meta group hear each other."""
+    """All servers in the meta group are online."""
     for _cluster, server, jsz in _server_reports(archive, "JSZ"):
         for peer in (jsz.get("meta_cluster") or {}).get("replicas") or []:
             if peer.get("offline"):
-                yield FAIL, f"{server} does not hear {peer.get('name')}"
+                yield FAIL, f"{server} reports {peer.get('name')} as offline"
 
 
 @_register("META_002")
@@ -306,7 +310,7 @@ def _check_meta_leader(archive: AuditArchive, _: Mapping[str, float]) -> Finding
             leaders.setdefault(cluster, {}).setdefault(str(meta.get("leader") or ""), []).append(server)
     for cluster, followers in leaders.items():
         if "" in followers:
-            yield FAIL, f"{', '.join(followers[''])} of {cluster.name} know no leader"
+            yield FAIL, f"{cluster.name}: no meta leader is known to {', '.join(followers[''])}"
         elif len(followers) > 1:
             yield (
                 FAIL,
@@ -316,7 +320,7 @@ def _check_meta_leader(archive: AuditArchive, _: Mapping[str, float]) -> Finding
 
 @_register("SERVER_001")
 def _check_server_health(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """All servers are well."""
+    """All servers are healthy."""
     for _cluster, server, healthz in _server_reports(archive, "HEALTHZ"):
         if healthz.get("status") not in ("ok", None, ""):
             yield WARN, f"{server}: {healthz['status']} ({healthz.get('status_code', '?')})"
@@ -334,7 +338,7 @@ def _check_versions(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
 
 @_register("SERVER_003", cpu=90)
 def _check_cpu(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """No server is short of processor time."""
+    """CPU usage is below the limit on every server."""
     for _cluster, server, varz in _server_reports(archive, "VARZ"):
         used = float(varz.get("cpu") or 0) / max(1, int(varz.get("cores") or 1))
         if used > limits["cpu"]:
@@ -351,7 +355,7 @@ def _check_slow_consumers(archive: AuditArchive, _: Mapping[str, float]) -> Find
 
 @_register("SERVER_005", memory=90, store=90)
 def _check_jetstream_resources(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """JetStream has memory and disk left."""
+    """JetStream has enough free memory and disk space."""
     for _cluster, server, jsz in _server_reports(archive, "JSZ"):
         config = jsz.get("config") or {}
         for resource, used_key, max_key in (
@@ -367,7 +371,7 @@ def _check_jetstream_resources(archive: AuditArchive, limits: Mapping[str, float
 
 @_register("SERVER_006")
 def _check_domain_names(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """No JetStream domain has white space in its name."""
+    """No JetStream domain name contains whitespace."""
     for _cluster, server, jsz in _server_reports(archive, "JSZ"):
         if (domain := str((jsz.get("config") or {}).get("domain") or "-")).split() != [domain]:
             yield WARN, f"{server}: {domain!r}"
@@ -375,7 +379,7 @@ def _check_domain_names(archive: AuditArchive, _: Mapping[str, float]) -> Findin
 
 @_register("SERVER_007")
 def _check_auth_required(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """Every server asks for a login."""
+    """Every server requires authentication."""
     for _cluster, server, varz in _server_reports(archive, "VARZ"):
         if not varz.get("auth_required"):
             yield WARN, server
@@ -383,7 +387,7 @@ def _check_auth_required(archive: AuditArchive, _: Mapping[str, float]) -> Findi
 
 @_register("SERVER_008", units="", tls_expire_critical=7, tls_expire_warning=30)
 def _check_certificates(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """No certificate ends soon."""
+    """No certificate expires soon."""
     has_certs = False
     for _cluster, server, varz in _server_reports(archive, "VARZ"):
         parts = {
@@ -398,6 +402,6 @@ def _check_certificates(archive: AuditArchive, limits: Mapping[str, float]) -> F
             remaining = parse_time(expires) - parse_time(str(varz["now"]))
             if remaining < datetime.timedelta(days=limits["tls_expire_warning"]):
                 critical = remaining < datetime.timedelta(days=limits["tls_expire_critical"])
-                yield FAIL if critical else WARN, f"{server}, {part}: it ends on {expires[:10]}"
+                yield FAIL if critical else WARN, f"{server}, {part}: expires on {expires[:10]}"
     if not has_certs:
         raise NoData

@@ -40,20 +40,20 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
     "cap",
     example="%nats audit gather --output servers.zip",
     records="",
-    why=f"{POLL_EXPLANATION} What they say goes into a zip file; nothing changes.",
+    why=f"{POLL_EXPLANATION} The responses are saved in a zip file. Nothing on the servers is changed.",
     wire=lambda _: [line for endpoint in capture.SERVER_ARTIFACTS for line in explain_poll(endpoint)],
 )
-@flag("--output", "-o", type=FILE, help="write this file")
-@switch("--progress", default=True, help="accepted: nothing moves in a cell")
-@flag("--cluster", default="", help="only servers of this cluster")
-@switch("--server-endpoints", default=True, help="what servers say of themselves")
-@switch("--server-profiles", default=True, help="where their programs spend time and memory")
-@switch("--account-endpoints", default=True, help="what they say of each account")
-@switch("--streams", default=True, help="the state of each stream")
-@switch("--consumers", default=True, help="and of its consumers")
-@switch("--details", default=True, help="with subscriptions and accounts")
+@flag("--output", "-o", type=FILE, help="write the archive to this file")
+@switch("--progress", default=True, help="ignored: no progress bar is shown")
+@flag("--cluster", default="", help="include only the servers in this cluster")
+@switch("--server-endpoints", default=True, help="include each server's monitoring endpoints")
+@switch("--server-profiles", default=True, help="include each server's runtime profiles")
+@switch("--account-endpoints", default=True, help="include each account's monitoring endpoints")
+@switch("--streams", default=True, help="include the state of each stream")
+@switch("--consumers", default=True, help="include the state of each consumer")
+@switch("--details", default=True, help="include subscription and account details")
 async def gather(context: Context, output: Path | None, cluster: str, **flags: Any) -> Facts:
-    """Keep what all servers say now in an archive, for `audit analyze` and --archive."""
+    """Save the monitoring data of all servers to an archive, for `audit analyze` and --archive."""
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
     servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()
@@ -107,9 +107,12 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     counts = {"servers": len(varz), "accounts": len(accounts), "streams": len(streams)}
     pairs = [(name.capitalize(), f"{n:,}") for name, n in counts.items()]
     result = Facts(
-        {f"{pluralize(len(varz), 'server')} told what they know": pairs}, {"file": str(output), **counts}
+        {f"Gathered data from {pluralize(len(varz), 'server')}": pairs}, {"file": str(output), **counts}
     )
-    result.notes += [*servers.missing_notes(varz), f"look through it: %nats audit analyze {quoted(output)}"]
+    result.notes += [
+        *servers.missing_notes(varz),
+        f"to analyze the archive, run: %nats audit analyze {quoted(output)}",
+    ]
     return result
 
 
