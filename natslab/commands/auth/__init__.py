@@ -6,10 +6,11 @@ from natslab.commands.common.registry import NATS
 
 AUTH = NATS.group(
     "auth",
-    help="Operators, accounts and users by signed claims (JWT), in the folders that nsc reads.",
+    help="Manage operators, accounts and users as signed JWTs, stored in the same folders as nsc uses.",
     why=(
-        "An operator signs accounts, an account signs users. A server in operator mode knows the operator's "
-        "key and trusts what is signed, so accounts and users are made without touching the server. "
-        "The claims and the seeds of their keys lie in files on this machine."
+        "An operator signs accounts, and an account signs users. A server in operator mode trusts "
+        "everything signed under the operator's key, so you can create accounts and users without "
+        "changing its configuration. The JWTs and the seeds of their keys are stored in files on this "
+        "machine."
     ),
 )

@@ -31,9 +31,11 @@ from natslab.commands.common.info import Names, Pairs
 from natslab.commands.common.results import Rows
 from natslab.commands.core.messaging import request_replies
 from natslab.commands.server.polling import ServerReply
-from natslab.errors import CommandError, NatslabError
+from natslab.errors import CommandError, NatslabError, NoResponders
 
-ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")
+ACCOUNT = AUTH.group(
+    "account", "a", "acct", "act", help="Manage accounts. Each account has its own isolated subject space."
+)
 
 _GIB = 1 << 30
 _COUNT_LIMIT = Number(-1)
@@ -49,29 +51,33 @@ _LIMIT_FIELDS = {
 
 
 _LIMIT_FLAGS = combine_flags(
-    switch("--bearer", help="users may log in with their JWT alone"),
-    flag("--connections", type=_COUNT_LIMIT, default=-1, help="at most so many connections"),
-    flag("--expiry", type=DURATION, help="valid for so long; 0: for ever"),
-    flag("--exports", type=_COUNT_LIMIT, default=-1, help="at most so many exports"),
-    flag("--imports", type=_COUNT_LIMIT, default=-1, help="at most so many imports"),
-    switch("--jetstream", help="with JetStream"),
-    flag("--js-consumers", type=_COUNT_LIMIT, default=-1, help="at most so many consumers of a stream"),
-    flag("--js-disk", type=SIZE, help="at most so much on disk"),
-    flag("--js-disk-stream", type=SIZE, default=-1, help="at most so much on disk for one stream"),
-    flag("--js-max-pending", type=_COUNT_LIMIT, help="at most so many messages in flight"),
-    flag("--js-memory", type=SIZE, help="at most so much in memory"),
-    flag("--js-memory-stream", type=SIZE, default=-1, help="at most so much in memory for one stream"),
-    switch("--js-stream-size-required", help="every stream must say how large it may grow"),
-    flag("--js-streams", type=_COUNT_LIMIT, default=-1, help="at most so many streams"),
-    flag("--js-tier", type=Number(1, 5), help="the JetStream flags are for streams with this many replicas"),
+    switch("--bearer", help="allow bearer tokens, which let users connect with only a JWT"),
+    flag("--connections", type=_COUNT_LIMIT, default=-1, help="maximum number of connections"),
+    flag("--expiry", type=DURATION, help="how long the account is valid (0 for no expiry)"),
+    flag("--exports", type=_COUNT_LIMIT, default=-1, help="maximum number of exports"),
+    flag("--imports", type=_COUNT_LIMIT, default=-1, help="maximum number of imports"),
+    switch("--jetstream", help="enable JetStream"),
+    flag("--js-consumers", type=_COUNT_LIMIT, default=-1, help="maximum number of consumers per stream"),
+    flag("--js-disk", type=SIZE, help="maximum disk storage"),
+    flag("--js-disk-stream", type=SIZE, default=-1, help="maximum disk storage per stream"),
+    flag(
+        "--js-max-pending", type=_COUNT_LIMIT, help="maximum number of messages awaiting an ack, per consumer"
+    ),
+    flag("--js-memory", type=SIZE, help="maximum memory storage"),
+    flag("--js-memory-stream", type=SIZE, default=-1, help="maximum memory storage per stream"),
+    switch("--js-stream-size-required", help="require every stream to set a maximum size"),
+    flag("--js-streams", type=_COUNT_LIMIT, default=-1, help="maximum number of streams"),
+    flag(
+        "--js-tier", type=Number(1, 5), help="apply the JetStream limits to streams with this many replicas"
+    ),
     flag(
         "--js-cluster-traffic",
         type=click.Choice(["owner", "system"]),
-        help="whose account carries replication",
+        help="which account carries the replication traffic",
     ),
-    flag("--leafnodes", type=_COUNT_LIMIT, default=-1, help="at most so many leafnodes"),
-    flag("--payload", type=SIZE, default=-1, help="the largest message"),
-    flag("--subscriptions", type=_COUNT_LIMIT, default=-1, help="at most so many subscriptions"),
+    flag("--leafnodes", type=_COUNT_LIMIT, default=-1, help="maximum number of leafnode connections"),
+    flag("--payload", type=SIZE, default=-1, help="maximum message size"),
+    flag("--subscriptions", type=_COUNT_LIMIT, default=-1, help="maximum number of subscriptions"),
     TAGS,
 )
 
@@ -79,15 +85,15 @@ _LIMIT_FLAGS = combine_flags(
 @ACCOUNT.verb("add", "create", "new", example="%nats auth account add TEAM --jetstream", records="")
 @ACCOUNT_ARGUMENT
 @OPERATOR
-@flag("--key", help="sign it with this signing key of the operator")
+@flag("--key", help="sign the account with this operator signing key")
 @_LIMIT_FLAGS
-@switch("--defaults", help="accepted; nothing is asked here")
+@switch("--defaults", help="ignored: natslab never prompts for input")
 def add(
     context: Context, account: str | None, operator: str | None, key: str | None, defaults: bool, **flags: Any
 ) -> ClaimsInfo:
-    """Make an account. A server knows it once it is pushed."""
+    """Create an account. Push it afterwards to make it available on the servers."""
     if account is None:
-        raise CommandError("What is it called?", "%nats auth account add TEAM")
+        raise CommandError("The account needs a name.", "For example: %nats auth account add TEAM")
     draft = find_operator(operator).draft_account(account, key or "")
     _apply_flags(draft, flags, frozenset(flags))
     _warn_of_unused_flags(draft, context.explicit)
@@ -100,7 +106,7 @@ def add(
 @OPERATOR
 @_LIMIT_FLAGS
 def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> ClaimsInfo:
-    """Change the limits that the line names; the others stay. A server knows it once it is pushed."""
+    """Change the specified limits of an account. Push it afterwards to apply the changes."""
     target = find_account(operator, account)
     had_jetstream = _has_jetstream(target)
     _apply_flags(target, flags, context.explicit)
@@ -153,7 +159,10 @@ def _warn_of_unused_flags(account: Account, given: frozenset[str]) -> None:
     unused = sorted(name for name in given & _LIMIT_FIELDS.keys() if name.startswith("js_"))
     if unused and not _has_jetstream(account):
         option = f"--{unused[0].replace('_', '-')}"
-        notices.warn(f"{account.name} has no JetStream, so {option} has no effect; --jetstream enables it.")
+        notices.warn(
+            f"JetStream is not enabled for {account.name}, so {option} has no effect. Enable it with "
+            "--jetstream."
+        )
 
 
 def _get_tiers(account: Account) -> dict[str, dict[str, Any]]:
@@ -164,7 +173,7 @@ def _get_tiers(account: Account) -> dict[str, dict[str, Any]]:
 def _require_tier(account: Account, tier: str) -> None:
     """Raise CommandError if the account has no JetStream tier of that name."""
     if tier not in (tiers := _get_tiers(account)):
-        hint = available_hint(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
+        hint = available_hint(tiers) if tiers else "Its limits are not tiered, so omit --js-tier."
         raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
 
@@ -179,7 +188,7 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     if not tier and len(tiers) > 1:
         raise CommandError(
             f"The JetStream limits of {account.name} are tiered.",
-            f"Name the tier by its replicas, as in --js-tier 3. {available_hint(tiers)}",
+            f"Specify the tier by its replica count, as in --js-tier 3. {available_hint(tiers)}",
         )
     if not tier:
         return next(iter(tiers.values()), limits)
@@ -273,7 +282,7 @@ def _build_sections(account: Account) -> dict[str, Pairs]:
 
 @ACCOUNT.verb("ls", example="%nats auth account ls", records="")
 @click.argument("operator", required=False)
-@switch("--names", help="only the names")
+@switch("--names", help="show only the names")
 def list_accounts(context: Context, operator: str | None, names: bool) -> KeyedRows | Names:
     """List the accounts of an operator."""
     owner = find_operator(operator)
@@ -303,9 +312,9 @@ def list_accounts(context: Context, operator: str | None, names: bool) -> KeyedR
 @ACCOUNT.verb("push", example="%nats auth account push TEAM", records="run")
 @ACCOUNT_ARGUMENT
 @OPERATOR
-@switch("--show", help="show the JWT too")
+@switch("--show", help="also show the JWT")
 async def push(context: Context, account: str | None, operator: str | None, show: bool) -> Rows:
-    """Tell the servers what is now signed about an account."""
+    """Push an account's current JWT to the servers."""
     target = find_account(operator, account)
     subject = f"$SYS.REQ.ACCOUNT.{target.subject}.CLAIMS.UPDATE"
     replies = []
@@ -337,11 +346,12 @@ def _no_resolver_error(error: NatslabError | None) -> CommandError | NatslabErro
 
     Any other `error` is returned unchanged.
     """
-    if error is not None and "respon" not in error.what and "subscribes" not in error.what:
+    if error is not None and not isinstance(error, NoResponders):
         return error
     return CommandError(
-        "No server takes account claims: none is in operator mode with a full resolver.",
-        "Start such a lab: %natslab up --auth jwt. For a server of your own: %nats server generate ./srv",
+        "No server accepts account JWTs, because none runs in operator mode with a full resolver.",
+        "To start a lab in operator mode, run %natslab up --auth jwt. To configure your own server, run: "
+        "%nats server generate ./srv",
     )
 
 
@@ -350,7 +360,7 @@ def _no_resolver_error(error: NatslabError | None) -> CommandError | NatslabErro
 @click.argument("output", required=False, type=FILE)
 @OPERATOR
 async def query(context: Context, account: str, output: Path | None, operator: str | None) -> ClaimsInfo:
-    """Ask a server what it knows of an account."""
+    """Fetch an account's JWT from a server and show it."""
     local = find_operator(operator).account(account)
     token = ""
     try:
@@ -362,13 +372,13 @@ async def query(context: Context, account: str, output: Path | None, operator: s
         raise _no_resolver_error(e) from None
     if not token:
         raise CommandError(
-            f"The servers do not know the account {local.name}.",
-            f"%nats auth account push {quoted(local.name)}",
+            f"The servers have no JWT for the account {local.name}.",
+            f"Push it first: %nats auth account push {quoted(local.name)}",
         )
     remote = Account(local.path, store.parse(token, "account", "The server's reply"), operator=local.operator)
     if output is not None:
         store.write(output, token)
     result = _make_result(remote)
     if remote.claims.get("jti") != local.claims.get("jti"):
-        result.notes.append("what is signed here is another version of it.")
+        result.notes.append("the local JWT differs from the version on the server.")
     return result

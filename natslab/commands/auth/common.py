@@ -22,10 +22,10 @@ from natslab.errors import CommandError
 from natslab.servers.cluster.operator import LabOperator
 from natslab.session import current_session
 
-OPERATOR = flag("--operator", help="of this operator")
+OPERATOR = flag("--operator", help="use this operator")
 ACCOUNT_ARGUMENT = click.argument("account", required=False)
 TAGS = multi_flag("--tags", help="add this tag")
-NO_TAGS = multi_flag("--no-tags", help="take this tag away")
+NO_TAGS = multi_flag("--no-tags", help="remove this tag")
 
 
 def lab_operator() -> LabOperator | None:
@@ -66,17 +66,18 @@ def find_operator(name: str | None) -> Operator:
     """
     paths = Operator.paths(nsc_home())  # includes damaged ones, or a command could target another operator
     if not paths:
-        raise CommandError("There is no operator.", "Make one: %nats auth operator add LAB")
+        raise CommandError("No operator exists yet.", "To create one, run: %nats auth operator add LAB")
     if name is None:
         managed = lab_operator()
         selected = str(_read_settings().get("select_operator") or (managed.name if managed else ""))
         name = selected if selected in paths else next(iter(paths)) if len(paths) == 1 else None
         if name is None:
             raise CommandError(
-                "Which operator?", f"{available_hint(paths)} Choose: %nats auth operator select NAME"
+                "There are several operators, and none is selected.",
+                f"{available_hint(paths)} To select one, run: %nats auth operator select NAME",
             )
     if name not in paths:
-        raise CommandError(f"There is no operator {one_line(name, 60)}.", available_hint(paths))
+        raise CommandError(f"There is no operator named {one_line(name, 60)}.", available_hint(paths))
     return Operator(paths[name])
 
 
@@ -93,7 +94,7 @@ def find_account(operator: str | None, name: str | None) -> Account:
         account.name for account in owner.accounts() if account.subject == owner.nats.get("system_account")
     }
     if len(candidates := names.keys() - system) != 1:
-        raise CommandError("Which account?", available_hint(names))
+        raise CommandError("Specify an account.", available_hint(names))
     return owner.account(candidates.pop())
 
 
@@ -224,8 +225,8 @@ def apply_permission_flags(perms: dict[str, Any], flags: dict[str, Iterable[str]
 
 
 PERMISSION_FLAGS = (
-    multi_flag("--pub-allow", help="publishing to this subject is allowed, and to no others"),
-    multi_flag("--pub-deny", help="publishing to this subject is not allowed"),
-    multi_flag("--sub-allow", help="subscribing to this subject is allowed, and to no others"),
-    multi_flag("--sub-deny", help="subscribing to this subject is not allowed"),
+    multi_flag("--pub-allow", help="allow publishing only to the subjects given with this flag"),
+    multi_flag("--pub-deny", help="deny publishing to this subject"),
+    multi_flag("--sub-allow", help="allow subscribing only to the subjects given with this flag"),
+    multi_flag("--sub-deny", help="deny subscribing to this subject"),
 )

@@ -28,17 +28,17 @@ _MIN_PASSWORD = 10  # characters, as in the nats CLI
 @click.argument("target", type=FILE)
 @flag("--source", help="not possible here")
 @flag("--operator", help="trust the accounts of this operator")
-@flag("--port", type=Number(1, 65535), default=4222, show_default=True, help="where clients connect")
+@flag("--port", type=Number(1, 65535), default=4222, show_default=True, help="port for client connections")
 def generate(context: Context, target: Path, source: str | None, operator: str | None, port: int) -> Text:
-    """Write the configuration of a server of your own: nats-server -c TARGET/server.conf.
+    """Generate a configuration for your own server. Run it with nats-server -c TARGET/server.conf.
 
-    With an operator (nats auth) it trusts what that signs, and takes accounts that are pushed. Without one
-    it has one user.
+    If an operator exists (see nats auth), the server trusts the accounts that it signs and accepts pushed
+    account JWTs. Otherwise the configuration defines a single user.
     """
     if source is not None:
-        refuse("Bundles of other configurations are not read here.", "Leave out --source.")
+        refuse("Configuration bundles are not supported.", "Omit --source.")
     if target.exists():
-        raise CommandError(f"There is {one_line(str(target), 200)} already.", "Take another name.")
+        raise CommandError(f"{one_line(str(target), 200)} already exists.", "Choose a different name.")
     folder = target.absolute()
     name = re.sub(r"[^\w.-]+", "-", target.name)  # the server refuses spaces in its name
     base = [f'listen: "127.0.0.1:{port}"', f"server_name: {quote(name or 'server')}"]
@@ -46,15 +46,18 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
     if operator is not None or Operator.all(nsc_home()):
         trusted = find_operator(operator)
         lines = [*base, *trust_lines(trusted, folder / "accounts")]
-        summary = f"It trusts the operator {trusted.name}."
+        summary = f"The server trusts the operator {trusted.name}."
         if trusted.nats.get("system_account"):
             lines.insert(len(base), jetstream)
         else:
-            summary += " That has no system account, so JetStream is off and no account can be pushed."
+            summary += (
+                " That operator has no system account, so JetStream is disabled and accounts cannot "
+                "be pushed."
+            )
     else:
         password = secrets.token_hex(16)
         lines = [*base, jetstream, f"authorization {{ user: app, password: {quote(password)} }}"]
-        summary = "Its user is app; the password stands in the file."
+        summary = "The server has one user, app. Its password is in the configuration file."
     store.write(folder / "server.conf", "\n".join(lines) + "\n")
     return Text(
         f"{summary}\nStart it: nats-server -c {one_line(shlex.quote(str(target / 'server.conf')), 400)}"
@@ -80,21 +83,22 @@ def trust_lines(operator: Operator, folder: Path) -> list[str]:
     type=Number(4, 31),
     default=11,
     show_default=True,
-    help="how long guessing takes: 12 twice 11",
+    help="bcrypt cost; each step doubles the time needed to check a password",
 )
-@switch("--generate", "-g", help="make up a password")
+@switch("--generate", "-g", help="generate a random password")
 def passwd(context: Context, password_: str | None, cost: int, generate: bool) -> Text:
-    """Hash a password with bcrypt, as a server's configuration may hold it."""
+    """Hash a password with bcrypt for use in a server configuration."""
     import bcrypt  # slow to import, and only needed here
 
     if password_ is None and not generate:
-        raise CommandError("Which password?", "--pass TEXT, or --generate makes one up.")
+        raise CommandError("No password was given.", "Use --pass TEXT, or --generate for a random password.")
     password = password_ or secrets.token_urlsafe(16)
     if len(password) < _MIN_PASSWORD:
         raise CommandError(
-            f"A password of {len(password)} letters is too short.", f"Take {_MIN_PASSWORD} at least."
+            f"The password is too short: its length is {len(password)}.",
+            f"Use at least {_MIN_PASSWORD} characters.",
         )
     if len(password.encode()) > 72:
-        raise CommandError("bcrypt takes 72 bytes at most.", "Take a shorter password.")
+        raise CommandError("bcrypt accepts at most 72 bytes.", "Choose a shorter password.")
     hashed = bcrypt.hashpw(password.encode(), bcrypt.gensalt(cost, prefix=b"2a")).decode()
     return Text(hashed if password_ else f"Generated password: {password}\n       bcrypt hash: {hashed}")

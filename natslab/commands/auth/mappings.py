@@ -20,7 +20,7 @@ from natslab.commands.common.results import Rows, Text, one_line
 from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError
 
-MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Subjects that lead to others.")
+MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Manage an account's subject mappings.")
 _SOURCE = click.argument("source", required=False)
 
 
@@ -44,7 +44,7 @@ def _make_table(account: Account, only: str | None = None) -> Rows:
         ["Source", "Target", "Weight", "Cluster"],
         rows,
         selected,
-        f"The account {account.name} has none.",
+        f"The account {account.name} has no subject mappings.",
     )
 
 
@@ -57,7 +57,7 @@ def _make_table(account: Account, only: str | None = None) -> Rows:
 @click.argument("weight", type=Number(1, 100), default=100)
 @click.argument("cluster", required=False)
 @OPERATOR
-@flag("--config", type=FILE, help="take them from a YAML or JSON file")
+@flag("--config", type=FILE, help="read the mappings from a YAML or JSON file")
 def add(
     context: Context,
     account: str | None,
@@ -68,15 +68,15 @@ def add(
     operator: str | None,
     config: Path | None,
 ) -> Rows:
-    """Let messages to one subject go to another, or so many percent of them."""
+    """Map a subject to another subject, for all of its messages or a percentage of them."""
     owner = find_account(operator, account)
     by_source = owner.section("mappings", {})
     if config is not None:
         changed = _read_mappings(config)
     elif source is None or target is None:
         raise CommandError(
-            "A mapping leads from a subject to another.",
-            f"%nats auth account mappings add {quoted(owner.name)} a b",
+            "A mapping needs a source subject and a target subject.",
+            f"For example: %nats auth account mappings add {quoted(owner.name)} a b",
         )
     else:
         new = {"subject": target, "weight": weight, **({"cluster": cluster} if cluster else {})}
@@ -96,7 +96,8 @@ def check_targets(source: str, targets: list[str]) -> None:
         Mapping(source, target)
         if count > 1:
             raise CommandError(
-                f"{one_line(source, 60)} leads to {one_line(target, 60)} already.", "Remove it first."
+                f"{one_line(source, 60)} is already mapped to {one_line(target, 60)}.",
+                "Remove the existing mapping first.",
             )
 
 
@@ -113,13 +114,16 @@ def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
         }
     except OSError as e:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check its name."
+            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check the file name."
         ) from None
     except LimitError as e:
-        raise CommandError(f"{one_line(str(path), 200)} cannot be read: {e}.", "Make it smaller.") from None
+        raise CommandError(
+            f"{one_line(str(path), 200)} cannot be read: {e}.", "Use a smaller file."
+        ) from None
     except (ValueError, TypeError, AttributeError, yaml.YAMLError):
         raise CommandError(
-            f"{one_line(str(path), 200)} holds no mappings.", "Write SOURCE: [{subject: TARGET, weight: 100}]"
+            f"{one_line(str(path), 200)} does not contain valid mappings.",
+            "Use the format SOURCE: [{subject: TARGET, weight: 100}]",
         ) from None
 
 
@@ -139,7 +143,7 @@ def list_mappings(context: Context, account: str | None, operator: str | None) -
 @OPERATOR
 @JSON
 def info(context: Context, account: str | None, source: str | None, operator: str | None) -> Rows:
-    """Show where a subject leads."""
+    """Show the mappings of a subject."""
     return _make_table(find_account(operator, account), source)
 
 
@@ -148,14 +152,14 @@ def info(context: Context, account: str | None, source: str | None, operator: st
 @_SOURCE
 @OPERATOR
 def rm(context: Context, account: str | None, source: str | None, operator: str | None) -> Text:
-    """Remove where a subject leads."""
+    """Remove the mappings of a subject."""
     owner = find_account(operator, account)
     by_source = owner.nats.get("mappings") or {}
     if source is None or source not in by_source:
         raise CommandError(
-            "Which subject?" if source is None else f"{one_line(source, 60)} is not mapped.",
+            "Specify a source subject." if source is None else f"{one_line(source, 60)} is not mapped.",
             available_hint(by_source),
         )
     del by_source[source]
     owner.save()
-    return Text(f"{one_line(source, 60)} leads nowhere else now.")
+    return Text(f"{one_line(source, 60)} is no longer mapped.")

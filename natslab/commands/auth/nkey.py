@@ -16,7 +16,7 @@ from natslab.commands.common.flags import FILE, flag, switch
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
 
-NKEY = AUTH.group("nkey", "nk", help="Keys, signatures and sealed files.")
+NKEY = AUTH.group("nkey", "nk", help="Generate NKeys, and use them to sign and encrypt files.")
 _KEY = click.argument("key", type=FILE)
 _DATA = click.argument("file", type=FILE)
 
@@ -35,18 +35,19 @@ class Secret(Text):
 
 @NKEY.verb("gen", example="%nats auth nkey gen user --output user.nk", records="")
 @click.argument("type", type=click.Choice([*keys.KINDS, "x25519"]))
-@switch("--public", help="show the public key too")
-@flag("--entropy", type=FILE, help="accepted; the system's own source is used")
+@switch("--public", help="also show the public key")
+@flag("--entropy", type=FILE, help="ignored: the operating system's random source is always used")
 @flag("--output", type=FILE, help="write the key to this file")
 def gen(context: Context, type: str, public: bool, entropy: Path | None, output: Path | None) -> Text:
-    """Make a key. The seed is secret; a cell writes it to a file and does not show it."""
+    """Generate an NKey. The seed is secret, so a notebook never shows it; save it with --output."""
     seed = keys.generate_seed("curve" if type == "x25519" else type)
     text = "\n".join([seed, *([keys.public_key(seed)] if public else [])])
     if output is not None:
         store.write(output, text + "\n")
         return Text(f"The seed is in {one_line(str(output), 200)}.")
     return Secret(
-        f"A key was made and is shown in a terminal only: %nats auth nkey gen {type} --output FILE keeps it.",
+        "A key was generated, but seeds are only shown in a terminal. To generate one and save it, run: "
+        f"%nats auth nkey gen {type} --output FILE",
         text,
     )
 
@@ -71,7 +72,7 @@ def sign(context: Context, file: Path, key: Path) -> Text:
 @click.argument("signature", type=FILE)
 @_KEY
 def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
-    """Check who signed a file; the key may be the public one."""
+    """Verify a file's signature, using either a public key or a seed."""
     encoded = _read_text(signature).strip()
     try:
         raw = base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4))
@@ -79,8 +80,8 @@ def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
         raw = b""
     if not keys.verify(_read_key(key), _read_file(file), raw):
         raise CommandError(
-            f"{file.name} was not signed with this key, or was changed since.",
-            "Sign it again, or look at the key.",
+            f"{file.name} was not signed with this key, or has changed since it was signed.",
+            "Check that this is the right key, or sign the file again.",
         )
     return Text("Verified OK")
 
@@ -89,10 +90,10 @@ def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
 @_DATA
 @_KEY
 @click.argument("recipient")
-@flag("--output", type=FILE, help="write it to this file")
-@switch("--b64", default=True, help="as text (base64), the default")
+@flag("--output", type=FILE, help="write the encrypted data to this file")
+@switch("--b64", default=True, help="encode the output as base64 (the default)")
 def seal(context: Context, file: Path, key: Path, recipient: str, output: Path | None, b64: bool) -> Text:
-    """Encrypt a file for one recipient; takes curve keys."""
+    """Encrypt a file for one recipient, using curve keys."""
     sealed = keys.seal(_read_key(key), _read_file(file), recipient)
     return _write_or_show(base64.b64encode(sealed) if b64 else sealed, output)
 
@@ -108,17 +109,17 @@ def seal(context: Context, file: Path, key: Path, recipient: str, output: Path |
 @_DATA
 @_KEY
 @click.argument("sender")
-@flag("--output", type=FILE, help="write it to this file")
-@switch("--b64", default=True, help="the file is text (base64), the default")
+@flag("--output", type=FILE, help="write the decrypted data to this file")
+@switch("--b64", default=True, help="decode the input as base64 (the default)")
 def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | None, b64: bool) -> Text:
-    """Decrypt what was sealed for this key."""
+    """Decrypt a file that was encrypted for this key."""
     data = _read_file(file)
     if b64:
         try:
             data = base64.b64decode(data)
         except binascii.Error:
             raise CommandError(
-                f"{file.name} is no base64.", "Was it sealed with --no-b64? Say so here too."
+                f"{file.name} is not valid base64.", "If it was sealed with --no-b64, add that flag here too."
             ) from None
     return _write_or_show(keys.unseal(_read_key(key), data, sender), output)
 
@@ -128,7 +129,7 @@ def _write_or_show(data: bytes, output: Path | None) -> Text:
     if output is None:
         return Text(data.decode("utf-8", "replace"))
     store.write(output, data)
-    return Text(f"It is in {one_line(str(output), 200)}.")
+    return Text(f"Wrote the result to {one_line(str(output), 200)}.")
 
 
 def _read_file(path: Path) -> bytes:
@@ -137,7 +138,7 @@ def _read_file(path: Path) -> bytes:
         return path.read_bytes()
     except OSError as e:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check its name."
+            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check the file name."
         ) from None
 
 
@@ -146,7 +147,9 @@ def _read_text(path: Path) -> str:
     try:
         return decode_text(_read_file(path))
     except ValueError:
-        raise CommandError(f"{one_line(str(path), 200)} is no text.", "Name another file.") from None
+        raise CommandError(
+            f"{one_line(str(path), 200)} is not a text file.", "Specify a different file."
+        ) from None
 
 
 def _read_key(path: Path) -> str:

@@ -24,19 +24,19 @@ from natslab.commands.common.info import Names
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
 
-OPERATOR = AUTH.group("operator", "o", "op", help="Who signs accounts.")
-KEYS = OPERATOR.group("keys", "sk", "s", help="The operator's signing keys.")
+OPERATOR = AUTH.group("operator", "o", "op", help="Manage operators, which sign accounts.")
+KEYS = OPERATOR.group("keys", "sk", "s", help="Manage an operator's signing keys.")
 _MAX_BACKUP_SIZE = 256 * MB
 _NAME = click.argument("name", required=False)
-_SERVICE = multi_flag("--service", help="where its servers are, nats://HOST:PORT")
-_ACCOUNT_SERVER = flag("--account-server", help="where account claims are looked up and pushed to")
+_SERVICE = multi_flag("--service", help="URL of the operator's servers, as nats://HOST:PORT")
+_ACCOUNT_SERVER = flag("--account-server", help="URL for looking up and pushing account JWTs")
 
 
 @OPERATOR.verb("add", example="%nats auth operator add LAB", records="")
 @_NAME
 @_SERVICE
 @_ACCOUNT_SERVER
-@switch("--signing-key", default=True, help="with a signing key (the default)")
+@switch("--signing-key", default=True, help="also create a signing key (the default)")
 @TAGS
 def add(
     context: Context,
@@ -46,9 +46,9 @@ def add(
     signing_key: bool,
     tags: tuple[str, ...],
 ) -> ClaimsInfo:
-    """Make an operator with its system account."""
+    """Create an operator and its system account."""
     if name is None:
-        raise CommandError("What is it called?", "%nats auth operator add LAB")
+        raise CommandError("The operator needs a name.", "For example: %nats auth operator add LAB")
     operator = Operator.draft(name, common.nsc_home())
     if signing_key:
         operator.nats["signing_keys"] = [operator.new_key("operator")]
@@ -90,7 +90,9 @@ def _set_urls(operator: Operator, service: tuple[str, ...], account_server: str 
     """
     for url in (*service, *([account_server] if account_server else [])):
         if "://" not in url:
-            raise CommandError(f"{one_line(url, 100)!r} is no address.", "Write nats://HOST:PORT")
+            raise CommandError(
+                f"{one_line(url, 100)!r} is not a valid URL.", "Use the format nats://HOST:PORT."
+            )
     if service:
         operator.nats["operator_service_urls"] = list(service)
     if account_server is not None:
@@ -133,7 +135,7 @@ def _make_result(operator: Operator) -> ClaimsInfo:
 
 
 @OPERATOR.verb("list", "ls", example="%nats auth operator ls", records="")
-@switch("--names", help="only the names")
+@switch("--names", help="show only the names")
 def list_operators(context: Context, names: bool) -> KeyedRows | Names:
     """List the operators."""
     stored = Operator.all(common.nsc_home())
@@ -160,17 +162,17 @@ def list_operators(context: Context, names: bool) -> KeyedRows | Names:
 @OPERATOR.verb("select", example="%nats auth operator select LAB", records="")
 @_NAME
 def select(context: Context, name: str | None) -> Text:
-    """Use this operator when a line names none."""
+    """Select the default operator for commands that do not specify one."""
     operator = find_operator(name)
     common.select_operator(operator.name)
-    return Text(f"{operator.name} is the operator of lines that name none.")
+    return Text(f"{operator.name} is now the default operator.")
 
 
 @OPERATOR.verb("import", example="%nats auth operator import acme.jwt", records="")
 @click.argument("token", type=FILE)
 @click.argument("key", type=FILE, nargs=-1)
 def import_(context: Context, token: Path, key: tuple[Path, ...]) -> ClaimsInfo:
-    """Take over an operator from its JWT, with what seeds of it there are."""
+    """Import an operator from its JWT, along with any seeds that you have for it."""
     text = _read_text(token)
     jwt = (
         match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
@@ -186,10 +188,12 @@ def _read_text(path: Path, max_size: int = MB) -> str:
         return decode_text(read_bytes(path, max_size))
     except LimitError as error:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {error}.", "Check the name."
+            f"{one_line(str(path), 200)} cannot be read: {error}.", "Check the file name."
         ) from None
     except (OSError, ValueError):
-        raise CommandError(f"{one_line(str(path), 200)} cannot be read as text.", "Check the name.") from None
+        raise CommandError(
+            f"{one_line(str(path), 200)} cannot be read as text.", "Check the file name."
+        ) from None
 
 
 # Backups use the same format as the nats CLI.
@@ -198,9 +202,9 @@ def _read_text(path: Path, max_size: int = MB) -> str:
 @OPERATOR.verb("backup", example="%nats auth operator backup LAB lab.backup", records="")
 @click.argument("name")
 @click.argument("output", type=FILE)
-@flag("--key", type=FILE, help="encrypt it with this curve key")
+@flag("--key", type=FILE, help="encrypt the backup with this curve key")
 def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
-    """Write an operator with all its accounts, users and secret keys to one file."""
+    """Back up an operator, with all its accounts, users and secret keys, to one file."""
     operator = find_operator(name)
     with notices.collect_warnings(context.problems):  # skipping a damaged JWT makes the backup incomplete
         tree = [(account, account.users()) for account in operator.accounts()]
@@ -213,9 +217,9 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
         seed = keys.find_key(_read_text(key), str(key))
         data = base64.b64encode(keys.seal(seed, data.encode(), keys.public_key(seed))).decode()
     store.write(output, data)
-    result = Text(f"The operator {name} is in {one_line(str(output), 200)}.")
+    result = Text(f"Backed up the operator {name} to {one_line(str(output), 200)}.")
     if key is None:
-        result.warn("the file holds secret keys and is not encrypted: --key encrypts it.")
+        result.warn("the file contains secret keys and is not encrypted. Use --key to encrypt it.")
     return result
 
 
@@ -230,7 +234,7 @@ def _backup_entry(holder: Entity) -> dict[str, Any]:
         try:
             seeds[public] = {"key": store.load_seed(public, holder.home)}
         except CommandError as error:
-            notices.warn(f"the backup lacks a key of the {holder.kind} {holder.name}. {error.what}")
+            notices.warn(f"a key of the {holder.kind} {holder.name} is missing from the backup. {error.what}")
     entry: dict[str, Any] = {
         "name": holder.name,
         "key": seeds.pop(holder.subject, None),
@@ -242,9 +246,9 @@ def _backup_entry(holder: Entity) -> dict[str, Any]:
 @OPERATOR.verb("restore", example="%nats auth operator restore LAB lab.backup", records="")
 @click.argument("name")
 @click.argument("input", type=FILE)
-@flag("--key", type=FILE, help="decrypt it with this curve key")
+@flag("--key", type=FILE, help="decrypt the backup with this curve key")
 def restore(context: Context, name: str, input: Path, key: Path | None) -> ClaimsInfo:
-    """Bring back an operator from a backup."""
+    """Restore an operator from a backup."""
     text = _read_text(input, _MAX_BACKUP_SIZE)
     if key is not None:
         seed = keys.find_key(_read_text(key), str(key))
@@ -258,8 +262,10 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Claim
         files, seeds = dict(_jwt_files(document)), list(_backup_seeds(document))
     except (ValueError, KeyError, TypeError, AttributeError):
         raise CommandError(
-            f"{one_line(str(input), 200)} is no backup of an operator.",
-            "Was it encrypted? Give its key: --key FILE" if key is None else "Look at the key.",
+            f"{one_line(str(input), 200)} is not an operator backup.",
+            "If it is encrypted, specify the key with --key FILE."
+            if key is None
+            else "Check that this is the right key.",
         ) from None
     return _make_result(Operator.install(name, document["token"], seeds, files, common.nsc_home()))
 
@@ -296,13 +302,13 @@ def _backup_seeds(parent: dict[str, Any]) -> Iterator[str]:
 @_NAME
 def list_keys(context: Context, name: str | None) -> Names:
     """List the operator's signing keys."""
-    return Names(find_operator(name).signing_keys, "It has no signing key.")
+    return Names(find_operator(name).signing_keys, "The operator has no signing keys.")
 
 
 @KEYS.verb("add", "new", "create", example="%nats auth operator keys add LAB", records="")
 @_NAME
 def add_key(context: Context, name: str | None) -> Text:
-    """Make a signing key, and show its public half."""
+    """Create a signing key and show its public key."""
     operator = find_operator(name)
     public = operator.new_key("operator")
     operator.section("signing_keys", []).append(public)
@@ -315,23 +321,23 @@ def add_key(context: Context, name: str | None) -> Text:
 @click.argument("key", required=False)
 @FORCE
 def remove_key(context: Context, name: str | None, key: str | None, force: bool) -> Text:
-    """Take a signing key away; accounts that it signed are no longer accepted."""
+    """Remove a signing key. Accounts signed with it are no longer accepted."""
     operator = find_operator(name)
     public_keys = operator.nats.get("signing_keys") or []
     if key not in public_keys:
         raise CommandError(
             f"The operator {operator.name} has no such signing key.",
-            f"See them: {command('%nats auth operator keys ls', operator.name)}",
+            f"To list its keys, run: {command('%nats auth operator keys ls', operator.name)}",
         )
     require_force(
         force,
-        "Accounts that this key signed are no longer accepted.",
+        "Accounts signed with this key will no longer be accepted.",
         command("%nats auth operator keys rm", operator.name, key, flags="-f"),
     )
     if operator.strict and len(public_keys) == 1:
         raise CommandError(
             f"The operator {operator.name} requires signing keys, and this is its last one.",
-            f"Add another first: {command('%nats auth operator keys add', operator.name)}",
+            f"Add another key first: {command('%nats auth operator keys add', operator.name)}",
         )
     public_keys.remove(key)
     operator.save()

@@ -35,7 +35,9 @@ from natslab.commands.common.info import Pairs
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
 
-KEYS = ACCOUNT.group("keys", "sk", "s", help="Roles: signing keys that say what their users may do.")
+KEYS = ACCOUNT.group(
+    "keys", "sk", "s", help="Manage roles: scoped signing keys that set the permissions of their users."
+)
 _CONNECTION_TYPES = {
     "nats": "STANDARD",
     "ws": "WEBSOCKET",
@@ -56,12 +58,14 @@ _CONNECTION_TYPES = {
 @ACCOUNT_ARGUMENT
 @click.argument("role", required=False)
 @OPERATOR
-@flag("--description", help="what it is for")
-@flag("--subscriptions", type=Number(-1), default=-1, help="at most so many subscriptions")
-@flag("--payload", type=SIZE, help="the largest message")
-@switch("--bearer", help="may log in with the JWT alone")
-@flag("--locale", help="time zone of the hours in which they may log in")
-@multi_flag("--connection", type=click.Choice(list(_CONNECTION_TYPES)), help="only this kind of connection")
+@flag("--description", help="description of the role")
+@flag("--subscriptions", type=Number(-1), default=-1, help="maximum number of subscriptions")
+@flag("--payload", type=SIZE, help="maximum message size")
+@switch("--bearer", help="let users connect with only a JWT (a bearer token)")
+@flag("--locale", help="time zone for the hours during which users may connect")
+@multi_flag(
+    "--connection", type=click.Choice(list(_CONNECTION_TYPES)), help="allow only this connection type"
+)
 @combine_flags(*PERMISSION_FLAGS)
 def add(
     context: Context,
@@ -76,11 +80,14 @@ def add(
     connection: tuple[str, ...],
     **rules: Any,
 ) -> ClaimsInfo:
-    """Make a role. {{name()}}, {{subject()}} and {{tag(x)}} in a subject stand for the user's own."""
+    """Create a role.
+
+    In a subject, {{name()}}, {{subject()}} and {{tag(x)}} are replaced with each user's own values.
+    """
     owner = find_account(operator, account)
     if role is None:
         raise CommandError(
-            "What is the role called?", f"%nats auth account keys add {quoted(owner.name)} sensor"
+            "The role needs a name.", f"For example: %nats auth account keys add {quoted(owner.name)} sensor"
         )
     perms = claims.new_permissions()
     perms |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
@@ -134,7 +141,7 @@ def info(context: Context, account: str | None, key: str | None, operator: str |
     """Show a role."""
     owner = find_account(operator, account)
     if key is None:
-        raise CommandError("Which role?", available_hint(_key_names(owner)))
+        raise CommandError("Specify a role.", available_hint(_key_names(owner)))
     if key in owner.plain_keys:
         sections: dict[str, Pairs] = {
             "Configuration": [("Role", "none: its users have their own permissions")]
@@ -167,19 +174,19 @@ def list_roles(context: Context, account: str | None, operator: str | None) -> K
 
 @KEYS.verb("rm", example="%nats auth account keys rm TEAM --key sensor -f", records="")
 @ACCOUNT_ARGUMENT
-@flag("--key", help="the role, or its key")
+@flag("--key", help="name or public key of the role")
 @OPERATOR
 @FORCE
 def rm(context: Context, account: str | None, key: str | None, operator: str | None, force: bool) -> Text:
-    """Remove a role or a plain signing key; its users are no longer accepted once the account is pushed."""
+    """Remove a role or a plain signing key. Its users are rejected once the account is pushed."""
     owner = find_account(operator, account)
     if key is None:
-        raise CommandError("Which role?", available_hint(_key_names(owner)))
+        raise CommandError("Specify a role.", available_hint(_key_names(owner)))
     role = None if key in owner.plain_keys else owner.role(key)
     label = f"role {one_line(_role_name(role), 60)}" if role else f"signing key {key}"
     flags = f"--key {role['key'] if role else key} {common.forced_flags(operator)}"
     retry = command("%nats auth account keys rm", owner.name, flags=flags)
-    require_force(force, f"Users of the {label} are no longer accepted.", retry)
+    require_force(force, f"Users of the {label} will no longer be accepted.", retry)
     owner.nats["signing_keys"].remove(role or key)
     owner.save()
     return Text(f"The {label} was removed.")

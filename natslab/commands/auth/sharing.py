@@ -19,23 +19,31 @@ from natslab.commands.common.info import Pairs
 from natslab.commands.common.results import Rows, Text, one_line
 from natslab.errors import CommandError
 
-EXPORTS = ACCOUNT.group("exports", "e", "exp", "export", help="Subjects that the account offers to others.")
-IMPORTS = ACCOUNT.group("imports", "i", "imp", "import", help="Subjects that the account takes from others.")
+EXPORTS = ACCOUNT.group(
+    "exports", "e", "exp", "export", help="Manage the subjects that an account exports to other accounts."
+)
+IMPORTS = ACCOUNT.group(
+    "imports", "i", "imp", "import", help="Manage the subjects that an account imports from other accounts."
+)
 _SUBJECT = click.argument("subject")
 _OPTIONAL_SUBJECT = click.argument("subject", required=False)
-_SERVICE = switch("--service", help="requests go that way and answers come back; without it messages flow")
+_SERVICE = switch("--service", help="share a service (request-reply) rather than a stream of messages")
 
 
 _EXPORT_DETAILS = combine_flags(
-    flag("--description", help="what it is"),
-    flag("--url", help="where there is more about it"),
-    flag("--token-position", type=COUNT, help="this word of the subject is the account that takes it"),
-    switch("--advertise", help="say that it is there"),
+    flag("--description", help="description of the export"),
+    flag("--url", help="URL with more information about the export"),
+    flag(
+        "--token-position",
+        type=COUNT,
+        help="position of the subject token that identifies the importing account",
+    ),
+    switch("--advertise", help="advertise the export"),
 )
 _IMPORT_DETAILS = combine_flags(
-    flag("--local", help="what it is called here"),
-    switch("--share", help="let the other account see who asks"),
-    switch("--traceable", help="traces go on there"),
+    flag("--local", help="subject to use in the importing account"),
+    switch("--share", help="share the requester's connection details with the exporting account"),
+    switch("--traceable", help="allow message traces to cross the account boundary"),
 )
 
 
@@ -59,13 +67,13 @@ def _find_entry(account: Account, part: str, subject: str | None) -> dict[str, A
     if matches:  # a stream and a service, or imports from two accounts
         raise CommandError(
             f"The account {account.name} has {len(matches)} {part} for {one_line(subject or '', 60)}.",
-            "Give a unique name in place of the subject. "
+            "Specify a unique name instead of the subject. "
             + available_hint(str(entry.get("name")) for entry in matches),
         )
     problem = (
-        "Which subject?"
+        "Specify a subject."
         if subject is None
-        else f"The account {account.name} has none for {one_line(subject, 60)}."
+        else f"The account {account.name} has no {part} for {one_line(subject, 60)}."
     )
     raise CommandError(problem, available_hint(map(subject_of, entries)))
 
@@ -88,14 +96,15 @@ def add_export(
     service: bool,
     **flags: Any,
 ) -> ClaimsInfo:
-    """Offer a subject to other accounts."""
+    """Export a subject to other accounts."""
     check_subject(subject, wildcards=True)
     owner = find_account(operator, account)
     entries = owner.section("exports", [])
     kind = "service" if service else "stream"
     if any((entry["subject"], entry["type"]) == (subject, kind) for entry in entries):
         raise CommandError(
-            f"{one_line(subject, 60)} is offered already.", "Change it: %nats auth account exports edit"
+            f"{one_line(subject, 60)} is already exported.",
+            "To change the export, use %nats auth account exports edit.",
         )
     export: dict[str, Any] = {"name": name, "subject": subject, "type": kind}
     entries.append(_apply_export_flags(export, flags))
@@ -128,7 +137,7 @@ def _apply_export_flags(export: dict[str, Any], flags: dict[str, Any]) -> dict[s
 def edit_export(
     context: Context, subject: str, account: str | None, operator: str | None, **flags: Any
 ) -> ClaimsInfo:
-    """Change what is said of an offer."""
+    """Change the settings of an export."""
     owner = find_account(operator, account)
     export = _apply_export_flags(_find_entry(owner, "exports", subject), flags)
     if "advertise" in context.explicit:
@@ -148,7 +157,7 @@ def edit_export(
 @click.argument("name")
 @_SUBJECT
 @ACCOUNT_ARGUMENT
-@flag("--source", help="the account that offers it, by name or public key")
+@flag("--source", help="name or public key of the exporting account")
 @_IMPORT_DETAILS
 @_SERVICE
 @OPERATOR
@@ -164,7 +173,7 @@ def add_import(
     service: bool,
     operator: str | None,
 ) -> ClaimsInfo:
-    """Take a subject from another account."""
+    """Import a subject from another account."""
     for pattern in (subject, *([local] if local else [])):
         check_subject(pattern, wildcards=True)
     owner = find_account(operator, account)
@@ -175,15 +184,21 @@ def add_import(
         ]
         if len(exporters) != 1:
             raise CommandError(
-                "Which account offers it?", f"--source NAME. {available_hint(peer.name for peer in peers)}"
+                "The exporting account could not be determined.",
+                f"Specify it with --source NAME. {available_hint(peer.name for peer in peers)}",
             )
         source = exporters[0].name
     if not keys.is_public(source, "account"):
         source = owner.operator.account(source).subject
     if source == owner.subject:
-        raise CommandError(f"{owner.name} cannot import from itself.", "Name another account after --source.")
+        raise CommandError(
+            f"{owner.name} cannot import from itself.", "Specify a different account with --source."
+        )
     if traceable and service:
-        notices.warn("--traceable has no effect on a service import: there the export allows traces.")
+        notices.warn(
+            "--traceable has no effect on a service import, because the export controls whether tracing "
+            "is allowed."
+        )
     entry: dict[str, Any] = {
         "name": name,
         "subject": subject,
@@ -214,7 +229,7 @@ def edit_import(
     traceable: bool,
     operator: str | None,
 ) -> ClaimsInfo:
-    """Change how a subject is taken."""
+    """Change the settings of an import."""
     owner = find_account(operator, account)
     entry = _find_entry(owner, "imports", subject)
     if local:
@@ -286,14 +301,14 @@ def _remove_entry(
     entry = _find_entry(account, part, subject)
     require_force(
         force,
-        f"This ends what others have of {one_line(subject, 60)}."
+        f"Other accounts will lose access to {one_line(subject, 60)}."
         if part == "exports"
-        else f"{one_line(subject, 60)} no longer comes.",
+        else f"The account will no longer import {one_line(subject, 60)}.",
         command(f"%nats auth account {part} rm", subject, account.name, flags=forced_flags(operator)),
     )
     account.nats[part].remove(entry)
     account.save()
-    return Text(f"{one_line(subject, 60)} was taken from the {part} of {account.name}.")
+    return Text(f"{one_line(subject, 60)} was removed from the {part} of {account.name}.")
 
 
 @EXPORTS.verb(
@@ -306,7 +321,7 @@ def _remove_entry(
 def export_info(
     context: Context, subject: str | None, account: str | None, operator: str | None
 ) -> ClaimsInfo:
-    """Show an offer."""
+    """Show an export."""
     return _make_result("Export", _find_entry(find_account(operator, account), "exports", subject))
 
 
@@ -320,7 +335,7 @@ def export_info(
 def import_info(
     context: Context, subject: str | None, account: str | None, operator: str | None
 ) -> ClaimsInfo:
-    """Show what is taken, by its local subject."""
+    """Show an import, identified by its local subject."""
     return _make_result("Import", _find_entry(find_account(operator, account), "imports", subject))
 
 
@@ -328,7 +343,7 @@ def import_info(
 @ACCOUNT_ARGUMENT
 @OPERATOR
 def list_exports(context: Context, account: str | None, operator: str | None) -> Rows:
-    """List what an account offers."""
+    """List the exports of an account."""
     return _make_table(find_account(operator, account), "exports")
 
 
@@ -336,7 +351,7 @@ def list_exports(context: Context, account: str | None, operator: str | None) ->
 @ACCOUNT_ARGUMENT
 @click.argument("operator", required=False)
 def list_imports(context: Context, account: str | None, operator: str | None) -> Rows:
-    """List what an account takes from others."""
+    """List the imports of an account."""
     return _make_table(find_account(operator, account), "imports")
 
 
@@ -346,7 +361,7 @@ def list_imports(context: Context, account: str | None, operator: str | None) ->
 @OPERATOR
 @FORCE
 def rm_export(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
-    """Offer a subject no longer."""
+    """Remove an export."""
     return _remove_entry(operator, account, "exports", subject, force)
 
 
@@ -356,5 +371,5 @@ def rm_export(context: Context, subject: str, account: str | None, operator: str
 @OPERATOR
 @FORCE
 def rm_import(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
-    """Take a subject no longer; named as it is called here."""
+    """Remove an import, identified by its local subject."""
     return _remove_entry(operator, account, "imports", subject, force)

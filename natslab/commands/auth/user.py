@@ -40,20 +40,20 @@ from natslab.commands.common.info import Names
 from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
 
-USER = AUTH.group("user", "u", "usr", "users", help="Who logs in, and what they may do.")
+USER = AUTH.group("user", "u", "usr", "users", help="Manage users and their permissions.")
 _NAME = click.argument("name", required=False)
-_CREDENTIAL = flag("--credential", type=FILE, help="write a file that logs in")
+_CREDENTIAL = flag("--credential", type=FILE, help="write a credentials file to this path")
 _RULE_FLAGS = ("pub_allow", "pub_deny", "sub_allow", "sub_deny")
 _SET_BY_ROLE = frozenset({"bearer", "data", "locale", "payload", "subscriptions", *_RULE_FLAGS})
 
 
 _USER_FLAGS = combine_flags(
-    switch("--bearer", help="may log in with the JWT alone"),
-    flag("--data", type=Number(-1), default=-1, help="at most so many bytes"),
-    flag("--locale", help="time zone of the hours in which it may log in"),
-    flag("--payload", type=SIZE, default=1 << 20, show_default=True, help="the largest message"),
+    switch("--bearer", help="let the user connect with only a JWT (a bearer token)"),
+    flag("--data", type=Number(-1), default=-1, help="maximum amount of data, in bytes"),
+    flag("--locale", help="time zone for the hours during which the user may connect"),
+    flag("--payload", type=SIZE, default=1 << 20, show_default=True, help="maximum message size"),
     *PERMISSION_FLAGS,
-    flag("--subscriptions", type=Number(-1), default=-1, help="at most so many subscriptions"),
+    flag("--subscriptions", type=Number(-1), default=-1, help="maximum number of subscriptions"),
     TAGS,
 )
 
@@ -61,7 +61,7 @@ _USER_FLAGS = combine_flags(
 def _find_user(account: Account, name: str | None) -> User:
     """Return the account's user called `name`. Raises CommandError if it is unknown or `name` is None."""
     if name is None:
-        raise CommandError("Which user?", available_hint(user.name for user in account.users()))
+        raise CommandError("Specify a user.", available_hint(user.name for user in account.users()))
     return account.user(name)
 
 
@@ -74,12 +74,14 @@ def _find_user(account: Account, name: str | None) -> User:
 )
 @click.argument("name")
 @ACCOUNT_ARGUMENT
-@flag("--key", help="sign it with this role, which says what it may do, or with this public signing key")
+@flag(
+    "--key", help="sign the user with this role, which sets its permissions, or with this public signing key"
+)
 @OPERATOR
 @_USER_FLAGS
 @FORCE
 @_CREDENTIAL
-@switch("--defaults", help="accepted; nothing is asked here")
+@switch("--defaults", help="ignored: natslab never prompts for input")
 def add(
     context: Context,
     name: str,
@@ -91,7 +93,7 @@ def add(
     defaults: bool,
     **flags: Any,
 ) -> ClaimsInfo:
-    """Make a user. Servers accept it at once: its account has signed it."""
+    """Create a user. No push is needed, because servers accept any user that the account signs."""
     _check_overwrite(credential, force)
     owner = find_account(operator, account)
     user = owner.draft_user(name, key or "")
@@ -116,7 +118,7 @@ def edit(
     credential: Path | None,
     **flags: Any,
 ) -> ClaimsInfo:
-    """Change what the line names. It holds for logins with a file that is written from now on."""
+    """Change the specified settings of a user. Only new credentials files include the changes."""
     user = _find_user(find_account(operator, account), name)
     _apply_flags(user, flags, context.explicit, no_tags)
     _warn_of_unused_flags(user, context.explicit)
@@ -148,16 +150,19 @@ def _warn_of_unused_flags(user: User, given: frozenset[str]) -> None:
     """
     if user.scoped and (unused := sorted(given & _SET_BY_ROLE)):
         options = ", ".join(f"--{name.replace('_', '-')}" for name in unused)
-        notices.warn(f"the role of {user.name} decides what it may do, so this has no effect: {options}")
+        notices.warn(
+            f"the permissions and limits of {user.name} come from its role, so these flags have no effect: "
+            f"{options}"
+        )
     if user.nats.get("bearer_token") and (user.account.nats.get("limits") or {}).get("disallow_bearer"):
         fix = command("%nats auth account edit", user.account.name, flags="--bearer")
-        notices.warn(f"servers refuse {user.name} until its account allows bearer tokens: {fix}")
+        notices.warn(f"servers will reject {user.name} until its account allows bearer tokens: {fix}")
 
 
 def _check_overwrite(path: Path | None, force: bool) -> None:
     """Raise CommandError if `path` exists, unless `force` is set; None is accepted."""
     if path is not None and path.exists() and not force:
-        raise CommandError(f"There is a file {one_line(str(path), 200)} already.", "-f overwrites it.")
+        raise CommandError(f"The file {one_line(str(path), 200)} already exists.", "Add -f to overwrite it.")
 
 
 def _save_user(user: User, credential: Path | None) -> ClaimsInfo:
@@ -172,7 +177,8 @@ def _save_user(user: User, credential: Path | None) -> ClaimsInfo:
     result = _make_result(user)
     if credential is not None:
         result.notes.append(
-            f"{one_line(str(credential), 200)} logs in: %nats rtt --creds {quoted(credential)}"
+            f"the credentials are in {one_line(str(credential), 200)}. To test them, run: %nats rtt "
+            f"--creds {quoted(credential)}"
         )
     return result
 
@@ -183,7 +189,7 @@ def _save_user(user: User, credential: Path | None) -> ClaimsInfo:
 @OPERATOR
 @JSON
 def info(context: Context, name: str | None, account: str | None, operator: str | None) -> ClaimsInfo:
-    """Show a user and what it may do."""
+    """Show a user and its permissions."""
     return _make_result(_find_user(find_account(operator, account), name))
 
 
@@ -204,7 +210,7 @@ def _make_result(user: User) -> ClaimsInfo:
 @USER.verb("ls", example="%nats auth user ls TEAM", records="")
 @ACCOUNT_ARGUMENT
 @OPERATOR
-@switch("--names", help="only the names")
+@switch("--names", help="show only the names")
 def list_users(context: Context, account: str | None, operator: str | None, names: bool) -> KeyedRows | Names:
     """List the users of an account."""
     owner = find_account(operator, account)
@@ -234,18 +240,18 @@ def list_users(context: Context, account: str | None, operator: str | None, name
 @_NAME
 @ACCOUNT_ARGUMENT
 @OPERATOR
-@switch("--revoke", help="servers refuse it too, once the account is pushed")
+@switch("--revoke", help="also revoke the user, so that servers reject it once the account is pushed")
 @FORCE
 def rm(
     context: Context, name: str | None, account: str | None, operator: str | None, revoke: bool, force: bool
 ) -> Text:
-    """Remove a user's files. Its login goes on working until it is revoked."""
+    """Remove a user's files. Its credentials keep working unless the user is revoked."""
     owner = find_account(operator, account)
     user = _find_user(owner, name)
     if (managed := common.lab_operator()) and user.subject in managed.users:
         raise CommandError(
-            f"The lab itself logs in as {user.name}.",
-            f"Try it with another user: {command('%nats auth user add', 'joe', owner.name)}",
+            f"{user.name} cannot be removed because the lab itself connects as this user.",
+            f"Create another user to experiment with: {command('%nats auth user add', 'joe', owner.name)}",
         )
     flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
     retry = command("%nats auth user rm", user.name, owner.name, flags=flags)
@@ -256,7 +262,9 @@ def rm(
     user.remove()
     result = Text(f"The user {user.name} was removed.")
     if revoke:
-        result.notes.append(f"servers refuse it after {command('%nats auth account push', owner.name)}")
+        result.notes.append(
+            f"servers will reject the user after you run {command('%nats auth account push', owner.name)}"
+        )
     return result
 
 
@@ -266,7 +274,7 @@ def rm(
 @click.argument("file", type=FILE)
 @_NAME
 @ACCOUNT_ARGUMENT
-@flag("--expire", type=DURATION, help="valid for so long")
+@flag("--expire", type=DURATION, help="how long the credentials are valid")
 @OPERATOR
 @FORCE
 def write_credential(
@@ -278,8 +286,8 @@ def write_credential(
     operator: str | None,
     force: bool,
 ) -> Text:
-    """Write a file that logs in as this user."""
+    """Write a credentials file for a user."""
     _check_overwrite(file, force)
     user = _find_user(find_account(operator, account), name)
     store.write(file, user.credentials(expire or 0.0))
-    return Text(f"{one_line(str(file), 200)} logs in as {user.name}.")
+    return Text(f"Wrote the credentials for {user.name} to {one_line(str(file), 200)}.")
