@@ -30,13 +30,13 @@ _ACK_WAIT = 30 * 10**9  # ns, the server's default
 _ACK_LAG = 1.0  # seconds to wait for the server to apply the acks that it has received
 _PUBLISH_COMMAND = "%nats bench js pub async foo --create"
 
-_FILTER = multi_flag("--filter", help="only messages on these subjects")
+_FILTER = multi_flag("--filter", help="read only messages on these subjects")
 _CONSUMER_FLAGS = combine_flags(
     flag(
         "--consumer",
         default=_DEFAULT_CONSUMER,
         show_default=True,
-        help="this consumer; that one is made, and removed",
+        help="consumer to use; the default one is created for the run and then deleted",
     ),
     BATCH,
     flag(
@@ -46,7 +46,7 @@ _CONSUMER_FLAGS = combine_flags(
         show_default=True,
         help="how messages are acknowledged",
     ),
-    switch("--doubleack", help="wait until the server has each ack"),
+    switch("--doubleack", help="wait for the server to confirm each ack"),
     _FILTER,
     PURGE,
 )
@@ -57,11 +57,11 @@ _CONSUMER_FLAGS = combine_flags(
 @PURGE
 @_FILTER
 async def ordered(context: Context, **flags: Any) -> Measured:
-    """Read the stream in order, each client all of it: no acks, and no gap unnoticed."""
+    """Benchmark ordered consumers: each client reads the whole stream, without acks, detecting gaps."""
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
         counter = StreamCounter(api, stream)
-        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH_COMMAND}")
+        await counter.begin(purge=flags["purge"], hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
         async with contextlib.AsyncExitStack() as stack:
             names = []
             for _ in range(flags["clients"]):
@@ -85,7 +85,7 @@ async def ordered(context: Context, **flags: Any) -> Measured:
 @BENCH_JS.verb("consume", example="%nats bench js consume --clients 2")
 @_CONSUMER_FLAGS
 async def consume(context: Context, **flags: Any) -> Measured:
-    """Read with a consumer, asking for more before all that was asked for is there."""
+    """Benchmark continuous consumption, which requests more messages before the current batch ends."""
     return await _run_consumer_bench(context, "js-consume", flags)
 
 
@@ -93,7 +93,7 @@ async def consume(context: Context, **flags: Any) -> Measured:
 @_CONSUMER_FLAGS
 @NATS_PY
 async def fetch(context: Context, **flags: Any) -> Measured:
-    """Read with a consumer, batch after batch."""
+    """Benchmark fetching from a consumer, one batch at a time."""
     return await _run_consumer_bench(context, "js-fetch", flags)
 
 
@@ -108,7 +108,7 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
     async with context.jetstream(named=False) as api:
         job = BenchJob(context, run, flags, ordered=False, api=api.prefix)
         counter = StreamCounter(api, stream)
-        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH_COMMAND}")
+        await counter.begin(purge=flags["purge"], hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
         pending = job.clients * flags["batch"] if acks != "none" else -1
 
         def consumer_scope() -> contextlib.AbstractAsyncContextManager[None]:
@@ -136,7 +136,7 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
     if acks != "none":
         suffix = f"; {unacked:,} are not acked" if unacked else ", and the server has every ack"
     if (uncounted := delivered - sum(meter.count for meter in meters)) > 0:
-        suffix += f"; {uncounted:,} more were handed out, and not counted"
+        suffix += f"; {uncounted:,} more were delivered but not counted"
     return _read_result(job, meters, run, stream, suffix, comparison)
 
 
@@ -187,9 +187,7 @@ def _read_result(
     file.
     """
     if not any(meter.count for meter in meters):
-        raise ClientError(
-            f"{stream} has no message that was to be read.", f"Publish some first: {_PUBLISH_COMMAND}"
-        )
+        raise ClientError(f"{stream} has no messages to read.", f"Publish some first: {_PUBLISH_COMMAND}")
 
     def summarize(count: int) -> str:
         """Return "N messages read from STREAM", with the planned total if fewer were read."""
@@ -201,15 +199,15 @@ def _read_result(
 
 @JS_GET.verb("sync", example="%nats bench js get sync --msgs 10000")
 async def sync(context: Context, **flags: Any) -> Measured:
-    """Get each message by its sequence, one after the other."""
+    """Benchmark direct gets of single messages by sequence number."""
     return await _run_direct_get_bench(context, "js-get-sync", flags)
 
 
 @JS_GET.verb("batch", example="%nats bench js get batch --batch 100")
 @BATCH
-@flag("--filter", default=">", show_default=True, help="only messages on this subject")
+@flag("--filter", default=">", show_default=True, help="read only messages on this subject")
 async def batch(context: Context, **flags: Any) -> Measured:
-    """Get batches of messages, without a consumer."""
+    """Benchmark direct gets of message batches, without a consumer."""
     return await _run_direct_get_bench(context, "js-get-batch", flags)
 
 
@@ -221,11 +219,11 @@ async def _run_direct_get_bench(context: Context, run: str, flags: dict[str, Any
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
         counter = StreamCounter(api, stream)
-        await counter.begin(hint=f"Make one with messages: {_PUBLISH_COMMAND}")
+        await counter.begin(hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
         if not counter.config.get("allow_direct"):
             raise ClientError(
-                f"{stream} does not allow to be read directly.",
-                f"Allow it: %js stream edit {quoted(stream)} --allow-direct",
+                f"{stream} does not allow direct gets.",
+                f"To enable them, run: %js stream edit {quoted(stream)} --allow-direct",
             )
         counter.require_messages(flags["msgs"], _PUBLISH_COMMAND)
         per_client = [{"first": counter.state["first_seq"]}] * flags["clients"]

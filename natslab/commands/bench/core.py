@@ -34,9 +34,9 @@ from natslab.errors import ClientError, Timeout
 @PACE_FLAGS
 @NATS_PY
 async def pub(context: Context, **flags: Any) -> Measured:
-    """Publish as fast as possible, and see how many messages a second the server reads.
+    """Publish as fast as possible and measure how many messages per second the server reads.
 
-    It is over when the server has read the last message, and has counted all of them.
+    The benchmark ends when the server has read and counted every message.
     """
     job = BenchJob(context, "pub", flags)
     receivers = [
@@ -50,8 +50,9 @@ async def pub(context: Context, **flags: Any) -> Measured:
         """Return the summary for `count` messages. Raises ClientError if the server's count differs."""
         if server_count not in (None, count):
             raise ClientError(
-                f"{pluralize(count, 'message')} were sent, and {job.server.name} counts {server_count:,}.",
-                "Was it restarted? %natslab status shows.",
+                f"The benchmark sent {pluralize(count, 'message')}, but {job.server.name} counted "
+                f"{server_count:,}.",
+                "The server may have restarted. Check with %natslab status.",
             )
         summary = f"{pluralize(count, 'message')} of {format_size(len(job.payload))} published to "
         summary += f"{one_line(flags['subject'])}{job.by_clients}"
@@ -78,10 +79,11 @@ async def pub(context: Context, **flags: Any) -> Measured:
 @MULTISUBJECT
 @RUN_FLAGS
 async def sub(context: Context, **flags: Any) -> Receiving:
-    """Subscribe, and go on: what is measured stands in the handle when all messages came.
+    """Subscribe in the background and measure how fast messages arrive.
 
-    Publish to it in the next line: %nats bench pub SUBJECT. Each of the clients gets every message. The
-    time is that from the first message to the last.
+    Publish to the subject next, with %nats bench pub SUBJECT. Each client receives every message. The time is
+    measured from the first message to the last, and the result is available from the returned handle once all
+    messages have arrived.
     """
     job = BenchJob(context, "sub", flags, shared=False)
     subject = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")
@@ -92,7 +94,7 @@ async def sub(context: Context, **flags: Any) -> Receiving:
         per_client = (
             f", {job.msgs:,} to each of {job.clients} clients" if job.clients > 1 and not out_of else ""
         )
-        return f"{count:,}{out_of} messages came on {subject}{per_client}"
+        return f"{count:,}{out_of} messages received on {subject}{per_client}"
 
     handle = Receiving(job, "bench-sub", f"bench sub {subject}", summarize)
     await handle.go()

@@ -41,7 +41,7 @@ def write_csv(path: Path, meters: list[Meter]) -> None:
     except OSError as e:
         raise ClientError(
             f"{str(path)!r} cannot be written: {client_errors.error_text(e.strerror or e)}.",
-            "Name another file.",
+            "Specify a different file.",
         ) from None
 
 

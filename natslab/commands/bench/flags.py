@@ -20,10 +20,11 @@ from natslab.commands.core.message import HEADER
 
 BENCH = NATS.group(
     "bench",
-    help="How many messages a second this server and this machine do.",
+    help="Measure message throughput on this server and machine.",
     why=(
-        "Processes of their own, one for each client, speak the protocol as fast as their sockets go. On the "
-        "tape are the line, their connections and what the server counts, not each message."
+        "Each client runs in its own process and speaks the NATS protocol as fast as its socket allows. "
+        "The tape records the command, the connections and the server's counters, but not the individual "
+        "messages."
     ),
 )
 
@@ -36,40 +37,44 @@ RUN_FLAGS = combine_flags(
         type=Number(1, MAX_CLIENTS),
         default=1,
         show_default=True,
-        help="so many clients, each a process",
+        help="number of clients, each in its own process",
     ),
     flag(
         "--msgs",
         type=Number(1, MAX_MESSAGES),
         default=100_000,
         show_default=True,
-        help="so many messages in all",
+        help="total number of messages",
     ),
-    switch("--progress", default=True, help="show how far it is, when it takes longer than a moment"),
-    flag("--csv", type=FILE, help="write what was measured to this file"),
-    flag("--size", type=MESSAGE_SIZE, default="128B", show_default=True, help="bytes of a payload"),
+    switch("--progress", default=True, help="show progress during longer runs"),
+    flag("--csv", type=FILE, help="write the measurements to this CSV file"),
+    flag("--size", type=MESSAGE_SIZE, default="128B", show_default=True, help="payload size"),
 )
-BATCH = flag("--batch", type=Number(1, 100_000), default=500, show_default=True, help="so many at a time")
-NATS_PY = switch("--nats-py", help="measure nats-py too, and show it beside: what a Python program gets")
-PURGE = switch("--purge", help="empty it first")
+BATCH = flag(
+    "--batch", type=Number(1, 100_000), default=500, show_default=True, help="number of messages per batch"
+)
+NATS_PY = switch("--nats-py", help="also measure nats-py, to show what a Python program can achieve")
+PURGE = switch("--purge", help="purge existing messages first")
 STORAGE_FLAGS = combine_flags(
     flag(
         "--storage",
         type=click.Choice(["memory", "file"]),
         default="file",
         show_default=True,
-        help="where it is kept, when this line makes it",
+        help="storage type, if this command creates the stream or bucket",
     ),
-    flag("--replicas", type=Number(1, 5), default=1, show_default=True, help="copies on so many servers"),
+    flag("--replicas", type=Number(1, 5), default=1, show_default=True, help="number of replicas"),
     flag(
         "--maxbytes",
         type=SIZE,
         default="1GB",
-        help="its largest size; where the line does not say, what the lab has room for",
+        help="maximum size of the stream or bucket; if omitted, limited to the lab's available storage",
     ),
 )
 SLEEP = flag("--sleep", type=DURATION, default="0s", help="pause between messages")
-MULTISUBJECT = switch("--multisubject", help="each message on a subject of its own: SUBJECT.1, SUBJECT.2, …")
+MULTISUBJECT = switch(
+    "--multisubject", help="use a different subject for each message: SUBJECT.1, SUBJECT.2, …"
+)
 MESSAGE_FLAGS = combine_flags(
     MULTISUBJECT,
     flag(
@@ -77,13 +82,18 @@ MESSAGE_FLAGS = combine_flags(
         type=NUMBER,
         default=100_000,
         show_default=True,
-        help="with --multisubject: so many subjects; 0: no limit",
+        help="with --multisubject: maximum number of subjects (0 for no limit)",
     ),
-    switch("--multisubjectrandomize", help="with --multisubject: in no order"),
-    flag("--payload", type=FILE, help="send what is in this file"),
+    switch("--multisubjectrandomize", help="with --multisubject: choose subjects at random"),
+    flag("--payload", type=FILE, help="use the contents of this file as the payload"),
     HEADER,
 )
 PACE_FLAGS = combine_flags(
-    flag("--throughput", type=NUMBER, default=0, help="send by the clock, so many messages a second in all"),
-    flag("--duration", type=DURATION, default="0s", help="with --throughput: for so long"),
+    flag(
+        "--throughput",
+        type=NUMBER,
+        default=0,
+        help="send at a fixed rate, in messages per second across all clients",
+    ),
+    flag("--duration", type=DURATION, default="0s", help="with --throughput: how long to run"),
 )

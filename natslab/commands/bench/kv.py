@@ -18,7 +18,7 @@ from natslab.errors import NatslabError
 
 _DEFAULT_BUCKET = "benchbucket"  # a run creates this one if it does not exist
 _RANDOM = flag(
-    "--randomize", type=NUMBER, default=0, help="keys by chance, so many of them; 0: one after the other"
+    "--randomize", type=NUMBER, default=0, help="choose at random from this many keys (0 for sequential keys)"
 )
 
 
@@ -29,14 +29,14 @@ _RANDOM = flag(
     type=Number(1, MAX_HISTORY),
     default=1,
     show_default=True,
-    help="values of a key that are kept",
+    help="number of revisions to keep per key",
 )
 @PURGE
 @_RANDOM
 @PACE_FLAGS
 @NATS_PY
 async def put(context: Context, **flags: Any) -> Measured:
-    """Put values one after the other; the keys are 0, 1, 2, …"""
+    """Benchmark sequential puts, using the keys 0, 1, 2 and so on."""
     bucket = check_bucket(flags["bucket"])
     job = BenchJob(context, "kv-put", flags)
     async with context.jetstream(named=False) as api:
@@ -53,7 +53,7 @@ async def put(context: Context, **flags: Any) -> Measured:
             config = kv_stream_config(bucket, {**settings, "max_bytes": max_bytes_for(context, flags)})
             await api.call(f"STREAM.CREATE.KV_{bucket}", config)
         counter = StreamCounter(api, f"KV_{bucket}")
-        await counter.begin(hint=f"Make it first: %js kv add {bucket}")
+        await counter.begin(hint=f"Create it first: %js kv add {bucket}")
         meters, server_count = await job.measure()
         await counter.end()
         comparison = await job.measure_nats_py()
@@ -66,7 +66,7 @@ async def put(context: Context, **flags: Any) -> Measured:
 @_RANDOM
 @NATS_PY
 async def get(context: Context, **flags: Any) -> Measured:
-    """Get values one after the other, by the keys that `bench kv put` has made."""
+    """Benchmark sequential gets of the keys written by `bench kv put`."""
     bucket = check_bucket(flags["bucket"])
     async with context.jetstream(named=False) as api:
         job = BenchJob(context, "kv-get", flags, api=api.prefix)
@@ -75,6 +75,6 @@ async def get(context: Context, **flags: Any) -> Measured:
         meters, _ = await job.measure()
         comparison = await job.measure_nats_py()
     return Measured(
-        job, meters, lambda count: f"{count:,} values got from {bucket}{job.by_clients}",
+        job, meters, lambda count: f"{count:,} values read from {bucket}{job.by_clients}",
         {"benchmark": "kv-get", "bucket": bucket}, beside=comparison,
     )  # fmt: skip

@@ -48,7 +48,7 @@ class Latency(Result):
         """Return the message count and route, then a line with the latency percentiles and the maximum."""
         percentiles = ", ".join(f"{p:g} % within {format_wait(self.within(p))}" for p in (50, 90, 99, 99.9))
         summary = f"{pluralize(len(self.took), 'message')} of {format_size(self.size)} went {self.where}"
-        return f"{summary}\nmeasured: {percentiles}, the last after {format_wait(self.took[-1])}"
+        return f"{summary}\nmeasured: {percentiles}, maximum {format_wait(self.took[-1])}"
 
     def json(self) -> Any:
         """Return a dict with the message count and size, and the percentiles, min and max in seconds."""
@@ -77,24 +77,25 @@ class Latency(Result):
     "lat",
     example="%nats latency --server-b n2 --duration 2s",
     why=(
-        "One connection publishes at a steady rate, each message with the time in it; another one, with the "
-        "second server, compares that with its own clock."
+        "One connection publishes timestamped messages at a steady rate. Another connection receives them "
+        "from the second server and compares each timestamp with the time of arrival."
     ),
     wire=lambda context: ["(to the second server) SUB _INBOX.… 1", f"PUB _INBOX.… {context.values['size']}"],
 )
-@flag("--server-b", required=True, help="the server that receives: its name in the lab, or its URL")
-@flag("--size", type=Number(8), default="8", show_default=True, help="bytes of a message")
-@flag("--rate", type=Number(1, 100_000), default="1000", show_default=True, help="messages a second")
-@flag("--duration", type=DURATION, default="5s", show_default=True, help="for so long")
-@flag("--histogram", type=FILE, help="write the times to FILE.raw and FILE.histogram")
+@flag("--server-b", required=True, help="lab name or URL of the receiving server")
+@flag("--size", type=Number(8), default="8", show_default=True, help="message size in bytes")
+@flag("--rate", type=Number(1, 100_000), default="1000", show_default=True, help="messages per second")
+@flag("--duration", type=DURATION, default="5s", show_default=True, help="how long to run")
+@flag("--histogram", type=FILE, help="write the latencies to FILE.raw and FILE.histogram")
 async def latency(
     context: Context, server_b: str, size: int, rate: int, duration: float, histogram: Path | None
 ) -> Latency:
-    """Measure how long messages take from one server to another."""
+    """Measure how long messages take to travel from one server to another."""
     count = round(rate * duration)
     if not 0 < count <= _MAX_MESSAGES:
         raise CommandError(
-            f"{rate:,} a second for {duration:g} s are {count:,} messages; it can be 1 to {_MAX_MESSAGES:,}.",
+            f"{rate:,} messages per second for {duration:g} s is {count:,} messages, but the total must be "
+            f"between 1 and {_MAX_MESSAGES:,}.",
             "Change --rate or --duration.",
         )
     first = BenchServer(context)
@@ -110,7 +111,9 @@ async def latency(
                 login = {"name": context.client_name(name), **server.login}
                 clients.append(RawClient(server.host, server.port, login, context.timeout))
             if size > (max_payload := clients[0].info.get("max_payload", 0)):
-                raise BenchError(f"A message has {max_payload:,} bytes at most.", "Give a smaller --size.")
+                raise BenchError(
+                    f"The server's maximum payload is {max_payload:,} bytes.", "Use a smaller --size."
+                )
             return measure(clients[0], clients[1], size, rate, count, stopped)
         finally:
             for client in clients:
@@ -124,8 +127,8 @@ async def latency(
         stopped.set()
     if len(took) < count:
         raise ClientError(
-            f"{len(took):,} of {count:,} messages came {route}.",
-            "Is the way between them cut? %natslab status",
+            f"Only {len(took):,} of the {count:,} messages sent {route} arrived.",
+            "The link between the servers may be cut. Check with %natslab status.",
         )
     result = Latency(took, size, route)
     meter = Meter()

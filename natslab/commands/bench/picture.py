@@ -30,7 +30,7 @@ _LEGEND_STYLES: dict[str, tuple[str, Literal["circle", "tick", "square"]]] = {
 
 
 #: The latency percentiles that are shown: label -> fraction.
-PERCENTILES = {"half": 0.5, "90 %": 0.9, "99 %": 0.99, "99.9 %": 0.999}
+PERCENTILES = {"50 %": 0.5, "90 %": 0.9, "99 %": 0.99, "99.9 %": 0.999}
 
 
 def draw_benchmark(run: Measured) -> Scene:
@@ -42,7 +42,7 @@ def draw_benchmark(run: Measured) -> Scene:
     elif run.rate:
         took = format_wait(round(run.seconds * 1e9))
         _draw_title(
-            pen, "course", y, "Messages a second", f"{took} are too short for a chart: give more --msgs"
+            pen, "course", y, "Messages per second", f"{took} is too short for a chart; increase --msgs"
         )
         y += 38
     if run.meter.waits:
@@ -50,12 +50,10 @@ def draw_benchmark(run: Measured) -> Scene:
     y = _draw_notes(pen, run, y)
     pen.rect("ground", _LEFT, y, 852, 48, "panel2 fill", 8)
     pen.label("line", 40, y + 20, f"%{run.line}", "t12 mono", max_width=820)
-    pen.label(
-        "where", 40, y + 38, f"{run.where}. Another machine gives other numbers.", "t11 ink3", max_width=820
-    )
-    headline = "Too few messages to tell how fast they were."
+    pen.label("where", 40, y + 38, f"{run.where}. Results vary between machines.", "t11 ink3", max_width=820)
+    headline = "There were too few messages to measure a rate."
     if run.rate:
-        headline = f"{format_rate(run.rate)} messages a second."
+        headline = f"{format_rate(run.rate)} messages per second."
         if run.beside:
             headline += "".join(f" With {name}: {format_rate(rate)}." for name, rate in run.beside.items())
     return Scene(
@@ -92,8 +90,8 @@ def _draw_throughput(pen: Pen, run: Measured, y: float) -> float:
     rates, tenths = rate_series(run.meter)
     y_max = max([*rates, run.rate, *run.beside.values()]) * 1.04
     top, base = y + 14, y + 154
-    subtitle = "a bar is a tenth of a second" if tenths == 1 else f"a bar is {tenths / 10:g} s"
-    _draw_title(pen, "course", y, "Messages a second", subtitle)
+    subtitle = "each bar is 0.1 s" if tenths == 1 else f"each bar is {tenths / 10:g} s"
+    _draw_title(pen, "course", y, "Messages per second", subtitle)
     pitch = (_RIGHT - _LEFT) / len(rates)
     width = min(_MAX_BAR_WIDTH, pitch - 1 if pitch > 4 else pitch)
     colour = "done fill" if run.meter.waits else "flight fill"  # whether messages got replies
@@ -150,7 +148,7 @@ def rate_series(meter: Meter) -> tuple[list[float], int]:
 def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
     """Draw a logarithmic histogram of the latencies with percentile markers; return the y below it."""
     meter = run.meter
-    _draw_title(pen, "answers", y, "Time to an answer", "from sending to answer, on a logarithmic scale")
+    _draw_title(pen, "answers", y, "Reply latency", "from request to reply, on a logarithmic scale")
     step = BUCKETS_PER_DECADE // 20
     bins: dict[int, int] = {}
     for bucket, n in meter.waits.items():
@@ -183,7 +181,7 @@ def _draw_latencies(pen: Pen, run: Measured, y: float) -> float:
                 last_x = x
     used_x = _LEFT - 8
     crowded = []  # labels that do not fit above the bars
-    for name, ns in [*((n, meter.percentile(p)) for n, p in PERCENTILES.items()), ("longest", meter.longest)]:
+    for name, ns in [*((n, meter.percentile(p)) for n, p in PERCENTILES.items()), ("max", meter.longest)]:
         x = min(_RIGHT, _LEFT + (math.log10(max(ns, 1)) * 20 - first) * width)
         label_width = max(text_width(name, "t11"), text_width(format_wait(ns), "t12 w6")) + 10
         if x - label_width < used_x:

@@ -68,7 +68,9 @@ class Receiving(Handle):
                 await self.finish(client_errors.error_text(e.args[0]))
             return
         self.count = self.result.count
-        await self.finish("all came" if self.count >= self.limit else "nothing came any more")
+        await self.finish(
+            "all messages were received" if self.count >= self.limit else "no more messages arrived"
+        )
 
     def _on_end(self) -> None:
         """Stop the worker processes."""

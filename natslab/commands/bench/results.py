@@ -54,7 +54,7 @@ class Measured(Result):
         self.counts = counts or {}
         self.lab, self.servers = job.server.describe_lab(job.context)
         self.loop = job.loop_description
-        self.where = f"{format_size(len(job.payload))} each, {os.cpu_count()} processors"
+        self.where = f"{format_size(len(job.payload))} per message, {os.cpu_count()} processors"
         #: The rates of other clients on the same benchmark, by name, in messages a second.
         self.beside = beside or {}
         loop = "open loop" if job.open_loop else "closed loop"
@@ -63,7 +63,7 @@ class Measured(Result):
             self.warn("nats-py ran at full speed; --throughput and --sleep do not apply to it.")
         if job.flags["csv"] is not None:
             csv_file.write_csv(job.flags["csv"], meters)
-            self.notes.append(f"what each client measured is in {job.flags['csv']}.")
+            self.notes.append(f"the measurements for each client are in {job.flags['csv']}.")
 
     def text(self) -> str:
         """Return the summary, a "measured:" line with the rates, and the results of any receivers."""
@@ -84,15 +84,15 @@ class Measured(Result):
     def measured(self) -> str:
         """Return the message and byte rates, and any comparison and latency percentiles, as one line."""
         if not self.rate:
-            return "too few messages to tell how fast they were"
+            return "too few messages to measure a rate"
         text = f"{self.rate:,.0f} messages a second, {format_size(round(self.byte_rate))} a second"
-        text += "".join(f"; {name} does {rate:,.0f}" for name, rate in self.beside.items())
+        text += "".join(f"; {name} reaches {rate:,.0f}" for name, rate in self.beside.items())
         if self.meter.waits:
             percentiles = ", ".join(
                 f"{name} within {format_wait(self.meter.percentile(fraction))}"
                 for name, fraction in picture.PERCENTILES.items()
             )
-            text += f"; answers: {percentiles}, the last after {format_wait(self.meter.longest)}"
+            text += f"; reply latency: {percentiles}, maximum {format_wait(self.meter.longest)}"
         return text
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:

@@ -36,7 +36,7 @@ class BenchServer:
     def __init__(self, context: Context) -> None:
         flags = context.common
         if flags.get("socks_proxy"):
-            raise CommandError("bench connects without a proxy.", "Leave out --socks-proxy.")
+            raise CommandError("bench cannot connect through a proxy.", "Omit --socks-proxy.")
         self.name = ""
         if context.is_external and flags.get("server_url"):
             address = _first_reachable(context.addresses(), context.timeout)
@@ -79,7 +79,7 @@ def _first_reachable(addresses: list[Address], timeout: float) -> Address:
     So the last is returned if no other accepts. Raises ClientError if the first is a WebSocket address.
     """
     if addresses[0].websocket:
-        raise ClientError("bench does not connect over WebSocket.", "Use a nats:// or tls:// address.")
+        raise ClientError("bench cannot connect over WebSocket.", "Use a nats:// or tls:// address.")
     for address in addresses[:-1]:
         with contextlib.suppress(OSError), socket.create_connection((address.host, address.port), timeout):
             return address
@@ -113,7 +113,7 @@ class BenchJob:
         self.server = BenchServer(context)
         if flags.get("nats_py") and self.server.login.keys() - {"user", "pass", "auth_token", "tls"}:
             raise CommandError(
-                "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
+                "The nats-py comparison supports only password or token authentication.", "Omit --nats-py."
             )
         self.msgs: int = flags["msgs"] if run == "serve" else _planned_messages(flags)  # a service has no end
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
@@ -227,15 +227,20 @@ class BenchJob:
         """A sentence on what the clients wait for before sending more, which defines the measured latency."""
         if self.open_loop:
             rate = f"{self.flags['throughput']:,}"
-            return f"Open loop: sent by the clock, {rate} a second. Waiting to be sent counts."
+            return (
+                f"Open loop: {rate} messages per second at a fixed rate. Latency includes time waiting "
+                "to send."
+            )
         if self.spec["run"] == "js-pub-async":
-            return f"Closed loop: {self.flags['batch']:,} go out, then it waits for all their acks."
+            return f"Closed loop: sends {self.flags['batch']:,} messages, then waits for all their acks."
         if self.spec["run"] == "js-pub-fast":
             max_in_flight = self.flags["batch"] * self.flags["max_outstanding_acks"]
-            return f"Closed loop: at most {max_in_flight:,} are under way, and one ack answers many."
+            return (
+                f"Closed loop: up to {max_in_flight:,} messages are in flight, and each ack covers several."
+            )
         if "batch" in self.flags:
-            return f"Closed loop: a batch of {self.flags['batch']:,} counts as one answer."
-        return "Closed loop: the next is sent when the answer is there."
+            return f"Closed loop: a batch of {self.flags['batch']:,} counts as one reply."
+        return "Closed loop: each message is sent after the previous reply arrives."
 
     @property
     def by_clients(self) -> str:
@@ -256,12 +261,14 @@ def _planned_messages(flags: dict[str, Any]) -> int:
     if secs:
         msgs = round(rate * secs)
         if not msgs:
-            raise CommandError(f"{secs:g} s are too short for one message.", "Give a longer --duration.")
+            raise CommandError(
+                f"{secs:g} s is too short to send even one message.", "Use a longer --duration."
+            )
     estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
     if estimate > _MAX_SECONDS:
         raise CommandError(
-            f"That would take {format_ns(int(estimate) * 10**9)}; a run is an hour at most.",
-            "Give fewer --msgs.",
+            f"This run would take {format_ns(int(estimate) * 10**9)}, but the limit is one hour.",
+            "Reduce --msgs.",
         )
     return msgs
 
@@ -274,8 +281,10 @@ def _load_payload(flags: dict[str, Any]) -> bytes:
     try:
         return read_bytes(path)
     except LimitError as e:
-        raise CommandError(f"{str(path)!r} cannot be a payload: {e}.", "Name a smaller file.") from None
+        raise CommandError(
+            f"{str(path)!r} cannot be used as a payload: {e}.", "Use a smaller file."
+        ) from None
     except OSError as e:
         raise ClientError(
-            f"{str(path)!r} cannot be read: {client_errors.error_text(e)}.", "Check the name of the file."
+            f"{str(path)!r} cannot be read: {client_errors.error_text(e)}.", "Check the file name."
         ) from None

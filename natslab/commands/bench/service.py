@@ -19,12 +19,15 @@ from natslab.commands.core.message import HEADER
 
 @BENCH_SERVICE.verb("request", example="%nats bench service request foo --msgs 20000")
 @click.argument("subject")
-@flag("--payload", type=FILE, help="send what is in this file")
+@flag("--payload", type=FILE, help="use the contents of this file as the payload")
 @HEADER
 @PACE_FLAGS
 @NATS_PY
 async def request(context: Context, **flags: Any) -> Measured:
-    """Ask, wait for the answer, and ask again. Somebody has to serve: %nats bench service serve SUBJECT"""
+    """Benchmark request-reply, waiting for each reply before sending the next request.
+
+    Start a responder first: %nats bench service serve SUBJECT
+    """
     job = BenchJob(context, "request", flags)
     meters, _ = await job.measure()
     comparison = await job.measure_nats_py()
@@ -38,7 +41,7 @@ async def request(context: Context, **flags: Any) -> Measured:
 @BENCH_SERVICE.verb("serve", example="%nats bench service serve foo")
 @click.argument("subject")
 async def serve(context: Context, **flags: Any) -> Receiving:
-    """Answer every request with "ok", in the background, until it is stopped."""
+    """Reply to every request with "ok", in the background, until stopped."""
     subject = one_line(flags["subject"])
     job = BenchJob(context, "serve", flags, shared=False)
     job.total = 0

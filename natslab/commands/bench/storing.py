@@ -25,12 +25,20 @@ _REQUIRED_FEATURES = {
 }
 _MAX_FLOW = 65_535  # the most messages that one ack of a fast batch can cover
 _STREAM_FLAGS = combine_flags(
-    switch("--create", help="make the stream first, or see that it is as these flags say"),
+    switch("--create", help="create the stream first, or verify that the existing one matches these flags"),
     STORAGE_FLAGS,
-    switch("--dedup", help="give each message an id, by which the stream knows it again"),
-    flag("--dedupwindow", type=NANOS, default="2m", show_default=True, help="for so long"),
+    switch("--dedup", help="give each message an ID for deduplication"),
+    flag(
+        "--dedupwindow",
+        type=NANOS,
+        default="2m",
+        show_default=True,
+        help="length of the deduplication window",
+    ),
     PURGE,
-    switch("--persistasync", help="answer before it is on the disk; only with one replica"),
+    switch(
+        "--persistasync", help="acknowledge messages before they are written to disk (single replica only)"
+    ),
 )
 
 
@@ -41,7 +49,7 @@ _STREAM_FLAGS = combine_flags(
 @PACE_FLAGS
 @NATS_PY
 async def sync(context: Context, **flags: Any) -> Measured:
-    """Send a message when the one before is acked: the time is that of one way there and back."""
+    """Benchmark synchronous publishing: each message waits for the previous one's acknowledgement."""
     return await _run_publish_bench(context, "js-pub-sync", flags)
 
 
@@ -53,7 +61,7 @@ async def sync(context: Context, **flags: Any) -> Measured:
 @PACE_FLAGS
 @NATS_PY
 async def async_(context: Context, **flags: Any) -> Measured:
-    """Send a batch, wait for all its acks, and send the next."""
+    """Benchmark asynchronous publishing: send a batch, wait for all its acknowledgements, and repeat."""
     return await _run_publish_bench(context, "js-pub-async", flags)
 
 
@@ -64,10 +72,10 @@ async def async_(context: Context, **flags: Any) -> Measured:
 @_STREAM_FLAGS
 @PACE_FLAGS
 async def atomic(context: Context, **flags: Any) -> Measured:
-    """Send batches that the stream stores as a whole or not at all, each with one ack."""
+    """Benchmark atomic batches, which are stored completely or not at all and acknowledged once."""
     if flags["persistasync"]:
         raise CommandError(
-            "A stream that stores asynchronously takes no batches.", "Leave out --persistasync."
+            "A stream with asynchronous persistence does not accept atomic batches.", "Omit --persistasync."
         )
     return await _run_publish_bench(context, "js-pub-atomic", flags)
 
@@ -77,13 +85,16 @@ async def atomic(context: Context, **flags: Any) -> Measured:
 @BATCH
 @flag(
     "--max-outstanding-acks", type=Number(1, _MAX_FLOW), default=1, show_default=True,
-    help="send on until so many acks are missing",
+    help="keep sending until this many acks are outstanding",
 )  # fmt: skip
 @MESSAGE_FLAGS
 @_STREAM_FLAGS
 @PACE_FLAGS
 async def fast(context: Context, **flags: Any) -> Measured:
-    """Send with flow control: one ack for --batch messages, or for fewer when the server says so."""
+    """Benchmark fast batch publishing with flow control.
+
+    One ack covers --batch messages, or fewer if the server asks the client to slow down.
+    """
     return await _run_publish_bench(
         context, "js-pub-fast", {**flags, "batch": min(flags["batch"], _MAX_FLOW)}
     )
@@ -102,13 +113,14 @@ async def _run_publish_bench(context: Context, run: str, flags: dict[str, Any]) 
         if flags["create"]:
             await api.call(f"STREAM.CREATE.{stream}", _stream_config(context, flags))
         counter = StreamCounter(api, stream)
-        await counter.begin(purge=flags["purge"], hint="Let this line make it: --create")
+        await counter.begin(purge=flags["purge"], hint="Add --create to create it.")
         if not context.common.get("js_api_prefix"):  # an import may give the stream's subjects other names
             counter.require_subject(flags["subject"] + (".0" if flags["multisubject"] else ""))
         if run in _REQUIRED_FEATURES and not counter.config.get(_REQUIRED_FEATURES[run][0]):
             raise ClientError(
-                f"{stream} takes no {run.removeprefix('js-pub-')} batches.",
-                f"Allow them: {command('%js stream edit', stream, flags=f'{_REQUIRED_FEATURES[run][1]} -f')}",
+                f"{stream} does not accept {run.removeprefix('js-pub-')} batches.",
+                "To enable them, run: "
+                f"{command('%js stream edit', stream, flags=f'{_REQUIRED_FEATURES[run][1]} -f')}",
             )
         meters, server_count = await job.measure()
         await counter.end()

@@ -69,8 +69,8 @@ class StreamCounter:
         if not any(matches(pattern, subject) for pattern in subjects):
             captured = join_names(map(one_line, subjects))
             raise ClientError(
-                f"{self.stream} does not take {one_line(subject)}: it takes {captured}.",
-                "Use such a subject, or another --stream with --create.",
+                f"{self.stream} does not capture {one_line(subject)}. It captures {captured}.",
+                "Use a matching subject, or create another stream with --stream and --create.",
             )
 
     def require_messages(self, count: int, publish: str) -> None:
@@ -78,8 +78,8 @@ class StreamCounter:
         stored = self.state["messages"]
         if stored < count:
             raise ClientError(
-                f"{self.stream} has {stored:,} messages, and {count:,} were to be read.",
-                f"Give --msgs {stored}, or publish more: {publish}"
+                f"{self.stream} has {pluralize(stored, 'message')}, but the benchmark needs {count:,}.",
+                f"Use --msgs {stored}, or publish more: {publish}"
                 if stored
                 else f"Publish some first: {publish}",
             )
