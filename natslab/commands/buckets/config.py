@@ -56,25 +56,27 @@ def _optional_switch(name: str, help: str) -> Callable[[F], F]:
 
 #: Each flag, with letters for the commands that accept it: k(v), o(bject); a(dd), e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
-    ("koae", flag("--description", help="what it is for")),
-    ("kae", flag("--history", type=_COUNT, default=DefaultInt(1), help="keep so many values of each key")),
-    ("koa", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="where it is kept")),
-    ("koae", flag("--ttl", type=NANOS, help="remove what is so old")),
-    ("kae", flag("--marker-ttl", type=NANOS, help="a mark tells so long what expired; allows create --ttl")),
-    ("koae", flag("--replicas", type=_COUNT, default=DefaultInt(1), help="copies on so many servers")),
-    ("kae", flag("--max-value-size", type=MESSAGE_SIZE, help="take values up to this size")),
-    ("koae", flag("--max-bucket-size", type=SIZE, help="keep so many bytes")),
-    ("koae", multi_flag("--tags", help="on servers with this tag")),
-    ("koae", flag("--cluster", help="in this cluster")),
-    ("koae", _optional_switch("compress", "compress the files")),
-    ("koae", multi_flag("--metadata", help="a note, as key:value")),
-    ("kae", flag("--republish-source", help="publish again what comes to this subject")),
-    ("kae", flag("--republish-destination", help="to this subject")),
-    ("kae", _optional_switch("republish-headers", "without the value")),
-    ("ka", flag("--mirror", help="be a copy of this bucket")),
-    ("ka", flag("--mirror-domain", help="… of another JetStream domain")),
-    ("ke", click.option("--no-mirror/--no-no-mirror", default=False, help="be a copy no longer")),
-    ("kae", multi_flag("--source", help="copy from this bucket too")),
+    ("koae", flag("--description", help="description of the bucket")),
+    ("kae", flag("--history", type=_COUNT, default=DefaultInt(1), help=("number of revisions "
+"to keep per key"))),
+    ("koa", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="storage type")),
+    ("koae", flag("--ttl", type=NANOS, help="remove entries older than this")),
+    ("kae", flag("--marker-ttl", type=NANOS, help=("how long to keep the marker for "
+"an expired key; also enables create --ttl"))),
+    ("koae", flag("--replicas", type=_COUNT, default=DefaultInt(1), help="number of replicas")),
+    ("kae", flag("--max-value-size", type=MESSAGE_SIZE, help="maximum size of a value")),
+    ("koae", flag("--max-bucket-size", type=SIZE, help="maximum size of the bucket")),
+    ("koae", multi_flag("--tags", help="place the bucket on servers with this tag")),
+    ("koae", flag("--cluster", help="place the bucket in this cluster")),
+    ("koae", _optional_switch("compress", "compress the stored data")),
+    ("koae", multi_flag("--metadata", help="metadata entry, as key:value")),
+    ("kae", flag("--republish-source", help="republish messages that match this subject")),
+    ("kae", flag("--republish-destination", help="subject to republish messages to")),
+    ("kae", _optional_switch("republish-headers", "republish only the headers, without the value")),
+    ("ka", flag("--mirror", help="mirror this bucket")),
+    ("ka", flag("--mirror-domain", help="JetStream domain of the mirrored bucket")),
+    ("ke", click.option("--no-mirror/--no-no-mirror", default=False, help="stop mirroring")),
+    ("kae", multi_flag("--source", help="also copy entries from this bucket")),
 ]  # fmt: skip
 
 
@@ -117,8 +119,8 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
     from_body = dict(settings)
     if settings.get("bucket", bucket) != bucket:
         raise CommandError(
-            f"The line names the bucket {bucket} and the configuration {settings['bucket']}.",
-            "Leave out one of the two.",
+            f"The command names the bucket {bucket}, but the configuration names {settings['bucket']}.",
+            "Remove one of the two names.",
         )
     for flag_name, field in _FLAG_FIELDS.items():
         value = flags.get(flag_name)
@@ -133,7 +135,9 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         apply_placement(settings, flags)
     if flags.get("republish_destination") or flags.get("republish_source"):
         if not flags.get("republish_destination"):
-            raise CommandError("A republish has a destination.", "Add --republish-destination SUBJECT")
+            raise CommandError(
+                "Republishing needs a destination subject.", "Add --republish-destination SUBJECT"
+            )
         settings["republish"] = {
             "src": flags.get("republish_source") or ">",
             "dest": flags["republish_destination"],
@@ -145,15 +149,17 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         if flags.get("mirror_domain"):
             settings["mirror"]["external"] = {"api": f"$JS.{flags['mirror_domain']}.API"}
     elif flags.get("mirror_domain"):
-        raise CommandError("--mirror-domain says where the mirrored bucket is.", "Add --mirror BUCKET")
+        raise CommandError("--mirror-domain can only be used with --mirror.", "Add --mirror BUCKET")
     if flags.get("source"):
         settings["sources"] = parse_sources(flags["source"])
     if settings.get("mirror") and settings.get("sources"):
-        raise CommandError("A bucket is a mirror or has sources, not both.", "Use --mirror or --source.")
+        raise CommandError(
+            "A bucket cannot be a mirror and also have sources.", "Use either --mirror or --source."
+        )
     if settings.get("history", 1) > MAX_HISTORY:
         raise CommandError(
-            f"A bucket keeps at most {MAX_HISTORY} values of a key, and {settings['history']} were "
-            f"asked for.",
+            f"A bucket can keep at most {MAX_HISTORY} revisions per key, but {settings['history']} were "
+            "requested.",
             f"Use --history {MAX_HISTORY} or less.",
         )
     for subject in (settings.get("republish") or {}).values():
@@ -283,8 +289,8 @@ def bucket_argument(context: Context) -> str:
 
 #: The --explain text of the commands that watch a bucket.
 WATCH_EXPLANATION = (
-    "A consumer without acks hands out the newest message of each subject, and then every new one; when it "
-    "breaks, a new one goes on behind the last message."
+    "Creates a consumer without acks that delivers the latest message on each subject, followed by "
+    "every new message. If that consumer fails, a new one resumes after the last message received."
 )
 
 
@@ -411,8 +417,8 @@ async def create_bucket(
         if e.code != 10058:
             raise
         raise JetStreamError(
-            f"The {kind} {bucket} is there already, and configured in another way (error {e.code}).",
-            f"Change it: %js {group} edit {bucket}; see it: %js {group} info {bucket}",
+            f"The {kind} {bucket} already exists with a different configuration (error {e.code}).",
+            f"Change it with %js {group} edit {bucket}, or inspect it with %js {group} info {bucket}",
             e.code,
             e.status,
             e.description,
@@ -429,6 +435,6 @@ async def refuse_data_loss(
     lost = "" if force else await describe_loss(api, before, wanted)
     if lost:
         raise CommandError(
-            f"This would remove {lost} from {label} for good.",
-            "Nothing was done. To do it, write the line again with -f",
+            f"This would permanently remove {lost} from {label}.",
+            "Nothing was done. To proceed, repeat the command with -f.",
         )

@@ -25,9 +25,13 @@ from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
 
-COUNTER = NATS.group("counter", "ctr", help="Counters: streams that add up what is published to a subject.")
+COUNTER = NATS.group(
+    "counter",
+    "ctr",
+    help="Work with counters: subjects whose stream adds up the increments published to them.",
+)
 
-STREAM = flag("--stream", help="the stream; found by the subject when left out")
+STREAM = flag("--stream", help="stream name; if omitted, the stream is looked up by subject")
 _NUMBER = re.compile(r"[+-]?\d{1,1000}")
 
 
@@ -82,7 +86,8 @@ def _parse_increment(text: str, sign: str) -> str:
     digits = text.strip().replace("_", "")
     if not _NUMBER.fullmatch(digits):
         raise CommandError(
-            f"{one_line(text, 60)!r} is not a whole number.", "A counter takes whole numbers: 1, 10, -3"
+            f"{one_line(text, 60)!r} is not a whole number.",
+            "Counters accept only whole numbers, such as 1, 10 or -3.",
         )
     number = int(digits) * (-1 if sign == "-" else 1)
     return f"{number:+d}"
@@ -97,19 +102,21 @@ async def _find_counter_stream(api: Api, subject: str, name: str | None) -> dict
         names = await api.list_all("STREAM.NAMES", "streams", {"subject": subject})
         if not names:
             raise ClientError(
-                f"No stream takes the subject {one_line(subject, 60)}.",
-                "Make one that counts: %js stream add HITS --subjects 'hits.>' --allow-counter",
+                f"No stream captures the subject {one_line(subject, 60)}.",
+                "To create a counter stream, run: %js stream add HITS --subjects 'hits.>' --allow-counter",
             )
         if len(names) > 1:
             raise CommandError(
-                f"Several streams have {one_line(subject, 60)}.", f"Say which: --stream {quoted(names[0])}"
+                f"Several streams match {one_line(subject, 60)}.",
+                f"Specify one, for example: --stream {quoted(names[0])}",
             )
         name = str(names[0])
     config: dict[str, Any] = (await api.call(f"STREAM.INFO.{check_name(name, 'stream')}"))["config"]
     if not config.get("allow_msg_counter"):
         raise ClientError(
-            f"The stream {name} does not count.",
-            "Only a new stream can: %js stream add NAME --subjects SUBJECT --allow-counter",
+            f"The stream {name} does not have counters enabled.",
+            "Counters can only be enabled on a new stream: %js stream add NAME --subjects SUBJECT "
+            "--allow-counter",
         )
     return config
 
@@ -120,8 +127,8 @@ def _parse_value(message: StoredMessage, stream: str) -> int:
         return int(load_json(message.data)["val"])
     except (ValueError, TypeError, KeyError):
         raise ClientError(
-            f"The last message of {one_line(message.subject, 60)} in {stream} is no counter.",
-            f"See it: {command('%js stream get', stream, message.seq)}",
+            f"The last message on {one_line(message.subject, 60)} in {stream} is not a counter value.",
+            f"To inspect it, run: {command('%js stream get', stream, message.seq)}",
         ) from None
 
 
@@ -130,8 +137,8 @@ def _check_counter_subject(subject: str) -> None:
     check_subject(subject)
     if any(token in ("*", ">") for token in subject.split(".")):
         raise CommandError(
-            f"{one_line(subject, 60)} has a wildcard, and a counter is one subject.",
-            "Which there are: %js counter ls",
+            f"{one_line(subject, 60)} contains a wildcard, but a counter is a single subject.",
+            "To list the counters, run: %js counter ls",
         )
 
 
@@ -148,7 +155,7 @@ async def _fetch_last(context: Context, subject: str, stream: str | None) -> tup
     if message is None:
         raise ClientError(
             f"There is no counter {one_line(subject, 60)} in stream {config['name']} yet.",
-            f"Begin it: {command('%js counter incr', one_line(subject, 60), 1)}",
+            f"To start it, run: {command('%js counter incr', one_line(subject, 60), 1)}",
         )
     return str(config["name"]), message
 
@@ -158,7 +165,8 @@ async def _fetch_last(context: Context, subject: str, stream: str | None) -> tup
     "g",
     example="%js counter get hits",
     records="",
-    why="The last message on the subject holds the sum, as a text: whole numbers of any size.",
+    why="Reads the last message on the subject, which holds the total. The total is stored as a string, "
+    "so it can be an integer of any size.",
     wire=lambda context: api_request_lines(
         f"DIRECT.GET.{format_argument(context, 'stream')}.{format_argument(context, 'subject')}"
     ),
@@ -178,8 +186,8 @@ async def get(context: Context, subject: str, stream: str | None) -> Count:
     example="%js counter view hits",
     records="",
     why=(
-        "The last message on the subject holds the sum; its headers hold the last increment, and what each "
-        "stream that is a source contributed."
+        "Reads the last message on the subject, which holds the total. Its headers hold the last "
+        "increment and the contribution of each source stream."
     ),
     wire=lambda context: api_request_lines(
         f"DIRECT.GET.{format_argument(context, 'stream')}.{format_argument(context, 'subject')}"
@@ -188,7 +196,7 @@ async def get(context: Context, subject: str, stream: str | None) -> Count:
 @click.argument("subject")
 @STREAM
 async def view(context: Context, subject: str, stream: str | None) -> Counted:
-    """Show the value of a counter, its last increment, and what other streams contribute."""
+    """Show a counter's value, its last increment and the contributions from other streams."""
     name, message = await _fetch_last(context, subject, stream)
     try:
         sources = load_json(message.headers.get("Nats-Counter-Sources", "{}"))
@@ -210,15 +218,16 @@ def _explain_increment(context: Context, sign: str) -> list[str]:
     "i",
     example="%js counter incr hits 10",
     why=(
-        "A publish without payload whose header Nats-Incr says how much. The stream reads, adds and "
-        "stores in one step, and answers with the new value: nothing is lost when many add at once."
+        "Publishes an empty message with the amount in the Nats-Incr header. The stream reads, adds and "
+        "stores in one atomic step and replies with the new value, so concurrent increments are never "
+        "lost."
     ),
     wire=lambda context: _explain_increment(context, "+"),
 )
 @click.argument("subject")
 @click.argument("value")
 async def increment(context: Context, subject: str, value: str) -> Count:
-    """Add to a counter, and show its value then."""
+    """Increment a counter and show its new value."""
     return await _add_to_counter(context, subject, _parse_increment(value, "+"))
 
 
@@ -228,13 +237,13 @@ async def increment(context: Context, subject: str, value: str) -> Count:
     "dec",
     "d",
     example="%js counter decr hits 10",
-    why="An increment by a negative number.",
+    why="Increments the counter by a negative amount.",
     wire=lambda context: _explain_increment(context, "-"),
 )
 @click.argument("subject")
 @click.argument("value")
 async def decrement(context: Context, subject: str, value: str) -> Count:
-    """Take away from a counter, and show its value then."""
+    """Decrement a counter and show its new value."""
     return await _add_to_counter(context, subject, _parse_increment(value, "-"))
 
 
@@ -256,8 +265,9 @@ async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
             raise
         if not ack.val:
             raise ClientError(
-                f"The stream {ack.stream} stored it, but does not count.",
-                "Only a new stream can: %js stream add NAME --subjects SUBJECT --allow-counter",
+                f"The stream {ack.stream} stored the message, but does not have counters enabled.",
+                "Counters can only be enabled on a new stream: %js stream add NAME --subjects SUBJECT "
+                "--allow-counter",
             )
     return Count(ack.val, ack.stream, subject, int(ack.val), ack.seq)
 
@@ -268,7 +278,8 @@ async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
     "ls",
     example="%js counter ls --stream HITS",
     records="",
-    why="The stream's info lists its subjects; the last message of each holds its value.",
+    why="Lists the subjects from the stream info, then reads each counter's value from the last message "
+    "on its subject.",
     wire=lambda context: api_request_lines(
         f"STREAM.INFO.{format_argument(context, 'stream')}",
         {"subjects_filter": format_argument(context, "subject", ">")},
@@ -276,7 +287,7 @@ async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
 )
 @click.argument("subject", required=False)
 @STREAM
-@switch("--json", help="show the facts as JSON")
+@switch("--json", help="show the result as JSON")
 async def ls(context: Context, subject: str | None, stream: str | None) -> Result:
     """List the counters of a stream, with their values."""
     if subject is not None:
@@ -286,10 +297,11 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
             streams = [s["config"] for s in await api.list_all("STREAM.LIST", "streams")]
             names = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
             if len(names) != 1:
-                problem = "Which stream?" if names else "No stream counts yet."
-                hint = f"{available_hint(names)} Name one: --stream {quoted(names[0])}" if names else ""
+                problem = "Specify a stream." if names else "No stream has counters enabled."
+                hint = f"{available_hint(names)} For example: --stream {quoted(names[0])}" if names else ""
                 raise CommandError(
-                    problem, hint or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
+                    problem,
+                    hint or "To create one, run: %js stream add HITS --subjects 'hits.>' --allow-counter",
                 )
             stream = names[0]
         config = await _find_counter_stream(api, subject or ">", stream)

@@ -41,7 +41,7 @@ from natslab.commands.common.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
 
-KV = NATS.group("kv", help="Key-value buckets: a stream whose subjects are keys.")
+KV = NATS.group("kv", help="Work with key-value buckets. A bucket is a stream with one subject per key.")
 
 _EXPECTED_SEQ = "Nats-Expected-Last-Subject-Sequence"
 _BATCH_SIZE = 100  # keys that are deleted or purged concurrently
@@ -97,14 +97,16 @@ def read_value(context: Context, value: str | None) -> bytes:
     Raises CommandError if both or neither are given.
     """
     if context.body is not None and value is not None:
-        raise CommandError("There is a value in the line and one in the cell body.", "Use one of them.")
+        raise CommandError(
+            "A value was given both as an argument and in the cell body.", "Use only one of them."
+        )
     empty_pipe = (
         frontend.streams_output() and sys.stdin is not None and not sys.stdin.isatty()
     )  # an empty pipe is an empty value
     if context.body is None and value is None and not empty_pipe:
         cell_magic = f"%%js {context.text.removeprefix('nats ')}"
         raise CommandError(
-            "There is no value.", f"Write it behind the key, or in the cell body of {cell_magic}"
+            "No value was given.", f"Put it after the key, or in the cell body of {cell_magic}"
         )
     return shell_words.encode_payload(context.body if context.body is not None else value or "")
 
@@ -115,8 +117,9 @@ def read_value(context: Context, value: str | None) -> bytes:
     example="%js kv add CONFIG --history 5",
     takes_body=True,
     why=(
-        "A bucket is a stream named KV_<bucket> with the subjects $KV.<bucket>.>, one for each key. "
-        "max_msgs_per_subject is how many values of a key it keeps; purging is done by roll-up messages."
+        "A bucket is a stream named KV_<bucket> that captures $KV.<bucket>.>, with one subject per key. "
+        "max_msgs_per_subject sets how many revisions of a key it keeps, and keys are purged with rollup "
+        "messages."
     ),
     wire=lambda context: explain_create(
         kv_stream_config(
@@ -128,10 +131,10 @@ def read_value(context: Context, value: str | None) -> bytes:
 @click.argument("bucket")
 @config_options("k", "a")
 async def add(context: Context, bucket: str, **flags: Any) -> Result:
-    """Make a bucket.
+    """Create a bucket.
 
-    The cell body may say how, in YAML or JSON: history, ttl, limit_marker_ttl, max_value_size,
-    max_bytes, storage, … A bucket that is there and is exactly so is left alone.
+    The cell body can hold the configuration, as YAML or JSON: history, ttl, limit_marker_ttl, max_value_size,
+    max_bytes, storage and so on. If the bucket already exists with the same configuration, nothing changes.
     """
     config = kv_stream_config(check_bucket(bucket), read_settings("k", bucket, context.body, flags))
     async with context.jetstream() as api:
@@ -143,7 +146,8 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
     "edit",
     example="%js kv edit CONFIG --history 10",
     takes_body=True,
-    why="The stream of the bucket is read, changed, and given back whole.",
+    why="Reads the configuration of the bucket's stream, applies the changes and sends the complete "
+    "configuration back.",
     wire=lambda context: [
         *_explain_info(context),
         *api_request_lines(f"STREAM.UPDATE.KV_{bucket_argument(context)}", {"…": "…"}),
@@ -151,9 +155,9 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 )
 @click.argument("bucket")
 @config_options("k", "e")
-@switch("--force", "-f", help="also when values go by it")
+@switch("--force", "-f", help="apply the change even if it removes values")
 async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **flags: Any) -> Change:
-    """Change how a bucket is; what is not said stays. A change by which values go needs -f."""
+    """Change the specified settings of a bucket. A change that removes values needs -f."""
     async with open_bucket(context, bucket) as kv:
         config = apply_kv(kv.config, bucket, read_settings("k", bucket, context.body, flags))
         if no_mirror:
@@ -170,8 +174,8 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **fl
     example="%js kv put CONFIG user.sue green",
     takes_body=True,
     why=(
-        "A put is a publish to the subject of the key; the sequence with which the stream stores it is the "
-        "revision. Whoever writes last wins."
+        "A put is a publish to the key's subject. The sequence number of the stored message is the "
+        "revision. The last write wins."
     ),
     wire=lambda context: _explain_publish(context, [], _value_bytes(context)),
 )
@@ -179,7 +183,7 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **fl
 @click.argument("key")
 @click.argument("value", required=False)
 async def put(context: Context, bucket: str, key: str, value: str | None) -> Written:
-    """Write a value; the cell body may hold it."""
+    """Write a value, given as an argument or in the cell body."""
     data = read_value(context, value)
     async with open_bucket(context, bucket) as kv:
         return _write_result(bucket, key, await kv.put(key, data))
@@ -204,15 +208,16 @@ def _explain_get(context: Context) -> list[str]:
     "get",
     example="%js kv get CONFIG user.sue --raw",
     records="",
-    why="The last message on the key's subject is its value; a revision is a sequence.",
+    why="A key's value is the last message on its subject, and its revision is that message's sequence "
+    "number.",
     wire=_explain_get,
 )
 @click.argument("bucket")
 @click.argument("key")
-@flag("--revision", type=COUNT, help="the value that it had at this revision")
+@flag("--revision", type=COUNT, help="get the value at this revision")
 @switch("--raw", help="show only the value")
 async def get(context: Context, bucket: str, key: str, revision: int | None, raw: bool) -> Value:
-    """Read a value. A key that was deleted, purged or has expired has none."""
+    """Read the value of a key. Deleted, purged and expired keys have no value."""
     async with open_bucket(context, bucket) as kv:
         return Value(await kv.get(key, revision or 0), raw)
 
@@ -222,8 +227,9 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
     example="%js kv create CONFIG lock me --ttl 5s",
     takes_body=True,
     why=(
-        "A publish that the stream takes only if the key's subject has no message: the expected sequence is "
-        "0. After a delete the mark of it is the last message, and its sequence is expected instead."
+        "Publishes with an expected sequence number of 0, so the stream accepts the message only if the "
+        "key's subject is empty. If the key was deleted, the sequence number of its delete marker is "
+        "expected instead."
     ),
     wire=lambda context: _explain_publish(
         context, [(_EXPECTED_SEQ, "0"), *_ttl_headers(context)], _value_bytes(context)
@@ -232,9 +238,9 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
 @click.argument("bucket")
 @click.argument("key")
 @click.argument("value", required=False)
-@flag("--ttl", type=DURATION, help="the key lives so long; the bucket needs --marker-ttl")
+@flag("--ttl", type=DURATION, help="time to live for the key; the bucket needs --marker-ttl")
 async def create(context: Context, bucket: str, key: str, value: str | None, ttl: float | None) -> Written:
-    """Write a key that has no value: of several who try, one succeeds."""
+    """Write a key only if it has no value. If several clients try at once, only one succeeds."""
     data = read_value(context, value)
     _check_ttl(ttl)
     async with open_bucket(context, bucket) as kv:
@@ -243,7 +249,8 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
     # In a bucket without history, the server leaves the TTL unchanged.
     if ttl and ttl * 1e9 < min_ttl and kv.config.get("max_msgs_per_subject") != 1:
         result.notes.append(
-            f"the key lives {format_ns(min_ttl)}: the server raises a lifetime to the bucket's --marker-ttl."
+            f"the key expires after {format_ns(min_ttl)}, because the server raises shorter TTLs to the "
+            "bucket's --marker-ttl."
         )
     return result
 
@@ -251,15 +258,16 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
 def _check_ttl(ttl: float | None) -> None:
     """Raise CommandError unless `ttl` is None or a whole number of seconds, at least 1."""
     if ttl is not None and (ttl < 1 or ttl != int(ttl)):
-        raise CommandError("--ttl is in whole seconds, one at least.", "Write for example: --ttl 5s")
+        raise CommandError("--ttl must be a whole number of seconds, at least 1.", "For example: --ttl 5s")
 
 
 @KV.verb(
     "update",
     example="%js kv update CONFIG user.sue blue 7",
     why=(
-        "Compare and set: the stream stores the message only if the last one on the key's subject has the "
-        "revision given. Of two who read the same and write, the second is refused (10071)."
+        "This is a compare-and-set: the stream stores the message only if the last message on the key's "
+        "subject has the given revision. If two clients read the same revision and both write, the second "
+        "write is rejected (error 10071)."
     ),
     wire=lambda context: _explain_publish(
         context, [(_EXPECTED_SEQ, str(context.values["revision"]))], _value_bytes(context)
@@ -270,7 +278,10 @@ def _check_ttl(ttl: float | None) -> None:
 @click.argument("value")
 @click.argument("revision", type=NUMBER)
 async def update(context: Context, bucket: str, key: str, value: str, revision: int) -> Written:
-    """Write a value if the key is still at this revision (compare and set); 0: if it was never written."""
+    """Write a value only if the key is still at the given revision (compare-and-set).
+
+    Use revision 0 for a key that has never been written.
+    """
     async with open_bucket(context, bucket) as kv:
         return _write_result(bucket, key, await kv.update(key, shell_words.encode_payload(value), revision))
 
@@ -279,7 +290,7 @@ async def update(context: Context, bucket: str, key: str, value: str, revision: 
     "del",
     "rm",
     example="%js kv del CONFIG user.sue -f",
-    why="A delete is a message too: empty, with the header KV-Operation: DEL. Older revisions stay.",
+    why="A delete publishes an empty message with the header KV-Operation: DEL. Older revisions are kept.",
     wire=lambda context: (
         _explain_publish(context, [("KV-Operation", "DEL")])
         if context.values["key"] is not None
@@ -290,17 +301,17 @@ async def update(context: Context, bucket: str, key: str, value: str, revision: 
 @click.argument("key", required=False)
 @FORCE
 async def delete(context: Context, bucket: str, key: str | None, force: bool) -> Result:
-    """Delete a key, or without one the whole bucket. A deleted key keeps its older revisions.
+    """Delete a key, or the whole bucket if no key is given. A deleted key keeps its older revisions.
 
-    A pattern such as 'session.*' means every key that matches.
+    A pattern such as 'session.*' deletes every matching key.
     """
     async with open_bucket(context, bucket) as kv:
         if key is None:
             count = 0 if force else sum(e.has_value for e in await kv.entries(">"))
             require_force(
                 force,
-                f"del without a key removes the bucket {bucket} for good, with "
-                f"{count:,} key{'s' * (count != 1)}.",
+                f"Without a key, del permanently removes the bucket {bucket} and its {count:,} "
+                f"key{'s' * (count != 1)}.",
                 command("%js kv del", bucket, flags="-f"),
             )
             await kv.api.call(f"STREAM.DELETE.{STREAM_PREFIX}{bucket}")
@@ -311,7 +322,7 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
         check_key(key)
         require_force(
             force,
-            f"del would delete the key {key} of bucket {bucket}.",
+            f"This would delete the key {key} from bucket {bucket}.",
             command("%js kv del", bucket, key, flags="-f"),
         )
         revision = await kv.delete(key)
@@ -322,8 +333,8 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
     "purge",
     example="%js kv purge CONFIG user.sue -f",
     why=(
-        "An empty message with KV-Operation: PURGE, and a header that tells the stream to roll up: what the "
-        "subject had before goes away."
+        "Publishes an empty message with KV-Operation: PURGE and a rollup header, which makes the stream "
+        "remove all earlier messages on the subject."
     ),
     wire=lambda context: _explain_publish(
         context, [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"), *_ttl_headers(context)]
@@ -332,11 +343,11 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
 @click.argument("bucket")
 @click.argument("key")
 @FORCE
-@flag("--ttl", type=DURATION, help="the mark that it is gone lives so long; the bucket needs --marker-ttl")
+@flag("--ttl", type=DURATION, help="time to live for the purge marker; the bucket needs --marker-ttl")
 async def purge(context: Context, bucket: str, key: str, force: bool, ttl: float | None) -> Text:
-    """Remove a key with all its revisions; a mark that it is gone stays.
+    """Remove a key and all its revisions, leaving only a purge marker.
 
-    A pattern such as 'session.*' means every key that matches; '>' is all.
+    A pattern such as 'session.*' purges every matching key, and '>' purges all keys.
     """
     _check_ttl(ttl)
     async with open_bucket(context, bucket) as kv:
@@ -348,7 +359,7 @@ async def purge(context: Context, bucket: str, key: str, force: bool, ttl: float
         check_key(key)
         require_force(
             force,
-            f"purge would remove all revisions of the key {key} of bucket {bucket}.",
+            f"This would remove all revisions of the key {key} from bucket {bucket}.",
             command("%js kv purge", bucket, key, flags="-f"),
         )
         revision = await kv.purge(key, ttl or 0.0)
@@ -377,7 +388,7 @@ async def _apply_to_keys(
     amount = pluralize(len(keys), "key")
     require_force(
         force or not keys,
-        f"{verb} would take {amount} out of bucket {bucket}.",
+        f"{verb} would remove {amount} from bucket {bucket}.",
         command(f"%js kv {verb}", bucket, pattern, flags="-f"),
     )
     for first in range(0, len(keys), _BATCH_SIZE):
@@ -391,7 +402,7 @@ async def _apply_to_keys(
     "history",
     example="%js kv history CONFIG user.sue",
     records="",
-    why="Every message that the stream still has on the key's subject, oldest first.",
+    why="Reads every message that the stream still holds on the key's subject, oldest first.",
     wire=lambda context: _explain_direct_get(
         context, {"seq": 1, "next_by_subj": _key_subject(context), "batch": 1000}
     ),
@@ -399,7 +410,7 @@ async def _apply_to_keys(
 @click.argument("bucket")
 @click.argument("key")
 async def history(context: Context, bucket: str, key: str) -> Entries:
-    """Show every revision of a key that the bucket keeps."""
+    """Show all stored revisions of a key."""
     async with open_bucket(context, bucket) as kv:
         return Entries.history(f"History for {bucket} > {key}", await kv.history(key))
 
@@ -407,7 +418,7 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
 @KV.verb(
     "revert",
     example="%js kv revert CONFIG user.sue 3 --force",
-    why="The value of the old revision is read and written again, as a compare-and-set.",
+    why="Reads the value of the old revision and writes it again with a compare-and-set.",
     wire=lambda context: [
         *_explain_direct_get(context, {"seq": context.values["revision"]}),
         *publish_lines(_key_subject(context), INBOX, [(_EXPECTED_SEQ, "…")], "…".encode()),
@@ -416,20 +427,21 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
 @click.argument("bucket")
 @click.argument("key")
 @click.argument("revision", type=COUNT)
-@switch("--force", help="do it without being asked")
+@switch("--force", help="confirm the operation")
 async def revert(context: Context, bucket: str, key: str, revision: int, force: bool) -> Entries:
-    """Write the value of an older revision again, as a new one."""
+    """Restore the value of an older revision by writing it as a new revision."""
     async with open_bucket(context, bucket) as kv:
         revisions = await kv.history(key)
         if kv.config.get("max_msgs_per_subject") == 1:
             raise ClientError(
-                f"The bucket {bucket} keeps one value of a key, so there is nothing to go back to.",
-                f"From now on more: {command('%js kv edit', bucket, flags='--history 5')}",
+                f"The bucket {bucket} keeps only one revision per key, so there is nothing to revert to.",
+                "To keep more revisions from now on, run: "
+                f"{command('%js kv edit', bucket, flags='--history 5')}",
             )
         old = await kv.get(key, revision)
         require_force(
             force,
-            f"revert would write {one_line(old.value, 40)!r} to {key} again.",
+            f"This would set {key} back to {one_line(old.value, 40)!r}.",
             command("%js kv revert", bucket, key, revision, flags="--force"),
         )
         await kv.update(key, old.value, revisions[-1].revision)
@@ -442,12 +454,12 @@ async def revert(context: Context, bucket: str, key: str, revision: int, force: 
     "status",
     example="%js kv info CONFIG",
     records="",
-    why="The info of the bucket's stream says how it is configured and what it holds.",
+    why="Requests the info of the bucket's stream, which contains its configuration and state.",
     wire=_explain_info,
 )
 @click.argument("bucket", required=False)
 async def info(context: Context, bucket: str | None) -> BucketInfo:
-    """Show how a bucket is configured, and what it holds."""
+    """Show a bucket's configuration and usage."""
     async with context.jetstream() as api:
         if bucket is None:
             names = [
@@ -455,8 +467,8 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
                 for s in await list_bucket_streams(api, STREAM_PREFIX)
             ]
             if len(names) != 1:
-                hint = available_hint(names) if names else "Make one: %js kv add CONFIG"
-                raise CommandError("Which bucket?" if names else "There is no bucket yet.", hint)
+                hint = available_hint(names) if names else "To create one, run: %js kv add CONFIG"
+                raise CommandError("Specify a bucket." if names else "There are no buckets yet.", hint)
             bucket = str(names[0])
         info = (await KeyValue.open(api, bucket)).info
         return BucketInfo(
@@ -478,13 +490,15 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
 )
 @click.argument("bucket")
 @click.argument("key", default=">")
-@switch("--history", help="first all that the bucket keeps, instead of the newest of each key")
-@switch("--deletes", default=True, help="also what is deleted")
-@switch("--updates", help="only what comes from now on")
-@flag("--revision", type=COUNT, help="first what came from this revision on")
-@flag("--count", type=COUNT, help="end after so many")
+@switch("--history", help="start with all stored revisions instead of only the latest value of each key")
+@switch("--deletes", default=True, help="include deletes")
+@switch("--updates", help="show only new changes")
+@flag("--revision", type=COUNT, help="start at this revision")
+@flag("--count", type=COUNT, help="stop after this many entries")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without an entry",
 )
 async def watch(
     context: Context,
@@ -497,14 +511,15 @@ async def watch(
     count: int | None,
     wait: float | None,
 ) -> Watch:
-    """Listen to a bucket, and go on: h.entries has what came, h.stop() ends it.
+    """Watch a bucket for changes in the background.
 
-    First comes the newest value of each key that matches, then every change.
+    The watch delivers the latest value of each matching key, then every change. On the returned handle h,
+    h.entries holds the entries received and h.stop() ends the watch.
     """
     check_key(key, pattern=True)
     modes = [n for n, v in (("--history", history), ("--updates", updates), ("--revision", revision)) if v]
     if len(modes) > 1:
-        raise CommandError(f"{' and '.join(modes)} exclude each other.", "Use one of them.")
+        raise CommandError(f"{' and '.join(modes)} cannot be used together.", "Use only one of them.")
     async with open_bucket(context, bucket, named=False) as kv:
         handle = Watch(context, kv, key, count or 0, deletes)
     policy = "all" if history else "new" if updates else "last_per_subject"
@@ -518,7 +533,8 @@ async def watch(
     "list",
     example="%js kv ls CONFIG",
     records="",
-    why="The stream's info counts its subjects; their last messages say which keys are not deleted.",
+    why="Gets the subjects from the stream info, then reads the last message on each one to exclude "
+    "deleted keys.",
     wire=lambda context: (
         _explain_direct_get(context, {"multi_last": ["…"], "batch": 500})
         if context.values["bucket"]
@@ -527,13 +543,13 @@ async def watch(
 )
 @click.argument("bucket", required=False)
 @click.argument("key", required=False)
-@switch("--names", "-n", help="only the names of the buckets")
-@switch("--verbose", "-v", help="more about each key")
-@switch("--display-value", help="with --verbose: the values too")
+@switch("--names", "-n", help="show only the bucket names")
+@switch("--verbose", "-v", help="show details for each key")
+@switch("--display-value", help="with --verbose: also show the values")
 async def ls(
     context: Context, bucket: str | None, key: str | None, names: bool, verbose: bool, display_value: bool
 ) -> Result:
-    """List the buckets, or the keys of one."""
+    """List the buckets, or the keys in one bucket."""
     if bucket is None:
         async with context.jetstream() as api:
             streams = await list_bucket_streams(api, STREAM_PREFIX)
@@ -572,8 +588,8 @@ def _list_buckets(streams: list[dict[str, Any]], only_names: bool) -> Listing:
     "compact",
     example="%js kv compact CONFIG -f",
     why=(
-        "The last message of every key is read; where it is a delete, the subject is purged, down to "
-        "the mark when that is younger than 30 minutes."
+        "Reads the last message of every key and purges the subject of each deleted key. A delete marker "
+        "is kept if it is less than 30 minutes old."
     ),
     wire=lambda context: [
         *_explain_info(context),
@@ -586,11 +602,11 @@ def _list_buckets(streams: list[dict[str, Any]], only_names: bool) -> Listing:
 @click.argument("bucket")
 @FORCE
 async def compact(context: Context, bucket: str, force: bool) -> Text:
-    """Remove what deleted keys left behind; marks younger than 30 minutes stay."""
+    """Remove the old revisions and markers of deleted keys. Markers under 30 minutes old are kept."""
     async with open_bucket(context, bucket) as kv:
         require_force(
             force,
-            f"compact would remove the old values of all deleted keys of bucket {bucket}.",
+            f"This would remove the old values of all deleted keys in bucket {bucket}.",
             command("%js kv compact", bucket, flags="-f"),
         )
         keys, removed = await kv.compact()

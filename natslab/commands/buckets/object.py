@@ -46,9 +46,9 @@ from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.core.message import HEADER, parse_header
 from natslab.errors import ClientError, CommandError
 
-OBJECT = NATS.group("object", "obj", help="Object stores: files cut into messages of a stream.")
+OBJECT = NATS.group("object", "obj", help="Work with object stores, which store files as chunks in a stream.")
 
-PROGRESS = switch("--progress", default=True, help="accepted; nothing is drawn here")
+PROGRESS = switch("--progress", default=True, help="ignored: no progress bar is shown")
 
 
 def _explain_info(context: Context) -> list[str]:
@@ -77,8 +77,8 @@ async def open_store(context: Context, bucket: str, *, named: bool = True) -> As
     example="%js object add FILES",
     takes_body=True,
     why=(
-        "An object store is a stream named OBJ_<bucket>: the chunks of an object are messages on "
-        "$O.<bucket>.C.<id>, its description is the last message on $O.<bucket>.M.<name in base64>."
+        "An object store is a stream named OBJ_<bucket>. An object's chunks are messages on "
+        "$O.<bucket>.C.<id>, and its metadata is the last message on $O.<bucket>.M.<name in base64>."
     ),
     wire=lambda context: explain_create(
         object_stream_config(
@@ -90,9 +90,9 @@ async def open_store(context: Context, bucket: str, *, named: bool = True) -> As
 @click.argument("bucket")
 @config_options("o", "a")
 async def add(context: Context, bucket: str, **flags: Any) -> Result:
-    """Make an object store.
+    """Create an object store.
 
-    The cell body may say how, in YAML or JSON: description, ttl, max_bytes, storage, …
+    The cell body can hold the configuration, as YAML or JSON: description, ttl, max_bytes, storage and so on.
     """
     config = object_stream_config(
         check_bucket(bucket, "object store"), read_settings("o", bucket, context.body, flags)
@@ -106,7 +106,8 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
     "edit",
     example="%js object edit FILES --ttl 1h",
     takes_body=True,
-    why="The stream of the store is read, changed, and given back whole.",
+    why="Reads the configuration of the store's stream, applies the changes and sends the complete "
+    "configuration back.",
     wire=lambda context: [
         *_explain_info(context),
         *api_request_lines(f"STREAM.UPDATE.OBJ_{bucket_argument(context)}", {"…": "…"}),
@@ -114,9 +115,9 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 )
 @click.argument("bucket")
 @config_options("o", "e")
-@switch("--force", "-f", help="also when objects go by it")
+@switch("--force", "-f", help="apply the change even if it removes objects")
 async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
-    """Change how an object store is; what is not said stays. A change by which objects go needs -f."""
+    """Change the specified settings of an object store. A change that removes objects needs -f."""
     async with open_store(context, bucket) as objects:
         config = apply_object(objects.config, read_settings("o", bucket, context.body, flags))
         await refuse_data_loss(objects.api, objects.info, config, f"object store {bucket}", force)
@@ -142,17 +143,18 @@ def _explain_put(context: Context) -> list[str]:
     example="%js object put FILES model.bin",
     takes_body=True,
     why=(
-        "The file is cut into chunks of 128 KB, each published and acknowledged. Then its description with "
-        "size and SHA-256 is published; only from then on the object is there. Old chunks are purged last."
+        "Splits the file into 128 KB chunks, each of which is published and acknowledged. It then "
+        "publishes the metadata, including the size and SHA-256 digest, which makes the object visible. "
+        "Finally, it purges the chunks of any previous version."
     ),
     wire=_explain_put,
 )
 @click.argument("bucket")
 @click.argument("file", required=False, type=FILE)
-@flag("--name", help="its name in the store, when not the file's")
-@flag("--description", help="what it is")
+@flag("--name", help="object name, if different from the file name")
+@flag("--description", help="description of the object")
 @HEADER
-@flag("--chunk-size", type=SIZE, help="cut it into pieces of this size; 128KB when left out")
+@flag("--chunk-size", type=SIZE, help="chunk size (128KB by default)")
 @PROGRESS
 @FORCE
 async def put(
@@ -166,19 +168,26 @@ async def put(
     progress: bool,
     force: bool,
 ) -> ObjectFacts:
-    """Store a file, cut into chunks; with --name and no file, the cell body or a terminal's input."""
+    """Store a file as an object.
+
+    With --name and no file, the content is read from the cell body, or from standard input in a terminal.
+    """
     from_stdin = file is None and context.body is None and frontend.streams_output() and sys.stdin is not None
     if from_stdin and name is None:
-        raise CommandError("An object from standard input needs a name.", "Add --name NAME, or name a file.")
-    if (file is None) == (context.body is None) and not from_stdin:
-        problem = "no file" if file is None else "a file in the line and a content in the cell body"
         raise CommandError(
-            f"There is {problem}.", "Name a file; or write the content in the cell, with --name."
+            "An object from standard input needs a name.", "Add --name NAME, or specify a file."
+        )
+    if (file is None) == (context.body is None) and not from_stdin:
+        raise CommandError(
+            ("No file was given." if file is None else "Both a file and the cell body were given."),
+            "Either specify a file, or put the content in the cell body and add --name.",
         )
     if name is None and file is None:
-        raise CommandError("What is in the cell body has no name.", "Add --name notes.txt")
+        raise CommandError(
+            "An object created from the cell body needs a name.", "Add --name, for example: --name notes.txt"
+        )
     if chunk_size is not None and chunk_size < 1:
-        raise CommandError("--chunk-size: a chunk has one byte at least.", "Leave it out for 128KB.")
+        raise CommandError("--chunk-size must be at least one byte.", "Omit it to use the default of 128KB.")
     name = check_name(name if name is not None else _default_name(file))
     headers = dict(map(parse_header, header))
     async with open_store(context, bucket) as objects:
@@ -187,8 +196,8 @@ async def put(
         if existing is not None and not existing.deleted:
             require_force(
                 force,
-                f"put would replace {one_line(name, 60)} of {bucket} ({existing.size:,} bytes).",
-                "the same line with -f",
+                f"This would replace {one_line(name, 60)} ({existing.size:,} bytes) in {bucket}.",
+                "repeat the command with -f.",
             )
         if file is not None:
             with _open_chunked(file) as pieces:
@@ -217,7 +226,9 @@ async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
         while piece := await asyncio.to_thread(sys.stdin.buffer.read, chunk):
             yield piece
     except OSError as e:
-        raise ClientError(f"Standard input cannot be read: {e.strerror}.", "Name a file instead.") from None
+        raise ClientError(
+            f"Standard input cannot be read: {e.strerror}.", "Specify a file instead."
+        ) from None
 
 
 def _default_name(file: Path | None) -> str:
@@ -242,7 +253,9 @@ def _open_chunked(path: Path) -> Iterator[Any]:
             try:
                 piece = file.read(chunk)
             except OSError as e:
-                raise ClientError(f"{str(path)!r} cannot be read: {e.strerror}.", "Is it a file?") from None
+                raise ClientError(
+                    f"{str(path)!r} cannot be read: {e.strerror}.", "Check that it is a regular file."
+                ) from None
             if not piece:
                 return
             yield piece
@@ -266,22 +279,23 @@ def _explain_get(context: Context) -> list[str]:
     example="%js object get FILES model.bin -O out.bin",
     records="",
     why=(
-        "The description says where the chunks are and what their digest must be. The file takes its name "
-        "only when the digest is right."
+        "Reads the object's metadata to find its chunks and expected digest. The output file gets its "
+        "final name only after the digest has been verified."
     ),
     wire=_explain_get,
 )
 @click.argument("bucket")
 @click.argument("file")
-@flag("--output", "-O", type=FILE, help="write it to this file, or into this folder")
+@flag("--output", "-O", type=FILE, help="file or folder to write the object to")
 @PROGRESS
 @FORCE
 async def get(
     context: Context, bucket: str, file: str, output: Path | None, progress: bool, force: bool
 ) -> Saved:
-    """Write an object to a file, when its digest is right.
+    """Download an object to a file and verify its digest.
 
-    Without --output the file is in the current folder and has the last part of the object's name.
+    Without --output, the file is written to the current folder and named after the last part of the object's
+    name.
     """
     async with open_store(context, bucket) as objects:
         entry = await objects.get(file)
@@ -291,7 +305,7 @@ async def get(
             source, target = await _resolve_link(objects, link)
         path = _output_path(entry, output)
         if path.exists() or path.is_symlink():
-            require_force(force, f"get would replace the file {path.name}.", "the same line with -f")
+            require_force(force, f"This would replace the file {path.name}.", "repeat the command with -f.")
         await _download(source, target, path)
     return Saved(target, path)
 
@@ -303,8 +317,8 @@ async def _resolve_link(objects: ObjectStore, link: dict[str, Any]) -> tuple[Obj
     """
     if not link.get("name"):
         raise ClientError(
-            f"It is a link to the object store {link.get('bucket')}, not to an object.",
-            f"Look there: %js object ls {quoted(link.get('bucket'))}",
+            f"This entry is a link to the object store {link.get('bucket')}, not to an object.",
+            f"To list that store, run: %js object ls {quoted(link.get('bucket'))}",
         )
     source = await ObjectStore.open(objects.api, str(link["bucket"]))
     return source, await source.get(str(link["name"]))
@@ -321,7 +335,7 @@ def _output_path(entry: ObjectInfo, output: Path | None) -> Path:
     name = entry.name.replace("\\", "/").rpartition("/")[2]
     if name in ("", ".", "..") or not name.isprintable():
         raise CommandError(
-            f"{one_line(entry.name, 60)!r} cannot be the name of a file.", "Name one: --output FILE"
+            f"{one_line(entry.name, 60)!r} is not a valid file name.", "Specify one with --output FILE."
         )
     return (output or Path()) / name
 
@@ -334,8 +348,8 @@ async def _download(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None
     """
     if not path.parent.is_dir():
         raise CommandError(
-            f"There can be no file in {str(path.parent)!r}: there is no such folder.",
-            "Name another place: --output FILE",
+            f"The folder {str(path.parent)!r} does not exist.",
+            "Specify a different location with --output FILE.",
         )
     try:
         # The object's name is untrusted, so a link of that name must not redirect the write.
@@ -343,7 +357,9 @@ async def _download(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None
             async for piece in objects.read(entry):
                 file.write(piece)
     except OSError as e:
-        raise ClientError(f"{str(path)!r} cannot be written: {e.strerror}.", "Name another file.") from None
+        raise ClientError(
+            f"{str(path)!r} cannot be written: {e.strerror}.", "Specify a different file."
+        ) from None
 
 
 def _explain_delete(context: Context) -> list[str]:
@@ -362,19 +378,20 @@ def _explain_delete(context: Context) -> list[str]:
     "del",
     "rm",
     example="%js object del FILES model.bin -f",
-    why="The description is replaced by one that says deleted, and the chunks are purged.",
+    why="Replaces the object's metadata with an entry marked as deleted, then purges its chunks.",
     wire=_explain_delete,
 )
 @click.argument("bucket")
 @click.argument("file", required=False)
 @FORCE
 async def delete(context: Context, bucket: str, file: str | None, force: bool) -> Text:
-    """Delete an object, or without one the whole store."""
+    """Delete an object, or the whole store if no object is given."""
     async with open_store(context, bucket) as objects:
         if file is None:
             require_force(
                 force,
-                f"del without an object removes the object store {bucket} with all its objects for good.",
+                f"Without an object name, del permanently removes the object store {bucket} and all its "
+                "objects.",
                 command("%js object del", bucket, flags="-f"),
             )
             await objects.api.call(f"STREAM.DELETE.{STREAM_PREFIX}{bucket}")
@@ -382,8 +399,8 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
         entry = await objects.get(file)
         require_force(
             force,
-            f"del would delete {one_line(file, 60)} of {bucket} ({entry.size:,} bytes).",
-            "the same line with -f",
+            f"This would delete {one_line(file, 60)} ({entry.size:,} bytes) from {bucket}.",
+            "repeat the command with -f.",
         )
         await objects.delete(file)
     return Text(f"Removed {bucket} > {one_line(file)}", bucket=bucket, name=file)
@@ -395,13 +412,13 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
     "i",
     example="%js object info FILES model.bin",
     records="",
-    why="The info of the bucket's stream says how it is configured and what it holds.",
+    why="Requests the info of the bucket's stream, which contains its configuration and state.",
     wire=_explain_info,
 )
 @click.argument("bucket", required=False)
 @click.argument("file", required=False)
 async def info(context: Context, bucket: str | None, file: str | None) -> Result:
-    """Show how a store is configured, or what it says of one object."""
+    """Show a store's configuration, or the details of one object."""
     async with context.jetstream() as api:
         if bucket is None:
             names = [
@@ -409,8 +426,10 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
                 for s in await list_bucket_streams(api, STREAM_PREFIX)
             ]
             if len(names) != 1:
-                hint = available_hint(names) if names else "Make one: %js object add FILES"
-                raise CommandError("Which object store?" if names else "There is no object store yet.", hint)
+                hint = available_hint(names) if names else "To create one, run: %js object add FILES"
+                raise CommandError(
+                    "Specify an object store." if names else "There are no object stores yet.", hint
+                )
             bucket = names[0]
         objects = await ObjectStore.open(api, bucket)
         if file is None:
@@ -425,13 +444,13 @@ async def info(context: Context, bucket: str | None, file: str | None) -> Result
     "ls",
     example="%js object ls FILES",
     records="",
-    why="The last message on each subject of descriptions, without the deleted ones.",
+    why="Reads the last message on each metadata subject, skipping deleted objects.",
     wire=_explain_info,
 )
 @click.argument("bucket", required=False)
-@switch("--names", "-n", help="only the names")
+@switch("--names", "-n", help="show only the names")
 async def ls(context: Context, bucket: str | None, names: bool) -> Result:
-    """List the object stores, or the objects of one."""
+    """List the object stores, or the objects in one store."""
     if bucket is not None:
         async with open_store(context, bucket) as objects:
             return Objects(bucket, await objects.objects(context.problems), names)
@@ -453,7 +472,7 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
 @OBJECT.verb(
     "seal",
     example="%js object seal FILES -f",
-    why="An update that says sealed: from then on nothing is added, changed or removed.",
+    why="Updates the stream to mark it as sealed. After that, nothing can be added, changed or removed.",
     wire=lambda context: [
         *_explain_info(context),
         *api_request_lines(f"STREAM.UPDATE.OBJ_{bucket_argument(context)}", {"…": "…", "sealed": True}),
@@ -462,11 +481,11 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
 @click.argument("bucket")
 @FORCE
 async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
-    """Make a store read-only, for good."""
+    """Make an object store permanently read-only."""
     async with open_store(context, bucket) as objects:
         require_force(
             force,
-            f"seal would make the object store {bucket} read-only, and nothing undoes that.",
+            f"This would make the object store {bucket} read-only, which cannot be undone.",
             command("%js object seal", bucket, flags="-f"),
         )
         after = await objects.api.call(
@@ -486,14 +505,17 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
     ],
 )
 @click.argument("bucket")
-@flag("--count", type=COUNT, help="end after so many")
+@flag("--count", type=COUNT, help="stop after this many entries")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without an entry",
 )
 async def watch(context: Context, bucket: str, count: int | None, wait: float | None) -> ObjectWatch:
-    """Listen to a store, and go on: h.entries has what came, h.stop() ends it.
+    """Watch an object store for changes in the background.
 
-    First comes every object that is there, then every change.
+    The watch delivers an entry for every existing object, then every change. On the returned handle h,
+    h.entries holds the entries received and h.stop() ends the watch.
     """
     async with open_store(context, bucket, named=False) as objects:
         handle = ObjectWatch(context, objects, count or 0)
