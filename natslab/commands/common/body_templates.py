@@ -94,7 +94,7 @@ class Template:
             if high > _MAX_EXPANSION:
                 raise CommandError(
                     f"{{{{Random {args[0][:20]} {args[1][:20]}}}}} would be longer than 8 MiB.",
-                    "Ask for a shorter text.",
+                    "Use a smaller length.",
                 )
             return lambda _c, _r: _random_text(low, high)
         if name == "printf" and args:

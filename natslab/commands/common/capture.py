@@ -106,7 +106,7 @@ class ArchiveWriter:
                     archive.writestr(name, content if isinstance(content, bytes) else json.dumps(content))
         except OSError as e:
             raise ClientError(
-                f"{path} cannot be written: {client_errors.error_text(e)}.", "Name another file."
+                f"{path} cannot be written: {client_errors.error_text(e)}.", "Specify a different file."
             ) from None
 
 
@@ -130,7 +130,7 @@ class AuditArchive:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._damaged: dict[str, str] = {}  # member name, reason
-        hint = "Make one: %nats audit gather"
+        hint = "To create an archive, run: %nats audit gather"
         try:
             if path.is_char_device():  # zipfile would read /dev/zero to its end
                 raise zipfile.BadZipFile
@@ -141,13 +141,13 @@ class AuditArchive:
             manifest = self._read(_MANIFEST)
             self._tags = {name: {t["Name"]: str(t["Value"]) for t in tags} for name, tags in manifest.items()}
         except FileNotFoundError:
-            raise CommandError(f"There is no file {path}.", hint) from None
+            raise CommandError(f"The file {path} does not exist.", hint) from None
         except OSError as e:
             raise ClientError(f"{path} cannot be read: {client_errors.error_text(e)}.", hint) from None
         except LimitError as e:
             raise CommandError(f"{path} cannot be read: {e}.", hint) from None
         except (*_READ_ERRORS, TypeError):
-            raise CommandError(f"{path} is no audit archive.", hint) from None
+            raise CommandError(f"{path} is not an audit archive.", hint) from None
 
     @property
     def problems(self) -> list[str]:
@@ -167,7 +167,7 @@ class AuditArchive:
             )
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
             # zipfile decompresses the other methods without a size limit.
-            raise LimitError("it uses a compression other than deflate")
+            raise LimitError("it uses a compression method other than deflate")
         with self._archive.open(member) as source:  # in chunks, since the declared size may be false
             content = load_json(read_stream(source))
         if not isinstance(content, dict):
@@ -216,7 +216,8 @@ class AuditArchive:
         kind = (ACCOUNT_ARTIFACTS if account else SERVER_ARTIFACTS).get(endpoint)
         if kind is None:
             raise CommandError(
-                f"An archive has no {endpoint} of servers.", "Ask the servers: leave out --archive."
+                f"Archives do not contain {endpoint} data for servers.",
+                "Omit --archive to query the servers directly.",
             )
         by_server: dict[tuple[str, str], dict[str, Any]] = {}
         for tags, page in self.iter_artifacts(kind, **({"account": account} if account else {})):

@@ -43,78 +43,86 @@ def translate_error(
         return error
     if isinstance(error, nats.errors.NoRespondersError):
         return NoResponders(
-            f"{action}: nobody answers there.",
-            "Is a subscriber or a stream on that subject? %nats trace SUBJECT shows.",
+            f"{action}: no responders are available.",
+            "Use %nats trace SUBJECT to check whether a subscriber or a stream receives that subject.",
         )
     if isinstance(error, nats.errors.MaxPayloadError):
         return ClientError(
-            f"{action}: the payload is larger than {server} takes.", "Send less, or raise max_payload."
+            f"{action}: the payload is larger than {server} allows.",
+            "Send a smaller message, or increase max_payload.",
         )
     if isinstance(error, nats.errors.AuthorizationError) or "authorization violation" in str(error).lower():
         return ClientError(
-            f"{server} refused the login (authorization violation).",
+            f"{server} rejected the credentials (authorization violation).",
             "Check the user and password, token or credentials.",
         )
     if (expired := _EXPIRED_OR_REVOKED.search(str(error))) is not None:
         return ClientError(
-            f"{server} no longer accepts this login: it has {expired[1].lower()}.",
-            "Take a new one, for example: %nats auth user credential FILE USER",
+            f"{server} no longer accepts these credentials: they have "
+            f"{'expired' if expired[1].lower() == 'expired' else 'been revoked'}.",
+            "Create new credentials, for example with: %nats auth user credential FILE USER",
         )
     if (denied := _PERMISSION.search(str(error))) is not None:
         operation = "publish to" if denied[1].lower() == "publish" else "subscribe to"
         return ClientError(
-            f"This user may not {operation} {denied[2]}.",
-            "%nats account info shows what it may; or use another user.",
+            f"This user is not allowed to {operation} {denied[2]}.",
+            "Check its permissions with %nats account info, or connect as another user.",
         )
     if isinstance(
         error, (nats.errors.ConnectionClosedError, nats.errors.StaleConnectionError, ConnectionResetError)
     ):
         if action == "Connecting":  # the reset that follows a refusal may overtake its reason
             return ClientError(
-                f"{server} closed the connection at once: it refused the login, or is going down.",
-                "Check user, password or credentials; %natslab status shows whether the server is up.",
+                f"{server} closed the connection immediately. It either rejected the credentials or is "
+                "shutting down.",
+                "Check the user, password or credentials; %natslab status shows whether the server is up.",
             )
         return ClientError(
-            f"{action}: the connection to {server} was closed.", "Is the server up? %natslab status shows."
+            f"{action}: the connection to {server} was closed.",
+            "Check whether the server is up with %natslab status.",
         )
     if isinstance(error, nats.errors.OutboundBufferLimitError):
         return ClientError(
             f"{action}: {server} is not connected and the client's buffer is full.",
-            "%natslab status shows the server.",
+            "Check the server with %natslab status.",
         )
     if isinstance(error, (nats.errors.TimeoutError, TimeoutError, asyncio.TimeoutError)):
         waited = f" within {timeout:g} s" if timeout else ""
         return Timeout(
-            f"{action}: {server} did not answer{waited}.",
-            "Is it frozen or gone? %natslab status shows; --timeout waits longer.",
+            f"{action}: {server} did not respond{waited}.",
+            "It may be frozen or down. Check with %natslab status, or wait longer with --timeout.",
         )
     if isinstance(error, ConnectionRefusedError) or "connect call failed" in str(error).lower():
         return ClientError(
-            f"Nothing listens at {server}: connection refused.",
+            f"No server is listening at {server}: connection refused.",
             "Start that server, or leave out --server to use the lab of this notebook.",
         )
     if isinstance(error, nats.errors.NoServersError):
-        return ClientError(f"No server could be reached at {server}.", "Check the address and the login.")
+        return ClientError(
+            f"No server could be reached at {server}.", "Check the address and the credentials."
+        )
     if (tls_error := handshake_error(error, server)) is not None:
         return tls_error
     if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
         return ClientError(
-            f"{action}: a text holds half of a character (a lone surrogate).", "Write the whole character."
+            f"{action}: a string contains an incomplete Unicode character (a lone surrogate).",
+            "Replace it with the complete character.",
         )
     if isinstance(error, UnicodeError):
         return ClientError(
-            f"{server} is not an address: {error_text(error)}.", "Write it as nats://HOST:PORT"
+            f"{server} is not a valid address: {error_text(error)}.", "Use the format nats://HOST:PORT."
         )
     if isinstance(error, OSError):
         reason = error.strerror or error_text(error)
         return ClientError(f"{server} cannot be reached: {reason}.", "Check the address.")
     if isinstance(error, nats.errors.Error):
         return ClientError(
-            f"{action}: {error_text(error)}.", f"{server} said so; %natslab log shows the server's side."
+            f"{action}: {error_text(error)}.",
+            f"This error came from {server}; %natslab log may have more details.",
         )
     return ClientError(
         f"{action} failed: {type(error).__name__}: {error_text(error)}.",
-        "This is a fault of natslab; please report the line you typed.",
+        "This is a bug in natslab. Please report it, along with the command that you ran.",
     )
 
 

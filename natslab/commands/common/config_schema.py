@@ -57,14 +57,14 @@ class ListOf(FieldType):
 
 Schema = Mapping[str, Any]  # field name -> FieldType, or a nested Schema
 
-TEXT = FieldType("a text", "")
+TEXT = FieldType("a string", "")
 INT = FieldType("a whole number", 0, "100")
 BOOL = FieldType("true or false", False, "true")
 DURATION = FieldType("a duration", 0, "1h")
 SIZE = FieldType("a size", 0, "1MB")
 MESSAGE_SIZE = FieldType("a size", 0, "1MB", maximum=MAX_MESSAGE_SIZE)
 TIME = FieldType("a time", None, "2026-01-31T12:00:00Z")
-TEXT_MAP = FieldType("a mapping of texts", {}, "{team: shop}")
+TEXT_MAP = FieldType("a mapping of strings", {}, "{team: shop}")
 TEXT_LIST = ListOf("a list", [], '["orders.>"]', TEXT)
 DURATION_LIST = ListOf("a list", [], "[1s, 5s]", DURATION)
 
@@ -252,17 +252,20 @@ def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
     )
 
     if len(text) > _MAX_LENGTH:
-        raise CommandError(f"The configuration has {len(text):,} characters.", "Leave out what is no field.")
+        raise CommandError(
+            f"The configuration is too long ({len(text):,} characters).",
+            "Remove everything except the configuration fields.",
+        )
     config = parse_document(text, noun)
     if not isinstance(config, dict):
         raise CommandError(
-            f"The configuration of a {noun} is a mapping of fields, and this is {_short_repr(config)}.",
-            f"Write one field a line, for example: {_example_field(schema)}",
+            f"The {noun} configuration must be a mapping of fields, not {_short_repr(config)}.",
+            f"Write one field per line, for example: {_example_field(schema)}",
         )
     if "apiVersion" in config:
         raise CommandError(
-            f"This is a resource of Kubernetes; the configuration of the {noun} stands under its spec.",
-            "Give only that, with fields as the server writes them: max_age, not maxAge.",
+            f"This is a Kubernetes resource, not a plain {noun} configuration.",
+            "Use only the contents of its spec, with the server's field names: max_age, not maxAge.",
         )
     if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
         config = config["config"]
@@ -277,7 +280,7 @@ def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:
     except OSError as e:
         raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
     except UnicodeDecodeError:
-        raise CommandError(f"{str(path)!r} is no text.", "It holds YAML or JSON.") from None
+        raise CommandError(f"{str(path)!r} is not a text file.", "Specify a YAML or JSON file.") from None
     return parse_config(text, schema, noun)
 
 
@@ -334,7 +337,7 @@ def _unknown_field_error(
     location = f" in {path.rstrip('.')}" if path else ""
     hint = f"Did you mean {suggestion}?" if suggestion else available_hint(sorted(schema), limit=99)
     key = key if len(key) <= 60 else key[:59] + "…"
-    return CommandError(f"The configuration of a {noun} has no field {key!r}{location}.", hint)
+    return CommandError(f"The {noun} configuration has no field {key!r}{location}.", hint)
 
 
 def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
@@ -348,7 +351,8 @@ def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
             raise _wrong_type_error(path, value, kind.name, f"{path.rpartition('.')[2]}: {kind.example}")
         if kind.item_type is TEXT and "" in value:
             raise CommandError(
-                f"{path} holds an empty text.", 'A lone > is YAML\'s; put quotes around it: ">"'
+                f"{path} contains an empty string.",
+                'A bare > has a special meaning in YAML, so put it in quotes: ">"',
             )
         return [_convert_value(v, kind.item_type, f"{path}[{i}]", noun) for i, v in enumerate(value)]
     assert isinstance(kind, FieldType)
@@ -356,19 +360,19 @@ def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
         value = value.text if kind is TEXT else value.value
     converted = _convert_scalar(value, kind)
     if isinstance(converted, int) and abs(converted) > kind.maximum:
-        raise CommandError(f"{path}: {_short_repr(value)} is too large.", f"At most {kind.maximum}.")
+        raise CommandError(f"{path}: {_short_repr(value)} is too large.", f"The maximum is {kind.maximum}.")
     if converted is not None:
         return converted
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
         raise CommandError(
-            f"{path}: {value} are nanoseconds, as in the server's JSON.", f"Write the unit: {value}s"
+            f"{path}: {value} would be read as nanoseconds, as in the server's JSON.",
+            f"Add a unit, for example: {value}s",
         )
     if isinstance(kind, Choice) and isinstance(value, str):
         *choices, last = kind.choices
         raise CommandError(
-            f"{_short_repr(value)} is no {path.rpartition('.')[2].replace('_', ' ')}: "
-            f"{', '.join(choices)} or {last}.",
-            "Use one of these words.",
+            f"{_short_repr(value)} is not a valid {path.rpartition('.')[2].replace('_', ' ')}.",
+            f"Use {', '.join(choices)} or {last}.",
         )
     raise _wrong_type_error(path, value, kind.name, kind.example)
 
@@ -386,9 +390,9 @@ def check_no_conflict(body: Mapping[str, Any], merged: Mapping[str, Any], schema
             continue
         kind = schema.get(field)
         raise CommandError(
-            f"The cell body says {field}: {format_config_value(value, kind)}, and the line says "
+            f"The cell body sets {field} to {format_config_value(value, kind)}, but a flag sets it to "
             f"{format_config_value(current, kind)}.",
-            "Leave out one of the two.",
+            "Remove one of the two.",
         )
 
 
@@ -452,8 +456,8 @@ def _to_timestamp(value: Any) -> str | None:
 
 def _wrong_type_error(path: str, value: Any, expected: str, example: str) -> CommandError:
     """Return the error for a value at `path` that is not of the `expected` type."""
-    hint = f"Write for example: {example}" if example else "Put it in quotes."
-    return CommandError(f"{path} is {expected}, and {_short_repr(value)} is none.", hint)
+    hint = f"For example: {example}" if example else "Put it in quotes."
+    return CommandError(f"{path} must be {expected}, not {_short_repr(value)}.", hint)
 
 
 def _short_repr(value: Any) -> str:

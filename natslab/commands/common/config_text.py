@@ -66,7 +66,7 @@ def _unique_dict(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     for name, value in pairs:
         if name in fields:
-            raise CommandError(f"{name} is there twice.", "Leave one of the two.")
+            raise CommandError(f"The field {name} appears twice.", "Remove one of the two.")
         fields[name] = value
     return fields
 
@@ -119,8 +119,8 @@ _Loader.add_implicit_resolver(f"{_TAG}float", re.compile(r"[-+]?\d+[eE][-+]?\d+$
 def _limit_error(error: LimitError, noun: str) -> CommandError:
     """Return the CommandError for a configuration that exceeds a limit of the parser."""
     return CommandError(
-        f"The configuration of the {noun} cannot be read: {error}.",
-        "Write only its fields, with plain values.",
+        f"The {noun} configuration cannot be read: {error}.",
+        "Include only configuration fields with plain values.",
     )
 
 
@@ -132,17 +132,18 @@ def _syntax_error(error: Exception, noun: str) -> CommandError:
     problem = str(getattr(error, "problem", "") or getattr(error, "msg", "") or "")
     problem = "".join(c for c in problem if c.isprintable())
     hint = (
-        f"One field a line: max_msgs: 100. Check {place.removeprefix(' in ') or 'the brackets and quotes'}."
+        "Write one field per line, as in max_msgs: 100. Check "
+        f"{place.removeprefix(' in ') or 'the brackets and quotes'}."
     )
     if "alias" in problem or "anchor" in problem or "alias" in str(error):
-        hint = 'A text that begins with * needs quotes: "*.orders"'
+        hint = 'A string that starts with * needs quotes: "*.orders"'
     elif "mapping values" in problem:
-        hint = "A text that holds a colon and a blank needs quotes."
+        hint = "A string that contains a colon followed by a space needs quotes."
     elif "block end" in problem:
-        hint = "JSON stands between { and }; in YAML no line ends with a comma."
+        hint = "JSON must be enclosed in { and }, and YAML lines must not end with a comma."
     elif "tag" in problem:
-        hint = "Only plain values are read: texts, numbers, lists."
+        hint = "Only plain values are supported: strings, numbers and lists."
     elif "\\t" in problem:
-        hint = "YAML is indented with blanks, not with tabs."
+        hint = "Indent YAML with spaces, not tabs."
     reason = f": {problem}" if problem else ""
-    return CommandError(f"The configuration of the {noun} is neither YAML nor JSON{place}{reason}.", hint)
+    return CommandError(f"The {noun} configuration is not valid YAML or JSON{place}{reason}.", hint)

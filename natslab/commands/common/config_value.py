@@ -30,5 +30,6 @@ def join_surrogates(text: str) -> str:
         return text.encode("utf-16", "surrogatepass").decode("utf-16")
     except UnicodeDecodeError:
         raise CommandError(
-            f"{text[:40]!a} holds half of a character.", r"An emoji has two escapes: \ud83d\ude80"
+            f"{text[:40]!a} contains an incomplete Unicode character.",
+            r"An emoji needs two escape sequences, such as \ud83d\ude80",
         ) from None

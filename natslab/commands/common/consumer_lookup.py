@@ -32,9 +32,10 @@ async def pick_consumer(
     if not candidates:
         raise CommandError(
             f"{stream} has no consumers.",
-            f"Make one: {command('%js consumer add', stream, 'billing', flags='--pull --defaults')}",
+            "To create one, run: "
+            f"{command('%js consumer add', stream, 'billing', flags='--pull --defaults')}",
         )
-    raise CommandError("Which consumer?", available_hint(candidates))
+    raise CommandError("Specify a consumer.", available_hint(candidates))
 
 
 async def fetch_consumer_info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
@@ -89,20 +90,24 @@ async def explain_not_found(api: Api, stream: str, consumer: str, error: JetStre
             existing = await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers")
             message = f"{stream} has no consumer {consumer}."
             add_command = command("%js consumer add", stream, consumer, flags="--pull --defaults")
-            empty_hint = f"{stream} has no consumers: {add_command}"
+            empty_hint = f"{stream} has no consumers yet. To create this one, run: {add_command}"
             guess = did_you_mean(consumer, existing)
         elif error.code == NO_STREAM:
             existing = await api.list_all("STREAM.NAMES", "streams")
             message = f"There is no stream {stream}."
             if stream in existing:  # the leader accepted the deletion, but it is not committed yet
-                message = f"{stream} is being deleted: it is still listed, and cannot be used."
+                message = f"{stream} is being deleted. It is still listed, but can no longer be used."
                 return JetStreamError(
-                    message, "See: %js stream ls", error.code, error.status, error.description
+                    message,
+                    "To list the streams, run: %js stream ls",
+                    error.code,
+                    error.status,
+                    error.description,
                 )
             add_command = command(
                 "%js stream add", stream, flags=f"--subjects {quoted(stream.lower() + '.>')} --defaults"
             )
-            empty_hint = f"There are no streams: {add_command}"
+            empty_hint = f"There are no streams yet. To create this one, run: {add_command}"
             guess = did_you_mean(stream, existing)
         else:
             return error

@@ -253,7 +253,7 @@ class Context:
             self._use_attached(remote)
         if self.common.get("on"):
             if self.is_external:
-                raise CommandError("--on and --server name two places.", "Use one of them.")
+                raise CommandError("--on and --server cannot be used together.", "Use only one of them.")
             self.common["on"] = resolve_server(self.common["on"], self.lab).name
 
     def _use_attached(self, attached: Attached) -> None:
@@ -265,7 +265,9 @@ class Context:
         if attached.tape.over:
             raise LabError(f"{attached.name} is no longer attached.", "Attach it again: %natslab attach")
         if self.common.get("on"):
-            raise CommandError(f"--on names a server of a lab, and {attached.name} is none.", "Leave it out.")
+            raise CommandError(
+                f"--on selects a lab server, but {attached.name} is an external system.", "Omit --on."
+            )
         explicit = {
             name
             for name in (*_CONNECTION_FLAGS, "inbox_prefix", "as_name", "connection_name")
@@ -292,7 +294,8 @@ class Context:
         """
         if not client.is_connected:
             raise ClientError(
-                f"The connection to {self.target_name} is lost.", "%natslab status shows when it is back."
+                f"The connection to {self.target_name} was lost.",
+                "Use %natslab status to see when it has been restored.",
             )
         before = client.last_error
         try:
@@ -311,7 +314,10 @@ class Context:
         """
         chosen = self.common.get("as_name") or self.common.get("connection_name") or default
         if not chosen.isprintable() or len(chosen) > 100:
-            raise CommandError("That name cannot be used for a connection.", "Use a short name: --as audit")
+            raise CommandError(
+                "That name cannot be used for a connection.",
+                "Use a short, printable name, for example: --as audit",
+            )
         return str(chosen)
 
     @contextlib.asynccontextmanager
@@ -421,8 +427,8 @@ class Context:
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
                 raise ClientError(
-                    f"That needs the system account, and {self.target_name} is attached without it.",
-                    "Attach again with a second login: --system CONTEXT",
+                    f"This command needs the system account, but {self.target_name} was attached without it.",
+                    "Attach again and supply system account credentials with --system CONTEXT.",
                 )
             async with self._borrow(observer.client) as shared:
                 yield shared
@@ -482,8 +488,9 @@ class Context:
                 )
             if server.state == "frozen":
                 return ServerError(
-                    f"{server.name} is frozen and does not answer.",
-                    f"Let it go on: %natslab thaw {server.name}. What was sent may still arrive then.",
+                    f"{server.name} is frozen and is not responding.",
+                    f"Resume it with %natslab thaw {server.name}. Anything already sent may still be "
+                    "processed then.",
                 )
         return None
 
@@ -523,7 +530,9 @@ class Context:
         """Return the NatslabError that explains why connecting to `address` failed."""
         server = address.url
         if isinstance(error, ImportError):
-            return ClientError(f"{server} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp")
+            return ClientError(
+                f"{server} is a WebSocket address, which requires aiohttp.", "Run: pip install aiohttp"
+            )
         if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
             server = self.target_name
         result = client_errors.translate_error(error, action="Connecting", server=server, timeout=timeout)
@@ -571,7 +580,8 @@ def _check_inbox_prefix(text: str) -> str:
     check_subject(text.rstrip("."))
     if "*" in text or ">" in text:
         raise CommandError(
-            f"The inbox prefix {text!r} holds a wildcard.", "Use plain words: --inbox-prefix _INBOX_joe"
+            f"The inbox prefix {text!r} contains a wildcard.",
+            "Use a literal subject, for example: --inbox-prefix _INBOX_joe",
         )
     return text.rstrip(".")
 

@@ -76,11 +76,12 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
         parser = _Parser(text, names)
         evaluate = parser.parse_expression(0)
         if parser.next_token:
-            raise ValueError(f"{parser.next_token} does not belong there")
+            raise ValueError(f"{parser.next_token} was not expected at this position")
     except ValueError as e:
         raise CommandError(
-            f"The condition {text[:60]!r} cannot be read: {e}.",
-            f"It is about {', '.join(n for n in names if n.islower())}: {names[0]}.name contains 'x'",
+            f"The condition {text[:60]!r} cannot be parsed: {e}.",
+            f"The available variables are: {', '.join(n for n in names if n.islower())}. For example: "
+            f"{names[0]}.name contains 'x'",
         ) from None
 
     def holds(scope: Scope) -> bool:
@@ -89,17 +90,17 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
             result = evaluate({**scope, _BUDGET: _Budget()})
         except RecursionError:
             raise CommandError(
-                f"The condition {text[:60]!r} cannot be answered: it chains too many operations.",
-                "Make it shorter; `x in [...]` replaces many comparisons.",
+                f"The condition {text[:60]!r} cannot be evaluated: it chains too many operations.",
+                "Shorten it. For example, `x in [...]` can replace many comparisons.",
             ) from None
         except (TypeError, ValueError, ArithmeticError, re.error) as e:
             raise CommandError(
-                f"The condition {text[:60]!r} cannot be answered: {e}.",
-                "Look at a field's values with --json.",
+                f"The condition {text[:60]!r} cannot be evaluated: {e}.",
+                "Use --json to see the values of the fields.",
             ) from None
         if not isinstance(result, bool):
             raise CommandError(
-                f"The condition {text[:60]!r} is neither true nor false.", "Compare it with a value."
+                f"The condition {text[:60]!r} does not evaluate to true or false.", "Compare it with a value."
             )
         return result
 
@@ -134,7 +135,7 @@ class _Parser:
         while offset < end:
             match = _TOKEN.match(text, offset)
             if match is None:
-                raise ValueError(f"{text[offset:].strip()[0]!r} means nothing")
+                raise ValueError(f"{text[offset:].strip()[0]!r} is not a valid character here")
             kind = match.lastgroup or ""
             token = match[kind]
             self.tokens.append(
@@ -145,11 +146,11 @@ class _Parser:
 
     @property
     def next_token(self) -> str:
-        """The next token's text, without consuming it: "a text" for a string literal, "" at the end."""
+        """The next token's text, without consuming it: "a string" for a string literal, "" at the end."""
         return (
             self.tokens[-1][1]
             if self.tokens and self.tokens[-1][0] != "text"
-            else "a text"
+            else "a string"
             if self.tokens
             else ""
         )
@@ -165,9 +166,9 @@ class _Parser:
         """Consume the next token, which must be `symbol`. Raises ValueError if it is not."""
         if not self.accept(symbol):
             raise ValueError(
-                f"there is no {symbol} before {self.next_token}"
+                f"{symbol} is missing before {self.next_token}"
                 if self.next_token
-                else f"{symbol} is missing at its end"
+                else f"{symbol} is missing at the end"
             )
 
     def parse_expression(self, min_precedence: int) -> Evaluator:
@@ -236,7 +237,7 @@ class _Parser:
     def parse_primary(self) -> Evaluator:
         """Parse a literal, list, parenthesis, call, variable or predicate item, and return its evaluator."""
         if not self.tokens:
-            raise ValueError("something is missing at its end")
+            raise ValueError("it ends unexpectedly")
         kind, token = self.tokens.pop()
         if kind == "number":
             number = float(token) if "." in token else int(token)
@@ -259,7 +260,7 @@ class _Parser:
         if token in ("#", "."):  # the current item of a predicate, or a field of it
             if not self.predicates:
                 symbol = "a leading dot" if token == "." else "#"
-                raise ValueError(f"{symbol} is only for the items inside any(), all() and the like")
+                raise ValueError(f"{symbol} can only be used inside functions such as any() and all()")
             item = operator.itemgetter("#")
             return self.parse_field(item) if token == "." else item
         if kind == "name" and self.next_token == "(":
@@ -268,7 +269,7 @@ class _Parser:
             return lambda _: _CONSTANTS[token]
         if token in self.names:
             return lambda scope: scope.get(token)
-        raise ValueError(f"there is no {token}")
+        raise ValueError(f"{token} is not a known variable or value")
 
     def parse_call(self, name: str) -> Evaluator:
         """Parse the arguments of the function `name`, and return an evaluator for the call."""
@@ -278,7 +279,7 @@ class _Parser:
             self.expect(")")
             return lambda scope: _FUNCTIONS[name](argument(scope))
         if name not in _LIST_FUNCTIONS:
-            raise ValueError(f"there is no function {name}")
+            raise ValueError(f"{name} is not a known function")
         self.expect(",")
         braces = self.accept("{")
         self.predicates += 1
@@ -352,7 +353,7 @@ def _calculate(op: str, a: Any, b: Any) -> Any:
     if op == "+" and isinstance(a, str) and isinstance(b, str):
         return a + b
     if not isinstance(a, (int, float)) or not isinstance(b, (int, float)):
-        raise TypeError(f"{op} is for numbers")
+        raise TypeError(f"{op} only works on numbers")
     if op in ("**", "^"):  # expr returns a float, which also bounds the size
         a, b = float(a), float(b)
     result = _ARITHMETIC[op](a, b)

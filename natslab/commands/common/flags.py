@@ -49,7 +49,9 @@ class Duration(click.ParamType[float]):
             return float(value)
         secs = parse_seconds(value)
         if secs is None:
-            self.fail(f"{value!r} is not a duration; write 100ms, 2s or 1m30s.", param, ctx)
+            self.fail(
+                f"{value!r} is not a valid duration. Use a value such as 100ms, 2s or 1m30s.", param, ctx
+            )
         return secs
 
 
@@ -71,9 +73,9 @@ class Number(click.ParamType[int]):
         if number > MAX_INT:
             self.fail(f"{str(value)[:32]} is too large.", param, ctx)
         if number < self.low:
-            self.fail(f"{number} is less than {self.low}.", param, ctx)
+            self.fail(f"{number} is below the minimum of {self.low}.", param, ctx)
         if number > self.high:
-            self.fail(f"{number} is more than {self.high:,}.", param, ctx)
+            self.fail(f"{number} is above the maximum of {self.high:,}.", param, ctx)
         return number
 
 
@@ -91,9 +93,9 @@ class Size(click.ParamType[int]):
             return value
         nbytes = parse_size(value)
         if nbytes is None:
-            self.fail(f"{value!r} is not a size; write 512, 10KB or 1MB.", param, ctx)
+            self.fail(f"{value!r} is not a valid size. Use a value such as 512, 10KB or 1MB.", param, ctx)
         if nbytes > self.high:
-            self.fail(f"{value!r} is too large: {self.high:,} bytes at most.", param, ctx)
+            self.fail(f"{value!r} is above the maximum of {self.high:,} bytes.", param, ctx)
         return nbytes
 
 
@@ -110,7 +112,7 @@ class Nanos(click.ParamType[int]):
             return 0
         secs = parse_seconds(value)
         if secs is None:
-            self.fail(f"{value!r} is not a duration; write 100ms, 30s or 1h.", param, ctx)
+            self.fail(f"{value!r} is not a valid duration. Use a value such as 100ms, 30s or 1h.", param, ctx)
         return round(secs * 1e9)
 
 
@@ -124,7 +126,7 @@ class File(click.ParamType[Path]):
         if isinstance(value, Path):
             return value
         if "\0" in value:
-            self.fail("a file name cannot hold a NUL character.", param, ctx)
+            self.fail("a file name cannot contain a NUL character.", param, ctx)
         try:
             return Path(value).expanduser()
         except RuntimeError:
@@ -171,8 +173,8 @@ def switch(
 
 
 #: Flags that many commands share. JSON has the CLI's -j; the --json that natslab adds has no short form.
-FORCE = switch("--force", "-f", help="do it without being asked")
-JSON = switch("--json", "-j", help="show the facts as JSON")
+FORCE = switch("--force", "-f", help="confirm the operation")
+JSON = switch("--json", "-j", help="show the result as JSON")
 
 
 #: With one of these flags `sub` reads a stream instead of subscribing.
@@ -188,7 +190,7 @@ def require_force(force: bool, message: str, remedy: str) -> None:
     This replaces the CLI's confirmation prompt, which a cell cannot show.
     """
     if not force:
-        raise CommandError(message, f"Nothing was done. To do it: {remedy}")
+        raise CommandError(message, f"Nothing was done. To proceed: {remedy}")
 
 
 def split_commas(texts: Iterable[str]) -> list[str]:
@@ -228,36 +230,41 @@ def common_flags() -> list[click.Parameter]:
             "server_url",
             help="connect to these servers (comma-separated) instead of the lab",
         ),
-        opt("--user", help="user name, or a token when there is no password"),
-        opt("--password", help="password"),
-        opt("--token", help="token"),
+        opt("--user", help="user name, or a token if no password is given"),
+        opt("--password", help="password for --user"),
+        opt("--token", help="authentication token"),
         opt("--connection-name", help="name of the connection"),
         opt("--creds", type=LOCATION, help="credentials file"),
-        opt("--nkey", type=LOCATION, help="file with an nkey seed"),
-        opt("--jwt", help="user JWT; without --seed, a bearer token"),
-        opt("--seed", help="nkey seed for --jwt"),
-        opt("--tlscert", type=LOCATION, help="certificate file"),
-        opt("--tlskey", type=LOCATION, help="private key file"),
-        opt("--tlsca", type=LOCATION, help="certificate authority file"),
-        boolean("tlsfirst", help="TLS before anything else"),
+        opt("--nkey", type=LOCATION, help="file containing an NKey seed"),
+        opt("--jwt", help="user JWT; used as a bearer token if --seed is not given"),
+        opt("--seed", help="NKey seed for --jwt"),
+        opt("--tlscert", type=LOCATION, help="TLS client certificate file"),
+        opt("--tlskey", type=LOCATION, help="TLS private key file"),
+        opt("--tlsca", type=LOCATION, help="TLS certificate authority file"),
+        boolean("tlsfirst", help="perform the TLS handshake before the server sends INFO"),
         boolean("tls-first", hidden=True, help="the same as --tlsfirst"),
-        opt("--timeout", type=DURATION, default="5s", show_default=True, help="wait so long for an answer"),
+        opt("--timeout", type=DURATION, default="5s", show_default=True, help="how long to wait for a reply"),
         opt("--socks-proxy", help="connect through this SOCKS5 proxy: socks5://HOST:PORT"),
         opt("--js-api-prefix", help="subject prefix of the JetStream API"),
         opt("--js-event-prefix", help="subject prefix of JetStream events"),
         opt("--js-domain", help="JetStream domain"),
         opt("--domain", hidden=True, help="the same as --js-domain"),
         opt("--inbox-prefix", help="subject prefix of inboxes"),
-        opt("--colors", type=click.Choice(COLORS), help="accepted; outputs here have no colours"),
+        opt("--colors", type=click.Choice(COLORS), help="ignored: the output is not coloured"),
         opt("--context", help="use this context, by name or .json file; see `nats context`"),
         boolean("trace", help="show the API requests and replies"),
         click.Option(
-            ["--no-context"], is_flag=True, default=False, help="in a terminal: without the selected context"
+            ["--no-context"], is_flag=True, default=False, help="ignore the selected context (in a terminal)"
         ),
-        opt("--as", "as_name", help="the lab's client of this name does it"),
-        opt("--on", help="on this server of the lab"),
-        click.Option(["--force", "-f"], is_flag=True, default=False, help="do it on an attached NATS too"),
-        boolean("explain", help="say what it would do and show the bytes on the wire; do nothing"),
+        opt("--as", "as_name", help="run the command as the lab client with this name"),
+        opt("--on", help="connect to this lab server"),
+        click.Option(
+            ["--force", "-f"],
+            is_flag=True,
+            default=False,
+            help="allow the command to change an attached NATS system",
+        ),
+        boolean("explain", help="explain the command and show its protocol messages without running it"),
     ]
 
 

@@ -175,9 +175,9 @@ def guard_attached(command: Verb, context: Context) -> None:
     if attached is None or context.values.get("force") or context.common.get("force"):
         return
     if is_write(command, context):
-        reason = "this line would change something there"
+        reason = "this command would change it"
     elif _adds_traffic(context):
-        reason = "listening to all answers or advisories makes its servers send more"
+        reason = "subscribing to all replies or advisories increases its traffic"
     elif _subscribes(context):
         reason = ""
     else:
@@ -188,4 +188,6 @@ def guard_attached(command: Verb, context: Context) -> None:
         return
     if reason := reason or run(_interference_reason(context, attached)):
         flag = "-f" if any("-f" in param.opts for param in command.params) else "--force"
-        require_force(False, f"{attached.name} is not ours, and {reason}.", f"add {flag} to the line.")
+        require_force(
+            False, f"{attached.name} is an external system, and {reason}.", f"repeat the command with {flag}."
+        )

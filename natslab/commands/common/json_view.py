@@ -116,4 +116,6 @@ def get_field(fields: Mapping[str, Any], name: str, schema: Schema) -> Any:
         return JsonObject({}, kind)
     if isinstance(kind, FieldType):
         return kind.zero.copy() if isinstance(kind.zero, (list, dict)) else kind.zero
-    raise AttributeError(f"there is no {name!r} here; there is {', '.join(sorted({*fields, *schema}))}")
+    raise AttributeError(
+        f"there is no field {name!r}; the available fields are {', '.join(sorted({*fields, *schema}))}"
+    )

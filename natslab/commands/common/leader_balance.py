@@ -59,7 +59,7 @@ class Balanced(Text):
         for group in groups.values():
             if group.leader:
                 self.leaders[group.leader] += 1
-        lines = [f"{m.name}: {m.target} leads now, before it was {m.source}" for m in self.moves]
+        lines = [f"{m.name}: leadership moved from {m.source} to {m.target}" for m in self.moves]
         n = len(groups)
         counts = sorted(set(self.leaders.values()))
         per_server = f"{counts[0]}" if len(counts) == 1 else f"{counts[0]} to {counts[-1]}"
@@ -92,8 +92,9 @@ async def balance_leaders(
     if not movable:
         phrase = f"These {noun}s have" if len(groups) > 1 else f"This {noun} has"
         raise CommandError(
-            f"{phrase} one replica {'each' if len(groups) > 1 else 'only'}, so no other server can lead.",
-            "More replicas, in a cluster: %js stream edit NAME --replicas 3",
+            f"{phrase} only one replica{' each' if len(groups) > 1 else ''}, so no other server can become "
+            "leader.",
+            "In a cluster, add replicas with: %js stream edit NAME --replicas 3",
         )
     moves = plan_moves(movable)
     for move in moves:
@@ -106,19 +107,21 @@ async def balance_leaders(
         groups[move.name] = moved or await probes[move.name](MAX_PROBE_TIMEOUT)
         if not groups[move.name].leader:
             raise Timeout(
-                f"Nobody leads {noun} {move.name} since {move.source} stepped down.",
-                "%natslab status shows the servers.",
+                f"The {noun} {move.name} has had no leader since {move.source} stepped down.",
+                "Check the servers with %natslab status.",
                 "STREAM.INFO",
             )
     result = Balanced(noun, moves, {n: groups[n] for n in movable})
     result.notes += [
-        f"{m.name} is led by {groups[m.name].leader or 'nobody'}, and not by {m.target}."
+        f"the leader of {m.name} is {groups[m.name].leader or 'not yet elected'}; the intended leader was "
+        f"{m.target}."
         for m in moves
         if groups[m.name].leader != m.target
     ]
     if len(movable) < len(groups):
         n = len(groups) - len(movable)
         result.notes.append(
-            f"{n} with one replica stay{'s' if n == 1 else ''} where {'it is' if n == 1 else 'they are'}."
+            f"{n} {noun}{'' if n == 1 else 's'} with only one replica {'was' if n == 1 else 'were'} not "
+            "moved."
         )
     return result

@@ -146,7 +146,9 @@ async def transfer_leadership(
     before = await poll_leadership(probe, lambda group: bool(group.leader), api.timeout)
     if before is None:
         raise Timeout(
-            f"Nobody leads {label}, so nobody can step down.", "%natslab status shows the servers.", request
+            f"There is no leader to step down for {label}.",
+            "Check the servers with %natslab status.",
+            request,
         )
     _check_transferable(before, label, preferred, replicas_hint)
     if preferred == before.leader:
@@ -160,13 +162,13 @@ async def transfer_leadership(
     )
     if after is None:
         raise Timeout(
-            f"{before.leader} stepped down, and nobody leads {label} since.",
-            "An election takes up to 10 s; %js stream info shows who leads.",
+            f"{before.leader} stepped down, but no new leader has been elected for {label} yet.",
+            "An election can take up to 10 s. Check the leader with %js stream info.",
             request,
         )
     result = Led(label, before.leader, after.leader, time.monotonic() - started)
     if preferred and after.leader != preferred:
-        result.notes.append(f"{preferred} was preferred, and the servers elected {after.leader}.")
+        result.notes.append(f"{preferred} was preferred, but the servers elected {after.leader}.")
     return result
 
 
@@ -178,11 +180,12 @@ def _check_transferable(raft: Leadership, name: str, preferred: str | None, repl
     """
     if len(raft.peers) < 2:
         raise CommandError(
-            f"{name[0].upper()}{name[1:]} has one replica, on {raft.leader}, so no other server can lead it.",
+            f"{name[0].upper()}{name[1:]} has only one replica, on {raft.leader}, so no other server can "
+            "become its leader.",
             replicas_hint,
         )
     if preferred is not None and preferred not in raft.peers:
         raise CommandError(
-            f"{one_line(preferred, 40)} has no replica of {name}, so it cannot lead it.",
+            f"{one_line(preferred, 40)} has no replica of {name}, so it cannot become the leader.",
             available_hint(raft.peers),
         )

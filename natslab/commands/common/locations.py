@@ -27,10 +27,10 @@ def file_path(location: Path | str, flag: str) -> Path:
     """
     scheme = scheme_of(location)
     if scheme not in ("", "file"):
-        raise ClientError(f"--{flag} cannot be read from a {scheme}: URI.", "Name a file.")
+        raise ClientError(f"--{flag} cannot be read from a {scheme}: URI.", "Specify a file.")
     path = _expand_path(str(location)[len("file://") :] if scheme else str(location), flag)
     if not os.path.isfile(path):
-        raise ClientError(f"There is no file {path[:300]!r} (--{flag}).", "Check the name of the file.")
+        raise ClientError(f"The file {path[:300]!r} (--{flag}) does not exist.", "Check the file name.")
     return Path(path)
 
 
@@ -54,8 +54,8 @@ def _expand_path(path: str, flag: str) -> str:
     unset = [match[0] for match in _VARIABLE.finditer(path) if not os.environ.get(match[1] or match[2])]
     if unset and not os.path.isfile(expanded):
         raise ClientError(
-            f"There is no file {path[:300]!r} (--{flag}): {unset[0][:60]} is not set.",
-            "Set the variable, or write the path in full.",
+            f"The file {path[:300]!r} (--{flag}) was not found because {unset[0][:60]} is not set.",
+            "Set the variable, or use the full path.",
         )
     return expanded
 
@@ -68,7 +68,9 @@ def read_file(path: Path) -> str:
         reason = getattr(error, "strerror", None) or error
         raise ClientError(f"{str(path)!r} cannot be read: {reason}.", "Check the file.") from None
     except ValueError:
-        raise ClientError(f"{str(path)!r} is no text.", "Name the file that holds the login.") from None
+        raise ClientError(
+            f"{str(path)!r} is not a text file.", "Specify the file that contains the credentials."
+        ) from None
 
 
 def read(location: Path | str, flag: str) -> str:
@@ -91,7 +93,8 @@ def read(location: Path | str, flag: str) -> str:
             return decode_text(base64.b64decode("".join(text.partition(",")[2].split()), validate=True))
         except ValueError:
             raise ClientError(
-                f"The data: URI of --{flag} is damaged.", "Embed the file again: nats context add --embed"
+                f"The data: URI given for --{flag} is invalid.",
+                "Embed the file again: nats context add --embed",
             ) from None
     if scheme == "nsc":
         from natslab.auth import profile  # slow to import
@@ -99,8 +102,8 @@ def read(location: Path | str, flag: str) -> str:
         return profile.credentials(text)
     if scheme == "op":
         raise ClientError(
-            f"--{flag} names a 1Password secret (op://), which natslab does not read.",
-            "Put it into a variable with `op read` or `op run`, and write env://NAME.",
+            f"--{flag} refers to a 1Password secret (op://), which natslab cannot read.",
+            "Put it in an environment variable with `op read` or `op run`, and use env://NAME.",
         )
     return read_file(file_path(location, flag))
 

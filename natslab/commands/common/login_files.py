@@ -53,15 +53,17 @@ def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
         except NatslabError as error:
             if not has_user:
                 raise
-            notices.warn(f"--{kind} is not used. {error.what}")
+            notices.warn(f"--{kind} is ignored. {error.what}")
     if not fields and not in_url:
         if "password" in given:
-            raise CommandError("--password is given without --user.", "Name the user too.")
+            raise CommandError("--password requires --user.", "Add --user NAME.")
         if "seed" in given:
-            raise CommandError("--seed is given without --jwt.", "Add --jwt; for an nkey use --nkey FILE.")
+            raise CommandError(
+                "--seed requires --jwt.", "Add --jwt, or use --nkey FILE to authenticate with an NKey."
+            )
     for name in sorted(given - used):
         winner = "the credentials in the URL" if in_url else "other credentials"
-        notices.warn(f"--{name} is not used, because {winner} take precedence.")
+        notices.warn(f"--{name} is ignored because {winner} take precedence.")
     return Credentials(**fields)
 
 
@@ -92,7 +94,7 @@ def _read_keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
         token = parse_creds(locations.read_secret(flags["jwt"], "jwt"))[0]
         if not token:
             raise ClientError(
-                "--jwt is not a JWT.", "Give the JWT itself (eyJ…), or its file as file://PATH."
+                "--jwt is not a JWT.", "Pass the JWT itself (eyJ…), or its file as file://PATH."
             )
         if not flags.get("seed"):
             return {"jwt": token}  # a bearer token
@@ -111,7 +113,7 @@ def _read_keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
     if not token or not seed:
         raise ClientError(
             f"{source} is not a credentials file.",
-            "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
+            "A credentials file contains a user JWT and an NKey seed, each between BEGIN and END lines.",
         )
     return {"jwt": token, "seed": _extract_user_seed(seed, source)}
 
@@ -122,8 +124,12 @@ def _extract_user_seed(text: str, source: str) -> str:
 
     match = _SEED.search(text)
     if match is None:
-        raise ClientError(f"{source} holds no nkey seed.", "A seed has 58 letters and begins with SU.")
+        raise ClientError(
+            f"{source} does not contain an NKey seed.", "A seed is 58 characters long and starts with SU."
+        )
     if (kind := keys.kind_of(match[0])) != "user":
-        problem = f"the seed of a key of the kind {kind}" if kind else "a damaged seed"
-        raise ClientError(f"{source} holds {problem}.", "A user's seed has 58 letters and begins with SU.")
+        problem = f"a seed of type {kind}" if kind else "an invalid seed"
+        raise ClientError(
+            f"{source} contains {problem}.", "A user seed is 58 characters long and starts with SU."
+        )
     return match[0]

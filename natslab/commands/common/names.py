@@ -21,18 +21,18 @@ def check_name(name: str, noun: str) -> str:
     non-ASCII spaces are refused too.
     """
     if not name:
-        raise CommandError(f"The name of the {noun} is empty.", "Give it one, for example ORDERS")
+        raise CommandError(f"The {noun} name is empty.", "Specify a name, for example ORDERS.")
     match = _INVALID_CHAR.search(name)
     if match is not None:
         suggestion = re.sub(r"-{2,}", "-", _INVALID_CHAR.sub("-", name)).strip("-")[:60]
-        char = {" ": "a blank", ".": "a dot", "\t": "a tab"}.get(match[0], repr(match[0]))
+        char = {" ": "a space", ".": "a dot", "\t": "a tab"}.get(match[0], repr(match[0]))
         raise CommandError(
-            f"{name[:60]!r} cannot be the name of a {noun}: it holds {char}.",
-            f"Use letters, digits, - and _{': ' + suggestion if suggestion else ''}",
+            f"{name[:60]!r} is not a valid {noun} name because it contains {char}.",
+            f"Use only letters, digits, - and _{', for example: ' + suggestion if suggestion else '.'}",
         )
     if (length := len(name.encode())) > _MAX_BYTES:
-        unit = "letters" if name.isascii() else "bytes"
-        raise CommandError(f"The name of the {noun} has {length} {unit}.", f"Use at most {_MAX_BYTES}.")
+        unit = "characters" if name.isascii() else "bytes"
+        raise CommandError(f"The {noun} name is too long ({length} {unit}).", f"Use at most {_MAX_BYTES}.")
     return name
 
 
@@ -43,12 +43,14 @@ def is_internal(stream: str) -> bool:
 
 def all_streams_flag() -> list[click.Parameter]:
     """Return, in a list, the --all flag that a group shares; its commands pass it to `pick_stream`."""
-    return [click.Option(["--all/--no-all", "-a"], default=False, help="also the streams of buckets")]
+    return [
+        click.Option(["--all/--no-all", "-a"], default=False, help="include the streams that back buckets")
+    ]
 
 
 def hidden_streams_note(n: int) -> str:
     """Return the note that a listing omits `n` streams that back buckets."""
-    return f"{n} {'stream' if n == 1 else 'streams'} of buckets not shown; --all shows all."
+    return f"{n} bucket {'stream is' if n == 1 else 'streams are'} hidden; use --all to show every stream."
 
 
 async def pick_stream(api: Api, name: str | None, all: bool = False) -> str:
@@ -63,5 +65,7 @@ async def pick_stream(api: Api, name: str | None, all: bool = False) -> str:
     if len(candidates) == 1:
         return str(candidates[0])
     if not candidates:
-        raise CommandError("There is no stream yet.", "Make one: %js stream add ORDERS --subjects 'orders.>'")
-    raise CommandError("Which stream?", available_hint(candidates))
+        raise CommandError(
+            "There are no streams yet.", "To create one, run: %js stream add ORDERS --subjects 'orders.>'"
+        )
+    raise CommandError("Specify a stream.", available_hint(candidates))

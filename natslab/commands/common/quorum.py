@@ -85,12 +85,12 @@ def describe_lost_quorum(
     causes = describe_unreachable(missing, unreachable)
     hint = "; ".join(recovery_commands(missing, unreachable))
     if len(members) == 1:
-        return f"{label} is only on {members[0]}: {causes}.", hint
-    remain = f"only {left} {'is' if left == 1 else 'are'} there" if left else "none is there"
+        return f"{label} exists only on {members[0]}, and {causes}.", hint
+    remain = f"only {left} {'is' if left == 1 else 'are'} reachable" if left else "none is reachable"
     if left == 1 and origin in members and origin not in missing:
-        remain = f"{origin} is alone"
+        remain = f"only {origin} is reachable"
     return (
-        f"{label} decides nothing without {quorum} of its {len(members)} servers, and {remain}: {causes}.",
+        f"{label} needs {quorum} of its {len(members)} servers for a quorum, but {remain}: {causes}.",
         hint,
     )
 
@@ -100,7 +100,7 @@ def majority_hint(fleet: Fleet, members: Sequence[str], origin: str) -> str:
     state_of, links = server_states(fleet), link_states(fleet)
     for name in state_of:
         if name != origin and len(reachable_from(name, state_of, links) & set(members)) > len(members) // 2:
-            return f"; or ask the others, who decide: --on {name}"
+            return f"; or connect to the side that has a quorum: --on {name}"
     return ""
 
 

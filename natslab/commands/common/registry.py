@@ -27,23 +27,29 @@ Wire = Callable[[Any], list[str]]
 #: The nats CLI commands that natslab omits: group -> their names -> what to do instead.
 LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
     "nats": {
-        ("backup",): "All streams of an account: %nats account backup FOLDER",
-        ("restore",): "All streams of an account: %nats account restore FOLDER",
-        ("plugins",): "A program of your own is a line of Python, or of a terminal.",
+        ("backup",): "To back up all streams of an account, use %nats account backup FOLDER",
+        ("restore",): "To restore all streams of an account, use %nats account restore FOLDER",
+        ("plugins",): "Run your own programs from Python or from a terminal instead.",
     },
-    "bench": {("oldjs",): "With today's clients: %nats bench js --help"},
+    "bench": {("oldjs",): "Use the benchmarks for the current JetStream API: %nats bench js --help"},
     "server": {
         (
             "stream-check",
             "consumer-check",
-        ): "What the replicas of all streams say: %nats audit gather, analyze"
+        ): "To check the replicas of all streams, use %nats audit gather and %nats audit analyze."
     },
     "check": {
-        ("exporter",): "Each check has --format prometheus, and --outfile for a file that is collected."
+        (
+            "exporter",
+        ): "Run a check with --format prometheus, and use --outfile to write a file for a collector."
     },
-    "context": {("edit", "vi"): "A line changes what it names: %nats context add NAME --server URL"},
-    "exports": {("kv",): "A bucket is subjects, $KV.BUCKET.> and those of its stream's API: exports add"},
-    "imports": {("kv",): "A bucket is subjects, $KV.BUCKET.> and those of its stream's API: imports add"},
+    "context": {("edit", "vi"): "To change individual settings, use %nats context add NAME --server URL"},
+    "exports": {
+        ("kv",): "Use exports add to export $KV.BUCKET.> and the API subjects of the bucket's stream."
+    },
+    "imports": {
+        ("kv",): "Use imports add to import $KV.BUCKET.> and the API subjects of the bucket's stream."
+    },
     "errors": {
         (
             "edit",
@@ -51,7 +57,7 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
             "add",
             "new",
             "validate",
-        ): "The server's own developers keep that list: %nats errors ls"
+        ): "The error list is maintained by the nats-server developers. To view it, use %nats errors ls"
     },
 }
 
@@ -78,7 +84,7 @@ def _help_flag() -> click.Option:
         is_eager=True,
         expose_value=False,
         callback=_on_help_flag,
-        help="this help",
+        help="show this help",
     )
 
 
@@ -135,9 +141,9 @@ class Verb(click.Command):
         _write_flags(formatter, ctx, [p for p in self.params if p.name not in self.root_flags])
         if self.common:
             formatter.write_paragraph()
-            formatter.write_text("Flags of all verbs: %nats --help")
+            formatter.write_text("For the flags common to all commands, see %nats --help")
         if self.example:
-            with formatter.section("For example"):
+            with formatter.section("Example"):
                 formatter.write_text(self.example)
 
 
@@ -165,7 +171,7 @@ def _write_flags(formatter: click.HelpFormatter, ctx: click.Context, params: lis
         formatter.write_dl(rows)
     if unsupported:
         formatter.write_paragraph()
-        formatter.write_text(f"Flags of the CLI that are not possible here yet: {', '.join(unsupported)}")
+        formatter.write_text(f"nats CLI flags that are not supported yet: {', '.join(unsupported)}")
 
 
 _NEGATED_FORM = re.compile(r" / --no-[\w-]+")
@@ -257,12 +263,12 @@ class Group(click.Command):
                     param.name = f"{param.name}_flag"
             if self.has_common_flags and "--json" not in taken:
                 params.append(
-                    click.Option(["--json/--no-json"], default=False, help="show the facts as JSON")
+                    click.Option(["--json/--no-json"], default=False, help="show the result as JSON")
                 )
             if "--quiet" not in taken:
                 short = [] if "-q" in taken else ["-q"]
                 params.append(
-                    click.Option(["--quiet/--no-quiet", *short], default=False, help="show nothing")
+                    click.Option(["--quiet/--no-quiet", *short], default=False, help="suppress the output")
                 )
             for param in params:
                 if isinstance(param.type, click.Choice):
@@ -342,29 +348,31 @@ class Group(click.Command):
 
     def format_usage(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the group's usage line to `formatter`."""
-        formatter.write_usage(f"%{ctx.command_path}", "VERB …")
+        formatter.write_usage(f"%{ctx.command_path}", "COMMAND …")
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         """Write the group's commands, a root group's flags, and any example to `formatter`."""
         load_command(self, "")
-        with formatter.section("Verbs"):
+        with formatter.section("Commands"):
             formatter.write_dl(
                 [(", ".join((n, *c.aliases)), c.short_help or "") for n, c in self.commands.items()]
             )
         if self.name in ROOTS:
             _write_flags(formatter, ctx, self.params)
         if self.example:
-            with formatter.section("For example"):
+            with formatter.section("Example"):
                 formatter.write_text(self.example)
 
 
 NATS = Group(
-    "nats", help="The nats command line, on the lab of this notebook.", example='%nats pub orders.new "hello"'
+    "nats",
+    help="Run nats CLI commands on the lab of this notebook.",
+    example='%nats pub orders.new "hello"',
 )
-NATSLAB = Group("natslab", help="The lab of this notebook.", flags=False, example="%natslab up")
+NATSLAB = Group("natslab", help="Manage the lab of this notebook.", flags=False, example="%natslab up")
 JS = Group(
     "js",
-    help="JetStream: the same verbs as in %nats, so that %js stream ls is %nats stream ls.",
+    help="Run JetStream commands. %js is a shorthand: %js stream ls is the same as %nats stream ls.",
     example="%js stream add ORDERS --subjects 'orders.>'",
 )
 ROOTS = {"nats": NATS, "natslab": NATSLAB, "js": JS}
@@ -457,7 +465,7 @@ def _add_shell_hint(args: list[str], error: CommandError) -> CommandError:
     if not operator:
         return error
     return CommandError(
-        f"{error.what} The {operator} is an ordinary word here.",
+        f"{error.what} The shell operator {operator} has no special meaning here.",
         shell.shell_operator_hint(operator),
         operator,
     )
@@ -545,24 +553,26 @@ def _unknown_command_error(group: Group, name: str) -> CommandError:
     """Return the error for a command that `group` does not have, with the best available suggestion."""
     left_out = {alias: hint for names, hint in LEFT_OUT.get(group.name or "", {}).items() for alias in names}
     if name in left_out:
-        return CommandError(f"natslab has no `{group.path} {name}`.", left_out[name], name)
+        return CommandError(f"natslab does not support `{group.path} {name}`.", left_out[name], name)
     if group is NATSLAB and name == "isolate":
         return CommandError(
-            "There is no verb 'isolate' in natslab.",
-            "To cut all wires of a server: %natslab cut --isolate n1",
+            "natslab has no command 'isolate'.",
+            "To cut all of a server's links, run: %natslab cut --isolate n1",
             name,
         )
     other_root = NATSLAB if group is NATS else NATS
     if name in other_root.names():
         return CommandError(
-            f"There is no verb {_short_repr(name)} in {group.path}.",
+            f"{group.path} has no command {_short_repr(name)}.",
             f"Did you mean %{other_root.name} {name}?",
             name,
         )
     # Short aliases are similar to almost anything, so do not suggest them.
     candidates = [n for n in group.names() if len(n) > 2 or n in group.commands]
-    hint = did_you_mean(name, [*candidates, "help"], 0.65) or f"What there is: %{group.path} --help"
-    return CommandError(f"There is no verb {_short_repr(name)} in {group.path}.", hint, name)
+    hint = (
+        did_you_mean(name, [*candidates, "help"], 0.65) or f"To list the commands, run: %{group.path} --help"
+    )
+    return CommandError(f"{group.path} has no command {_short_repr(name)}.", hint, name)
 
 
 def _short_repr(text: str) -> str:
@@ -573,31 +583,37 @@ def _short_repr(text: str) -> str:
 def _extra_args_error(command: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
     """Return the error for the surplus arguments `rest`, with a hint at the most likely mistake."""
     extra = " ".join(rest)
-    message = f"{command.name} cannot use the words {_short_repr(extra)}."
+    message = f"Unexpected argument{'s' if len(rest) > 1 else ''} {_short_repr(extra)} for {command.name}."
     payload = next((v for k, v in ctx.params.items() if k in ("body", "payload") and isinstance(v, str)), "")
     texts = (*(v for v in ctx.params.values() if isinstance(v, str)), *rest)
     # word processors turn -- into these
     if dashed := next((text for text in texts if text[:1] in ("–", "—")), ""):
-        return CommandError(message, f"A flag begins with two dashes: --{dashed.lstrip('–—-')[:20]}", rest[0])
+        return CommandError(
+            message, f"A flag starts with two hyphens: --{dashed.lstrip('–—-')[:20]}", rest[0]
+        )
     has_unit_flag = any(
         p.type.name in ("duration", "size") and _was_given(ctx, p.name or "") for p in command.params
     )
     if has_unit_flag and rest[0].isalpha() and (parse_seconds(f"1{rest[0]}") or parse_size(f"1{rest[0]}")):
-        return CommandError(message, f"A number and its unit are one word: 10{rest[0]}", rest[0])
+        return CommandError(
+            message, f"Write the number and its unit without a space, as in 10{rest[0]}", rest[0]
+        )
     if lost_json_quotes(" ".join([payload, *rest])):
         return CommandError(message, LOST_QUOTES_HINT, rest[0])
     if command.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
-        return CommandError(message, f"One at a time: %natslab {command.name} {rest[0]}", rest[0])
+        return CommandError(
+            message, f"Specify one server at a time: %natslab {command.name} {rest[0]}", rest[0]
+        )
     if command.name == "term":
-        return CommandError(message, f"The reason goes after a flag: --reason {_short_repr(extra)}", rest[0])
+        return CommandError(message, f"Pass the reason with a flag: --reason {_short_repr(extra)}", rest[0])
     if payload:
-        return CommandError(message, "Put quotes around a text with blanks: 'like this'", rest[0])
-    return CommandError(message, f"Help: %{ctx.command_path} --help", rest[0])
+        return CommandError(message, "Put quotes around text that contains spaces: 'like this'", rest[0])
+    return CommandError(message, f"For usage, run: %{ctx.command_path} --help", rest[0])
 
 
 LOST_QUOTES_HINT = (
-    "Single quotes around JSON keep its double quotes: '{\"id\": 1}'; or put it in the cell body: "
-    "%%nats pub SUBJECT"
+    "Wrap JSON in single quotes to keep its double quotes, as in '{\"id\": 1}', or put it in the cell "
+    "body of %%nats pub SUBJECT"
 )
 _UNQUOTED_JSON = re.compile(r"^\s*[\[{]+\s*[A-Za-z_][\w-]*\s*:")
 
@@ -613,28 +629,28 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
     command = ctx.command if ctx is not None else root
     name = command.name or ""
     path = ctx.command_path if ctx is not None else name
-    hint = f"Help: %{path} --help"
+    hint = f"For usage, run: %{path} --help"
     if isinstance(error, click.NoSuchOption):
         option = error.option_name
         add_command = ctx.parent.command.find("add") if ctx and ctx.parent and name == "edit" else None
         if add_command is not None and any(option in p.opts for p in add_command.params):
             return CommandError(
-                f"{option} cannot be changed: it stays as it was when it was made.",
-                f"Make another one: %{path.removesuffix('edit')}add --help",
+                f"{option} can only be set at creation and cannot be changed.",
+                f"Create a new one instead. See: %{path.removesuffix('edit')}add --help",
                 option,
             )
         suggestions = _suggest_flag(command, option)
         if root is NATSLAB and option in _CONNECTION_FLAGS:
             return CommandError(
-                f"{name} has no {option}: %natslab works on servers of its own.",
-                f"A line for another server says where: %nats {option} … rtt",
+                f"{name} does not accept {option}, because %natslab manages its own servers.",
+                f"To use another server, pass the flag to a %nats command: %nats {option} … rtt",
                 option,
             )
         if suggestions:
             hint = f"Did you mean {suggestions[0]}?"
         elif isinstance(command, Verb) and any(p.name in ("body", "payload") for p in command.params):
-            hint = f"A text that begins with a dash goes after --: %{path} … -- {option[:20]}"
-        return CommandError(f"There is no flag {_short_repr(option)} for {name}.", hint, option)
+            hint = f"Put -- before text that starts with a hyphen: %{path} … -- {option[:20]}"
+        return CommandError(f"Unknown flag {_short_repr(option)} for {name}.", hint, option)
     if isinstance(error, click.MissingParameter):
         param = error.param
         param_name = param.name if param is not None else "an argument"
@@ -659,12 +675,12 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
         command_path = " ".join([root.name or "", *_command_names(root, args)])
         return CommandError(
             f"{error.option_name} {requirement} {'a ' if requirement == 'needs' else ''}value.",
-            f"Help: %{command_path} --help",
+            f"For usage, run: %{command_path} --help",
             error.option_name,
         )
     if isinstance(error, click.ClickException):
         return CommandError(f"{name}: {_as_sentence(error.message)}", hint)
-    return CommandError(f"{_short_repr(' '.join(args))} cannot be understood.", hint)
+    return CommandError(f"{_short_repr(' '.join(args))} cannot be parsed.", hint)
 
 
 def _command_names(root: Group, args: list[str]) -> list[str]:

@@ -36,7 +36,7 @@ class Column:
 
 def full_flag(run: F) -> F:
     """Decorate a command function with the flag --full, which also shows the unstable columns."""
-    return switch("--full", help="show also the columns that differ from run to run")(run)
+    return switch("--full", help="also show the columns that vary between runs")(run)
 
 
 def visible_columns(columns: Sequence[Column], full: bool, sort: str | None = None) -> list[Column]:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from natslab.lab import Lab, LabServer
 
 #: The help text for a server argument.
-SERVER_HELP = "a server's name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
+SERVER_HELP = "a server name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
 
 _ROLE = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\)", re.IGNORECASE)
 
@@ -70,7 +70,7 @@ def resolve_link_end(spec: str, lab: Lab) -> LinkEnd:
     if len(clusters) > 1 and spec not in lab.fleet.servers and not is_role(spec):
         names = [*clusters, *lab.fleet.servers]
         raise CommandError(
-            f"There is neither a server nor a cluster called {spec!r} in this lab.",
+            f"This lab has no server or cluster named {spec!r}.",
             available_hint(names, len(names)),
         )
     server = resolve_server(spec, lab)
@@ -106,7 +106,7 @@ def _resolve_server(spec: str, lab: Lab) -> ServerRef:
         return ServerRef(lab.server(lab.leader()), "the meta leader")
     match = _ROLE.fullmatch(spec.strip())
     if match is None:
-        raise CommandError(f"{spec!r} says no server.", f"Write {SERVER_HELP}.")
+        raise CommandError(f"{spec!r} does not identify a server.", f"Use {SERVER_HELP}.")
     role, stream, consumer = match[1].lower(), match[2], match[3]
     group = f"{stream} > {consumer}" if consumer else stream
     if role == "leader":
@@ -114,8 +114,8 @@ def _resolve_server(spec: str, lab: Lab) -> ServerRef:
     followers = lab.followers(stream, consumer)
     if not followers:
         raise CommandError(
-            f"{group} has no followers: only {lab.leader(stream, consumer)} has it.",
-            f"Give it more replicas: {command('%js stream edit', stream, flags='--replicas 3')}",
+            f"{group} has no followers because its only replica is on {lab.leader(stream, consumer)}.",
+            f"To add replicas, run: {command('%js stream edit', stream, flags='--replicas 3')}",
         )
     running = [name for name in followers if lab.fleet.servers[name].state in ("up", "lame duck")]
     return ServerRef(lab.server((running or followers)[0]), f"a follower of {group}")
@@ -138,9 +138,10 @@ def pick_server(spec: str | None, states: tuple[str, ...] = ()) -> ServerRef:
         return ServerRef(lab.server(candidates[0]), f"which was {state}")
     if len(candidates) > 1:
         raise CommandError(
-            f"Which server? {join_names(candidates)} are {format_states(lab, candidates)}.", "Name one."
+            f"More than one server qualifies: {join_names(candidates)} are {format_states(lab, candidates)}.",
+            "Specify one of them.",
         )
-    raise CommandError("Which server?", available_hint(lab.fleet.servers))
+    raise CommandError("Specify a server.", available_hint(lab.fleet.servers))
 
 
 def format_states(lab: Lab, names: list[str]) -> str:

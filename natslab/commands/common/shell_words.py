@@ -94,7 +94,9 @@ def _tokenize(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
                 first_line = lineno
         if c == "\\":
             if i == len(text):
-                raise CommandError("The line ends in a backslash.", "Take it away, or write two to mean one.")
+                raise CommandError(
+                    "The command ends with a backslash.", "Remove it, or write two for a literal backslash."
+                )
             if text.startswith("\r\n", i):
                 i += 1
             if text[i] == "\n":
@@ -170,9 +172,9 @@ def _unclosed_quote_error(quote: str, rest: str) -> CommandError:
     """Return the error for a quote that is opened before `rest` and never closed."""
     name = "single" if quote == "'" else "double"
     return CommandError(
-        f"A {name} quote is opened before {_excerpt(rest)} and never closed.",
-        f"Close it with {quote}, put double quotes around an apostrophe, or put the text in the cell body: "
-        "%%nats pub SUBJECT",
+        f"The {name} quote before {_excerpt(rest)} is never closed.",
+        f"Close it with {quote}. If the text contains an apostrophe, wrap it in double quotes or put it in "
+        "the cell body of %%nats pub SUBJECT",
     )
 
 
@@ -190,8 +192,14 @@ def find_shell_operator(words: list[str]) -> str:
 def shell_operator_hint(operator: str) -> str:
     """Return a hint that a magic has no shell; for a redirection, also how to write to a file."""
     if ">" in operator:
-        return "There is no shell behind the magic. Into a file: x = %nats …, and write str(x) there."
-    return "There is no shell behind the magic: no pipes, redirections or &&; one command a line."
+        return (
+            "Magics do not run in a shell, so redirection is not supported. To save the output, "
+            "assign it with x = %nats … and write str(x) to a file."
+        )
+    return (
+        "Magics do not run in a shell, so pipes, redirection and && are not supported. Write one "
+        "command per line."
+    )
 
 
 def interpolate(word: str, names: Mapping[str, Any] | None = None) -> str:
@@ -206,8 +214,9 @@ def interpolate(word: str, names: Mapping[str, Any] | None = None) -> str:
     if names is None:
         if (namespace := current_session().namespace) is None:
             raise CommandError(
-                f"{_excerpt(word[start:])} is Python, and there is no notebook here to evaluate it in.",
-                "Write the value itself; {=expr} works in a cell.",
+                f"{_excerpt(word[start:])} is a Python expression, which can only be evaluated in a "
+                "notebook.",
+                "Use the literal value instead; {=expr} works only in a cell.",
             )
         names = namespace()
     literals, expressions = _split_expressions(word)
@@ -267,7 +276,7 @@ def bare_variable_notes(words: list[str], names: Mapping[str, Any]) -> list[str]
     texts = [text for word in words for text in _split_expressions(word)[0]]
     references = {m[0]: m[1] or m[2] for text in texts for m in _BARE_VARIABLE.finditer(text)}
     return [
-        f"{typed} was taken as it is; the value of {name} is {{={name}}}."
+        f"{typed} was used literally. To insert the value of {name}, write {{={name}}}."
         for typed, name in references.items()
         if name in names
     ]
@@ -276,7 +285,10 @@ def bare_variable_notes(words: list[str], names: Mapping[str, Any]) -> list[str]
 def body_expression_notes(body: str, names: Mapping[str, Any]) -> list[str]:
     """Return, in a list, a note that a cell body is literal if it has `{=name}` for a variable; else []."""
     if any(name in names for name in _EXPRESSION_START.findall(body)):
-        return ["a cell body is taken as it is, {=…} too; in the line it gives the value."]
+        return [
+            "a cell body is used literally, including any {=…}. Expressions are only evaluated on the "
+            "command line."
+        ]
     return []
 
 
@@ -296,8 +308,8 @@ def _parse_expression(word: str, start: int) -> tuple[str, int]:
         else:
             return code, end + 1
     raise CommandError(
-        f"{_excerpt(word[start - 2 :])} is not a Python expression between {{= and }}.",
-        "Write for example {=lab.url}",
+        f"{_excerpt(word[start - 2 :])} does not contain a valid Python expression between {{= and }}.",
+        "For example: {=lab.url}",
     )
 
 
@@ -308,10 +320,10 @@ def _evaluate(code: str, names: Mapping[str, Any]) -> Any:
     except Exception as e:
         missing = isinstance(e, NameError)
         raise CommandError(
-            f"{{={code}}} fails: {type(e).__name__}: {e}.",
-            "Run the cell that makes it first."
+            f"{{={code}}} raised {type(e).__name__}: {e}.",
+            "Run the cell that defines the name first."
             if missing
-            else "Run the expression in a cell of its own first.",
+            else "Try the expression in a separate cell first.",
         ) from None
 
 
@@ -341,6 +353,6 @@ def encode_payload(text: str) -> bytes:
         return text.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:
         raise CommandError(
-            "The text holds half of a character (a lone surrogate), which has no bytes.",
-            "Send bytes from Python: {=some_bytes}",
+            "The text contains an incomplete Unicode character (a lone surrogate), which cannot be encoded.",
+            "To send raw bytes, pass them from Python: {=some_bytes}",
         ) from None

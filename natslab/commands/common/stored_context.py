@@ -55,7 +55,9 @@ def _config_folder() -> Path:
 def path_of(name: str) -> Path:
     """Return the path of a context's JSON file, which need not exist. Raises CommandError for a bad name."""
     if not name or ".." in name or not name.isprintable() or any(c in name for c in "/\\") or len(name) > 100:
-        raise CommandError(f"{one_line(name, 60)!r} cannot be the name of a context.", "Use a short word.")
+        raise CommandError(
+            f"{one_line(name, 60)!r} is not a valid context name.", "Use a short name without slashes."
+        )
     return _config_folder() / "context" / f"{name}.json"
 
 
@@ -86,11 +88,11 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
         hint = (
             available_hint(existing)
             if existing
-            else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
+            else "To create it, run: nats context add NAME --server nats://127.0.0.1:4222"
         )
-        raise CommandError(f"There is no context {one_line(name, 200)}.", hint) from None
+        raise CommandError(f"There is no context named {one_line(name, 200)}.", hint) from None
     except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Look who may read it.") from None
+        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the file's permissions.") from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", remedy) from None
     except ValueError:
@@ -173,7 +175,8 @@ def _write_files(files: Mapping[Path, str]) -> None:
                 out.flush()
     except OSError as e:
         raise CommandError(
-            f"{path} cannot be written: {e.strerror}.", "Check the free space and who may write there."
+            f"{path} cannot be written: {e.strerror}.",
+            "Check the free disk space and the folder's permissions.",
         ) from None
 
 
@@ -222,7 +225,8 @@ def load_flags(name: str, given: Mapping[str, Any], *, environment: bool = True)
     if fields.get("windows_cert_store"):
         raise CommandError(
             f"The context {one_line(name, 60)} uses the Windows certificate store, which is not supported.",
-            "Export the certificate and key as PEM files, and name them in cert and key instead.",
+            "Export the certificate and key as PEM files, and set the context's cert and key fields to "
+            "their paths.",
         )
     stored = {flag: fields[field] for flag, field in FIELDS.items() if fields.get(field)}
     if fields.get("nsc"):

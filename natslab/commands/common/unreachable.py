@@ -96,8 +96,8 @@ def _disk_full_error(context: Context, error: NatslabError) -> NatslabError | No
     for server in context.lab.fleet.servers.values():
         store = server.config.store
         if store.exists() and shutil.disk_usage(store).free < MIN_FREE_BYTES:
-            message = f"The disk of {server.name} is full: nothing more can be stored."
-            return type(error)(message, f"Free some space where {store} is, and do it again.")
+            message = f"The disk of {server.name} is full, so nothing more can be stored."
+            return type(error)(message, f"Free some space on the disk that holds {store}, then try again.")
     return None
 
 
@@ -127,7 +127,10 @@ async def staleness_note(context: Context) -> str:
         reachable = [name for name in members if name not in unreachable]
         if len(reachable) > len(members) // 2 or not set(members) & set(cut):
             return ""
-        return f"{origin} reaches {len(reachable)} of {len(members)} servers: what it says may be old."
+        return (
+            f"{origin} can reach only {len(reachable)} of {len(members)} servers, so this result may "
+            "be out of date."
+        )
     except (LabError, ClientError, nats.errors.Error):
         return ""  # the command itself succeeded
 
@@ -146,20 +149,20 @@ def _domain_error(context: Context, error: NatslabError) -> NatslabError | None:
     if not domain or isinstance(error, JetStreamError):
         return None
     if domain not in domains:
-        hint = available_hint(domains) if domains else "Leave out --js-domain: this lab has none."
+        hint = available_hint(domains) if domains else "This lab has no domains, so omit --js-domain."
         return type(error)(f"There is no JetStream domain {domain!r}.", hint)
     name = domains[domain]
     state = lab_server_states(context)[name]
     if state in INACTIVE_STATES:
         return type(error)(
-            f"The JetStream domain {domain} is that of {name}, which is {state}.",
+            f"The JetStream domain {domain} is hosted by {name}, which is {state}.",
             recovery_commands([name], {name: state})[0],
         )
     for link in context.lab.fleet.links.values():
         if name in (link.a, link.b) and link.state in ("cut", "held"):
             return type(error)(
-                f"The JetStream domain {domain} is that of {name}, and {link.description} is {link.state}.",
-                f"%natslab heal {link.a} {link.b}; or ask there: --on {name}",
+                f"The JetStream domain {domain} is hosted by {name}, but {link.description} is {link.state}.",
+                f"Run %natslab heal {link.a} {link.b}, or connect to that server with --on {name}",
             )
     return None
 
@@ -178,8 +181,8 @@ async def _unavailable_error(context: Context, error: NatslabError) -> NatslabEr
         reachable = [n for n in lab_states if n not in unreachable]
         suffix = f"; or use another server: --on {reachable[0]}" if reachable else ""
         return ServerError(
-            f"{used} is frozen, and this client is connected to it.",
-            f"Let it go on: %natslab thaw {used}{suffix}",
+            f"This client is connected to {used}, which is frozen.",
+            f"Resume it: %natslab thaw {used}{suffix}",
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
     domain_of = context.lab.fleet.topology.domain_of
@@ -200,24 +203,24 @@ async def _unavailable_error(context: Context, error: NatslabError) -> NatslabEr
     if diagnosis is None and await _has_no_meta_leader(context, origin):
         diagnosis = (
             "JetStream has no leader at the moment.",
-            "Its servers elect one, which takes up to 10 s after a failure; then do it again.",
+            "An election takes up to 10 s after a failure. Wait, then try again.",
         )
     if diagnosis is None and group.stream and isinstance(error, NoResponders):
         diagnosis = (
-            f"Stream {group.stream} is there, and no leader of it answers yet.",
-            "When its servers come back, this takes them some seconds; then do it again.",
+            f"Stream {group.stream} exists, but its leader is not responding yet.",
+            "Its servers need a few seconds to recover after they come back. Wait, then try again.",
         )
     if diagnosis is None and unreachable and isinstance(error, Timeout):
         recovery = "; ".join(recovery_commands(unreachable, unreachable))
         diagnosis = (
             f"{error.what[:-1]}: {describe_unreachable(unreachable, unreachable)}.",
-            f"Do it again; or first: {recovery}",
+            f"Try again, or first run: {recovery}",
         )
     if diagnosis is None:
         return None
     message, hint = diagnosis
     if isinstance(error, Timeout) and error.subject and not _READ_ONLY_REQUEST.match(error.subject):
-        hint = f"{hint.removesuffix('.')}. What was asked may still be done."
+        hint = f"{hint.removesuffix('.')}. The request may still take effect later."
     return type(error)(*_error_args(error, message[:-1] + code + ".", hint))
 
 
@@ -228,16 +231,17 @@ def _describe_election(
 
     An unreachable leader counts as none. The message names the first of the `missing` replicas.
     """
-    cause = f", {missing[0]} being {unreachable[missing[0]]}" if missing else ""
+    cause = f" ({missing[0]} is {unreachable[missing[0]]})" if missing else ""
     if not group.leader or group.leader in unreachable:
         return (
             f"Stream {group.stream} has no leader at the moment{cause}.",
-            "Its servers elect one, which takes up to 10 s after a failure; then do it again.",
+            "An election takes up to 10 s after a failure. Wait, then try again.",
         )
     if group.since and time.time() - group.since < context.timeout + 0.5:
         return (
-            f"Stream {group.stream} had no leader when it was asked{cause}; now {group.leader} leads it.",
-            "Do it again.",
+            f"Stream {group.stream} had no leader when the request was sent{cause}; {group.leader} is now "
+            "the leader.",
+            "Try again.",
         )
     return None
 
@@ -382,16 +386,16 @@ async def _placement_error(context: Context, error: JetStreamError) -> JetStream
     names = [n for n in lab_states if clusters[n] == cluster and (n in meta_peers or not meta_peers)]
     if wanted_cluster and not names:
         existing = sorted({c for c in clusters.values() if c})
-        message = f"{name} is to be in the cluster {wanted_cluster}, and there is no such cluster"
+        message = f"{name} cannot be placed in the cluster {wanted_cluster}, which does not exist"
         return _reword(error, message, available_hint(existing))
     if placement.get("tags"):
         match = _UNMATCHED_TAGS.search(error.description)
         tags = match[1].strip("[]").replace("'", "") if match else ", ".join(placement["tags"])
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)} on servers with the tag {tags}, and "
-            f"there are not as many",
-            "Leave out --tag, or give the servers that tag in their configuration (server_tags).",
+            f"{name} needs {_format_replicas(count)} on servers tagged {tags}, but there are not enough "
+            "such servers",
+            "Omit --tag, or add the tag to the servers' configuration (server_tags).",
         )
     if count > len(names):
         size = f"{len(names)} server{'s' if len(names) != 1 else ''}"
@@ -401,24 +405,25 @@ async def _placement_error(context: Context, error: JetStreamError) -> JetStream
         over = "more than " if multi_cluster and not wanted_cluster else ""
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)}, each on a server of its own, "
-            f"and {owner} has {over}{size}",
-            f"Ask for fewer: --replicas {_useful_replicas(len(names))}; or add servers: %natslab add",
+            f"{name} needs {_format_replicas(count)}, each on a different server, but {owner} has "
+            f"{over or 'only '}{size}",
+            f"Use --replicas {_useful_replicas(len(names))}, or add servers with %natslab add",
         )
     down = [n for n in names if n in unreachable]
     if down:
         causes = describe_unreachable(down, unreachable)
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)}, and only {len(names) - len(down)} of "
-            f"the {len(names)} servers are there: {causes}",
+            f"{name} needs {_format_replicas(count)}, but only {len(names) - len(down)} of the "
+            f"{len(names)} servers can be reached: {causes}",
             "; ".join(recovery_commands(down, unreachable)),
         )
     if "offline" in error.description:
         return _reword(
             error,
-            f"{name} is to have {_format_replicas(count)}, and the leader has not seen all servers again yet",
-            "After a fault that takes up to 20 s; then do it again.",
+            f"{name} needs {_format_replicas(count)}, but the meta leader still considers some servers "
+            "offline",
+            "Recovery takes up to 20 s after a fault. Wait, then try again.",
         )
     return None
 

@@ -72,8 +72,9 @@ async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, A
 def _subscription_limit_error(context: Context) -> ClientError:
     """Return the error for a connection that has reached its maximum number of subscriptions."""
     return ClientError(
-        f"{context.target_name} allows this connection no further subscription ({_SUBSCRIPTION_LIMIT}).",
-        "Use a wildcard or a second connection, or raise the limit of its user, account or server.",
+        f"{context.target_name} does not allow any more subscriptions on this connection "
+        f"({_SUBSCRIPTION_LIMIT}).",
+        "Use a wildcard or a second connection, or raise the limit for the user, account or server.",
     )
 
 
