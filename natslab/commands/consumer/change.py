@@ -36,7 +36,7 @@ def _describe_progress(state: dict[str, Any]) -> str:
     """Return a phrase with the consumer's ack floor and pending acks, for a warning about losing them."""
     n, floor = state["num_ack_pending"], state["ack_floor"]["stream_seq"]
     waiting = f"{n:,} message{'s' if n != 1 else ''} waiting for an ack"
-    return f"its place (ack floor {floor:,}) and {waiting}"
+    return f"its position (ack floor {floor:,}) and its record of {waiting}"
 
 
 @CONSUMER.verb(
@@ -45,8 +45,8 @@ def _describe_progress(state: dict[str, Any]) -> str:
     "del",
     example="%js consumer rm ORDERS billing -f",
     why=(
-        "The server forgets the consumer with all it knows. The messages stay in the stream, unless only "
-        "this consumer's interest kept them."
+        "The server deletes the consumer and all its state. The messages remain in the stream, unless "
+        "this consumer's interest was all that retained them."
     ),
     wire=lambda context: api_request_lines(f"CONSUMER.DELETE.{consumer_path(context)}"),
 )
@@ -54,13 +54,13 @@ def _describe_progress(state: dict[str, Any]) -> str:
 @click.argument("consumer", required=False)
 @FORCE
 async def rm(context: Context, stream: str | None, consumer: str | None, force: bool) -> Text:
-    """Remove a consumer, with what it knows of handed out and acknowledged messages."""
+    """Remove a consumer, including its record of delivered and acknowledged messages."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
         require_force(
             force,
-            f"rm would remove consumer {consumer} with {_describe_progress(state)}.",
+            f"This would remove consumer {consumer}, including {_describe_progress(state)}.",
             command("%js consumer rm", stream, consumer, flags="-f"),
         )
         await _call_consumer_api(api, "DELETE", stream, consumer)
@@ -78,8 +78,8 @@ def _reset_body(sequence: int | None) -> dict[str, Any] | None:
     "reset",
     example="%js consumer reset ORDERS billing --sequence 10 -f",
     why=(
-        "The consumer forgets what it handed out and goes on from its ack floor, or from the sequence that "
-        "is named. Acks that are still on their way are ignored."
+        "The consumer discards its delivery state and resumes from its ack floor, or from the given "
+        "sequence number. Acks that are still in flight are ignored."
     ),
     wire=lambda context: api_request_lines(
         f"CONSUMER.RESET.{consumer_path(context)}", _reset_body(context.values["sequence"])
@@ -87,28 +87,32 @@ def _reset_body(sequence: int | None) -> dict[str, Any] | None:
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
-@flag("--sequence", type=NUMBER, help="go on from this sequence; without: from its ack floor")
+@flag("--sequence", type=NUMBER, help="resume from this sequence number instead of the ack floor")
 @FORCE
 async def reset(
     context: Context, stream: str | None, consumer: str | None, sequence: int | None, force: bool
 ) -> Result:
-    """Let a consumer forget what it handed out, and go on from its ack floor or from a sequence."""
+    """Reset a consumer's delivery state, so that it resumes from its ack floor or a given sequence."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
         flags = f"--sequence {sequence} -f" if sequence else "-f"
         require_force(
             force,
-            f"reset would make {consumer} forget {_describe_progress(state)}.",
+            f"This would make {consumer} discard {_describe_progress(state)}.",
             command("%js consumer reset", stream, consumer, flags=flags),
         )
         after = await _call_consumer_api(api, "RESET", stream, consumer, _reset_body(sequence))
         result = ConsumerState(after)
         last = (await api.call(f"STREAM.INFO.{stream}"))["state"]["last_seq"]
     start = int(after.get("reset_seq", 0))
-    result.notes.append(f"it begins again at sequence {start:,}; what it had handed out is forgotten.")
+    result.notes.append(
+        f"the consumer resumes at sequence {start:,}; its record of earlier deliveries was discarded."
+    )
     if start > last + 1:
-        result.notes.append(f"the last sequence of {stream} is {last:,}: it waits until {start:,} is there.")
+        result.notes.append(
+            f"the last sequence in {stream} is {last:,}, so the consumer waits until {start:,} is stored."
+        )
     return result
 
 
@@ -116,8 +120,8 @@ async def reset(
     "pause",
     example="%js consumer pause ORDERS billing 30s -f",
     why=(
-        "Until that time the consumer hands out nothing. Pull requests wait and acks are taken; time runs on "
-        "for what was handed out before."
+        "The consumer delivers nothing until the given time. Pull requests wait, acks are still accepted, "
+        "and the ack wait keeps running for messages that were already delivered."
     ),
     wire=lambda context: api_request_lines(
         f"CONSUMER.PAUSE.{consumer_path(context)}", {"pause_until": "<a time>"}
@@ -130,7 +134,7 @@ async def reset(
 async def pause(
     context: Context, stream: str | None, consumer: str | None, until: str | None, force: bool
 ) -> Text:
-    """Hand out nothing for a duration, or until a time; acks are still taken."""
+    """Pause delivery for a duration or until a given time. Acks are still accepted."""
     if not until:
         raise CommandError(
             "consumer pause needs a duration or a time.",
@@ -143,7 +147,7 @@ async def pause(
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
     if not response.get("paused"):
         result = Text(
-            f"{name} is not paused: {one_line(until, 60)} is over already", **_pause_fields(response)
+            f"{name} is not paused: {one_line(until, 60)} is in the past", **_pause_fields(response)
         )
         result.exits(1)
         return result
@@ -159,28 +163,29 @@ def _pause_fields(response: dict[str, Any]) -> dict[str, Any]:
 @CONSUMER.verb(
     "resume",
     example="%js consumer resume ORDERS billing -f",
-    why="The same request as to pause, without a time.",
+    why="Sends the same request as pause, but without a time.",
     wire=lambda context: api_request_lines(f"CONSUMER.PAUSE.{consumer_path(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
 @FORCE
 async def resume(context: Context, stream: str | None, consumer: str | None, force: bool) -> Text:
-    """End a pause."""
+    """Resume a paused consumer."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         before = await fetch_consumer_info(api, stream, consumer)
         response = await _call_consumer_api(api, "PAUSE", stream, consumer)
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
     return Text(
-        f"{name} goes on" if before.get("paused") else f"{name} was not paused", **_pause_fields(response)
+        f"{name} was resumed" if before.get("paused") else f"{name} was not paused", **_pause_fields(response)
     )
 
 
 @CONSUMER.verb(
     "unpin",
     example="%js consumer unpin ORDERS billing jobs -f",
-    why="The group's pin is given up; the next client that asks gets it and a new Nats-Pin-Id.",
+    why="Releases the group's pin. The next client to send a pull request is pinned and receives a new "
+    "Nats-Pin-Id.",
     wire=lambda context: api_request_lines(
         f"CONSUMER.UNPIN.{consumer_path(context)}", {"group": context.values["group"] or "<group>"}
     ),
@@ -192,24 +197,25 @@ async def resume(context: Context, stream: str | None, consumer: str | None, for
 async def unpin(
     context: Context, stream: str | None, consumer: str | None, group: str | None, force: bool
 ) -> Text:
-    """Take a priority group away from the client it is pinned to; the next that asks gets it."""
+    """Unpin the current client of a priority group, so that the next client to pull is pinned."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
         groups = list(state["config"].get("priority_groups") or [])
         if state["config"].get("priority_policy") != "pinned_client" or not groups:
             raise CommandError(
-                f"{consumer} pins nobody.",
-                "Only a consumer made with --pinned-groups does: %js consumer info shows.",
+                f"{consumer} does not pin clients.",
+                "Only consumers created with --pinned-groups do. Check its configuration with %js "
+                "consumer info.",
             )
         if group is None and len(groups) == 1:
             group = str(groups[0])
         if group is None or group not in groups:
             problem = f"has no group {one_line(group, 40)}" if group else "has several groups"
-            raise CommandError(f"{consumer} {problem}.", f"It has {', '.join(groups)}.")
+            raise CommandError(f"{consumer} {problem}.", f"Specify one of: {', '.join(groups)}.")
         pinned = {g["group"] for g in state.get("priority_groups") or [] if g.get("pinned_client_id")}
         await _call_consumer_api(api, "UNPIN", stream, consumer, {"group": group})
-    outcome = "was unpinned" if group in pinned else "was pinned to nobody"
+    outcome = "was unpinned" if group in pinned else "was not pinned"
     return Text(
         f"The group {one_line(group)} of {one_line(stream)} > {one_line(consumer)} {outcome}", group=group
     )

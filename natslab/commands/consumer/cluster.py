@@ -24,7 +24,7 @@ from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_arg
 from natslab.commands.consumer.show import filter_flags, find_consumers
 from natslab.errors import CommandError
 
-CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
+CLUSTER = CONSUMER.group("cluster", "c", help="Manage the leadership of replicated consumers.")
 
 
 @CLUSTER.verb(
@@ -34,8 +34,9 @@ CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
     "d",
     example="%js consumer cluster step-down ORDERS billing",
     why=(
-        "A consumer has replicas as its stream has, and one of them leads: it hands out messages and takes "
-        "acks. The request asks it to let another lead; what was handed out and acknowledged is known there."
+        "Like a stream, a consumer has replicas. One of them is the leader, which delivers messages and "
+        "processes acks. This request asks the leader to step down. The new leader already knows what has "
+        "been delivered and acknowledged."
     ),
     wire=lambda context: api_request_lines(
         f"CONSUMER.LEADER.STEPDOWN.{consumer_path(context)}", step_down_body(context.values["preferred"])
@@ -43,12 +44,12 @@ CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
-@flag("--preferred", help="let this server be the next leader")
-@switch("--force", "-f", help="accepted; nothing is asked here")
+@flag("--preferred", help="server that should become the next leader")
+@switch("--force", "-f", help="ignored: no confirmation is needed")
 async def step_down(
     context: Context, stream: str | None, consumer: str | None, preferred: str | None, force: bool
 ) -> Led:
-    """Let another server lead a consumer, and wait until it does."""
+    """Make a consumer's leader step down, and wait for a new leader."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
@@ -58,7 +59,7 @@ async def step_down(
             make_probe(api, f"CONSUMER.INFO.{stream}.{consumer}"),
             f"consumer {one_line(stream)} > {one_line(consumer)}",
             preferred,
-            "It has as many as its stream, unless it says fewer: "
+            "A consumer has as many replicas as its stream, unless it is configured with fewer. Check with: "
             + command("%js consumer info", stream, consumer),
             is_clustered(state),
             context.election_timeout,
@@ -69,21 +70,21 @@ async def step_down(
     "balance",
     example="%js consumer cluster balance ORDERS",
     why=(
-        "Who leads which consumer is asked, and leaders of servers that lead more than others are asked to "
-        "let a named server lead."
+        "Looks up the leader of each consumer. Where a server leads more consumers than the others, it "
+        "asks some of those leaders to step down in favour of a specific server."
     ),
     wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @filter_flags
 async def balance(context: Context, stream: str | None, **flags: Any) -> Balanced:
-    """Spread the leaders of a stream's consumers over the servers that have their replicas."""
+    """Balance the leaders of a stream's consumers across the servers that hold their replicas."""
     async with context.jetstream() as api:
         stream, consumers = await find_consumers(api, stream, flags)
         if not consumers:
             raise CommandError(
                 f"No consumer of {one_line(stream)} matches.",
-                f"Which there are: {command('%js consumer ls', stream)}",
+                f"To list the consumers, run: {command('%js consumer ls', stream)}",
             )
         names = [str(c["name"]) for c in consumers]
 

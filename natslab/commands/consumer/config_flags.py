@@ -60,74 +60,96 @@ def _optional_switch(name: str, help: str) -> Callable[[F], F]:
 
 
 _FLAGS: dict[str, Callable[[Any], Any]] = {
-    "ack": flag("--ack", type=_ACKS, help="what is acknowledged: each message, all up to one, or nothing"),
-    "bps": flag("--bps", type=NUMBER, default="0", help="at most so many bits a second (push)"),
+    "ack": flag(
+        "--ack",
+        type=_ACKS,
+        help="ack policy: acknowledge each message, all messages up to a given one, or none",
+    ),
+    "bps": flag(
+        "--bps", type=NUMBER, default="0", help="maximum delivery rate in bits per second (push consumers)"
+    ),
     "backoff": flag(
-        "--backoff", type=click.Choice(["linear", "none"]), help="make the waits between redeliveries grow"
+        "--backoff", type=click.Choice(["linear", "none"]), help="increase the delay between redeliveries"
     ),
     "backoff_steps": flag(
-        "--backoff-steps", type=Number(1), default="10", show_default=True, help="in so many steps"
+        "--backoff-steps", type=Number(1), default="10", show_default=True, help="number of backoff steps"
     ),
     "backoff_min": flag(
-        "--backoff-min", type=DURATION, default="1m", show_default=True, help="from this wait"
+        "--backoff-min", type=DURATION, default="1m", show_default=True, help="shortest backoff delay"
     ),
     "backoff_max": flag(
-        "--backoff-max", type=DURATION, default="20m", show_default=True, help="up to this one"
+        "--backoff-max", type=DURATION, default="20m", show_default=True, help="longest backoff delay"
     ),
     "deliver": flag(
-        "--deliver", help="where it begins: all, new, last, subject, a duration (1h) or a sequence"
+        "--deliver", help="where to start: all, new, last, subject, a duration (1h) or a sequence number"
     ),
     "deliver_group": flag("--deliver-group", default="_unset_", help="queue group of a push consumer"),
-    "description": flag("--description", help="a text for people"),
-    "ephemeral": switch("--ephemeral", help="goes away when nobody uses it"),
-    "filter": multi_flag("--filter", help="only messages with these subjects"),
-    "flow_control": _optional_switch("flow-control", "slow down for a slow client (push)"),
-    "heartbeat": flag(
-        "--heartbeat", type=_DisablingDuration(), help="say so every so often when idle (push)"
+    "description": flag("--description", help="description of the consumer"),
+    "ephemeral": switch(
+        "--ephemeral", help="create an ephemeral consumer, which is deleted when it is no longer used"
     ),
-    "headers_only": _optional_switch("headers-only", "leave out the payloads"),
-    "max_deliver": flag("--max-deliver", type=_COUNT, help="hand out each message at most so often"),
+    "filter": multi_flag("--filter", help="deliver only messages on these subjects"),
+    "flow_control": _optional_switch(
+        "flow-control", "enable flow control to protect slow clients (push consumers)"
+    ),
+    "heartbeat": flag(
+        "--heartbeat", type=_DisablingDuration(), help="interval between idle heartbeats (push consumers)"
+    ),
+    "headers_only": _optional_switch("headers-only", "deliver only the headers, without payloads"),
+    "max_deliver": flag("--max-deliver", type=_COUNT, help="maximum number of delivery attempts per message"),
     "max_outstanding": flag(
         "--max-outstanding", type=_COUNT, default="-1", hidden=True, help="the same as --max-pending"
     ),
     "max_pending": flag(
-        "--max-pending", type=_COUNT, default="-1", help="at most so many messages wait for their ack"
+        "--max-pending", type=_COUNT, default="-1", help="maximum number of messages awaiting an ack"
     ),
-    "max_waiting": flag("--max-waiting", type=NUMBER, help="at most so many pull requests wait"),
-    "max_pull_batch": flag("--max-pull-batch", type=NUMBER, help="messages a pull request may ask for"),
+    "max_waiting": flag("--max-waiting", type=NUMBER, help="maximum number of waiting pull requests"),
+    "max_pull_batch": flag(
+        "--max-pull-batch", type=NUMBER, help="maximum number of messages per pull request"
+    ),
     "max_pull_expire": flag(
-        "--max-pull-expire", type=_DisablingDuration(), help="time a pull request may wait"
+        "--max-pull-expire", type=_DisablingDuration(), help="maximum time a pull request may wait"
     ),
-    "max_pull_bytes": flag("--max-pull-bytes", type=NUMBER, help="bytes a pull request may ask for"),
-    "pull": switch("--pull", help="clients ask for messages (the default without --target)"),
+    "max_pull_bytes": flag("--max-pull-bytes", type=NUMBER, help="maximum number of bytes per pull request"),
+    "pull": switch("--pull", help="create a pull consumer (the default without --target)"),
     "replay": flag(
-        "--replay", type=click.Choice(["instant", "original"]), help="at once, or at the speed of old"
+        "--replay",
+        type=click.Choice(["instant", "original"]),
+        help="deliver messages as fast as possible, or at their original pace",
     ),
     "sample": flag(
-        "--sample", type=Number(-1, 100), default="-1", help="publish metrics for so many of 100 acks"
+        "--sample", type=Number(-1, 100), default="-1", help="percentage of acks to publish metrics for"
     ),
-    "target": flag("--target", help="push: the server publishes the messages to this subject"),
+    "target": flag("--target", help="create a push consumer that delivers to this subject"),
     "wait": flag(
-        "--wait", type=_OptionalDuration(), default="-1s", help="redeliver what is not acknowledged so long"
+        "--wait",
+        type=_OptionalDuration(),
+        default="-1s",
+        help="ack wait: redeliver a message that is not acknowledged within this time",
     ),
     "inactive_threshold": flag(
-        "--inactive-threshold", type=_DisablingDuration(), help="goes away when nobody used it so long"
+        "--inactive-threshold",
+        type=_DisablingDuration(),
+        help="delete the consumer after it has been inactive for this long",
     ),
-    "memory": _optional_switch("memory", "keep its state in memory"),
-    "replicas": flag("--replicas", type=NUMBER, help="keep its state on so many servers"),
-    "metadata": multi_flag("--metadata", help="a fact for people, as KEY:VALUE"),
-    "pause": flag("--pause", help="begin paused, for a duration or until a time"),
+    "memory": _optional_switch("memory", "keep the consumer's state in memory"),
+    "replicas": flag("--replicas", type=NUMBER, help="number of replicas of the consumer's state"),
+    "metadata": multi_flag("--metadata", help="metadata entry, as KEY:VALUE"),
+    "pause": flag("--pause", help="start paused, for a duration or until a given time"),
     "pinned_groups": multi_flag(
-        "--pinned-groups", help="priority groups in which one client gets everything"
+        "--pinned-groups", help="priority groups in which one pinned client receives all messages"
     ),
     "pinned_ttl": flag(
-        "--pinned-ttl", type=_DisablingDuration(), help="unpin a client that is silent so long"
+        "--pinned-ttl",
+        type=_DisablingDuration(),
+        help="unpin a client that sends no pull request for this long",
     ),
     "overflow_groups": multi_flag(
-        "--overflow-groups", help="priority groups that help out when much is waiting"
+        "--overflow-groups",
+        help="priority groups whose extra clients receive messages only when there is a backlog",
     ),
     "prioritized_groups": multi_flag(
-        "--prioritized-groups", help="priority groups in order of their priority"
+        "--prioritized-groups", help="priority groups whose clients are served in order of priority"
     ),
 }
 
@@ -182,14 +204,14 @@ def apply_flags(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, 
         config["pause_until"] = parse_deadline(given["pause"], "--pause")
     if given.get("pull"):
         if config.get("deliver_subject"):
-            raise CommandError("--pull and a target subject exclude each other.", "Use one of them.")
+            raise CommandError("--pull cannot be used with a target subject.", "Use only one of them.")
         config.pop("deliver_subject", None)
     if config.get("deliver_subject"):
         check_subject(config["deliver_subject"])
     elif config.get("deliver_group"):
         raise CommandError(
-            "A queue group is for push consumers: those who fetch share a pull consumer anyway.",
-            "Leave it out, or give a subject to deliver to: --target SUBJECT",
+            "Only push consumers have a queue group. Clients can share a pull consumer without one.",
+            "Remove the queue group, or add a delivery subject with --target SUBJECT.",
         )
     return config
 
@@ -232,8 +254,8 @@ def _apply_deliver(config: dict[str, Any], given: Mapping[str, Any]) -> None:
             at = timestamp_in(-ago) if ago is not None else parse_deadline(text, "--deliver")
         except CommandError:
             raise CommandError(
-                f"--deliver: {one_line(text, 60)!r} is no place in a stream.",
-                "Use all, new, last, subject, a sequence, a duration like 1h, or a time.",
+                f"--deliver: {one_line(text, 60)!r} is not a valid start position.",
+                "Use all, new, last, subject, a sequence number, a duration such as 1h, or a time.",
             ) from None
         config |= {"deliver_policy": "by_start_time", "opt_start_time": at}
 
@@ -275,7 +297,9 @@ def _apply_backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         low, high = sorted((given["backoff_min"], given["backoff_max"]))
         steps = given["backoff_steps"]
         if low <= 0 or steps > 1000:
-            raise CommandError("That is no backoff.", "Use up to 1000 steps and durations above 0.")
+            raise CommandError(
+                "The backoff settings are invalid.", "Use at most 1000 steps, and durations greater than 0."
+            )
         size = (high - low) / steps
         config["backoff"] = [round((low + i * size) * 1000) * 10**6 for i in range(steps)]
         config.setdefault("max_deliver", steps + 1)
@@ -298,7 +322,8 @@ def _apply_priority_groups(config: dict[str, Any], given: Mapping[str, Any]) -> 
     if len(policies) > 1:
         flags = " and ".join(f"--{name.replace('_', '-')}" for name, _ in policies)
         raise CommandError(
-            f"{flags} exclude each other: a consumer has one priority policy.", "Use one of them."
+            f"{flags} cannot be used together, because a consumer has only one priority policy.",
+            "Use only one of them.",
         )
     if policies:
         name, policy = policies[0]
@@ -310,7 +335,9 @@ def _parse_metadata(text: str) -> tuple[str, str]:
     """Split `KEY:VALUE` or `KEY=VALUE` into (key, value). Raises CommandError without a separator."""
     match = re.match(r"([^:=]+)[:=](.*)", text, re.DOTALL)
     if match is None:
-        raise CommandError(f"--metadata: {one_line(text, 60)!r} has no key and value.", "Write KEY:VALUE")
+        raise CommandError(
+            f"--metadata: {one_line(text, 60)!r} is not a key-value pair.", "Use the format KEY:VALUE."
+        )
     return match[1].strip(), match[2].strip()
 
 
@@ -327,7 +354,7 @@ def parse_deadline(text: str, label: str) -> str:
     except (ValueError, OverflowError):
         raise CommandError(
             f"{label}: {one_line(text, 60)!r} is neither a duration nor a time.",
-            "Write 30s, 1h or '2030-01-31 12:00:00'.",
+            "Use a value such as 30s, 1h or '2030-01-31 12:00:00'.",
         ) from None
 
 
@@ -371,17 +398,18 @@ def describe_overrides(requested: Mapping[str, Any], stored: Mapping[str, Any]) 
             continue
         kind = CONSUMER.get(name)
         note = (
-            f"{name} {format_config_value(want, kind)} was asked for, and the server stored "
+            f"{name} {format_config_value(want, kind)} was requested, but the server stored "
             f"{format_config_value(have, kind)}"
         )
         if name == "ack_wait" and stored.get("backoff"):
-            note += ": with a backoff, its first step is the ack wait"
+            note += ": when a backoff is set, its first step is used as the ack wait"
         elif name == "ack_wait" and stored.get("ack_policy") == "none":
-            note += ": without acks nothing is waited for"
+            note += ": a consumer without acks has no ack wait"
         notes.append(f"{note}.")
     if not stored.get("durable_name") and stored.get("inactive_threshold"):
         notes.append(
-            f"it goes away when nobody uses it for {format_ns(stored['inactive_threshold'])} (ephemeral)."
+            f"this ephemeral consumer is deleted after {format_ns(stored['inactive_threshold'])} of "
+            "inactivity."
         )
     return notes
 

@@ -47,7 +47,8 @@ from natslab.commands.stream.config_flags import drop_replaced_metadata
 from natslab.errors import CommandError, NatslabError
 
 CONSUMER = NATS.group(
-    "consumer", "con", "obs", "c", help="Consumers: cursors on a stream that the server keeps.",
+    "consumer", "con", "obs", "c", help=("Manage consumers, which track on the server "
+"how far clients have read a stream."),
     shared=all_streams_flag,
 )  # fmt: skip
 
@@ -88,9 +89,9 @@ class Made(ConsumerInfo):
     "add", "create", "new", takes_body=True,
     example="%js consumer add ORDERS billing --pull --ack explicit --wait 10s --max-deliver 4 --defaults",
     why=(
-        "A consumer is a cursor on a stream that the server keeps. It remembers which message it handed out "
-        "last, which are not acknowledged yet and up to where all are (the ack floor). Clients come and go; "
-        "the consumer stays. The server answers with the configuration as it stored it."
+        "A consumer is a cursor on a stream, stored on the server. It tracks the last message delivered, "
+"the messages awaiting an ack, and the ack floor, up to which everything is acknowledged. It "
+"persists when clients disconnect. The server replies with the configuration that it stored."
     ),
     wire=lambda context: _explain_create(context, "create"),
 )  # fmt: skip
@@ -99,12 +100,12 @@ class Made(ConsumerInfo):
 @flag(
     "--config",
     type=FILE,
-    help="take the configuration from this YAML or JSON file, or from what info --json said",
+    help="read the configuration from this YAML or JSON file, such as the output of info --json",
 )
-@switch("--validate", help="only check the configuration")
-@flag("--output", type=FILE, help="write the configuration to this file and do nothing else")
+@switch("--validate", help="only validate the configuration")
+@flag("--output", type=FILE, help="write the configuration to this file instead of creating the consumer")
 @config_options()
-@switch("--defaults", help="accepted; what is not said has its default")
+@switch("--defaults", help="ignored: unspecified settings always use their defaults")
 async def add(
     context: Context,
     stream: str | None,
@@ -115,14 +116,16 @@ async def add(
     defaults: bool,
     **flags: Any,
 ) -> Result:
-    """Make a consumer; one that is there gets this configuration, and the difference is shown.
+    """Create a consumer. If it already exists, update it and show what changed.
 
-    %%js consumer add STREAM CONSUMER takes the configuration from the cell body, in YAML or JSON.
-    Flags add to it.
+    %%js consumer add STREAM CONSUMER reads a YAML or JSON configuration from the cell body. Flags can set
+    additional fields.
     """
     base: dict[str, Any] = {}
     if config is not None and context.body is not None:
-        raise CommandError("There is a configuration in the cell body and in --config.", "Use one of them.")
+        raise CommandError(
+            "A configuration was given both in the cell body and with --config.", "Use only one of them."
+        )
     if context.body is not None:
         base = parse_config(context.body, FIELDS, "consumer")
     elif config is not None:
@@ -149,14 +152,15 @@ def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) 
     configured = config.get("name") or config.get("durable_name")
     if name and configured and name != configured:
         raise CommandError(
-            f"The line says {one_line(name, 60)} and the configuration says {one_line(configured, 60)}.",
-            "Give the name once.",
+            f"The command names the consumer {one_line(name, 60)}, but the configuration names "
+            f"{one_line(configured, 60)}.",
+            "Remove one of the two names.",
         )
     name = name or configured
     if not name and not ephemeral:
         raise CommandError(
             "consumer add needs a name for the consumer.",
-            "For example: %js consumer add ORDERS billing --pull --defaults; --ephemeral needs none.",
+            "Add a name, or use --ephemeral. For example: %js consumer add ORDERS billing --pull --defaults",
         )
     config.setdefault("ack_policy", "none" if config.get("deliver_subject") else "explicit")
     if name:
@@ -174,8 +178,10 @@ def _write_config(config: dict[str, Any], path: Path) -> Text:
     try:
         write_atomic(path, json.dumps(config, indent=2) + "\n")
     except OSError as e:
-        raise CommandError(f"{path} cannot be written: {e.strerror}.", "Name another file.") from None
-    return Text(f"The configuration is in {path}; nothing was made.", path=str(path), config=config)
+        raise CommandError(f"{path} cannot be written: {e.strerror}.", "Specify a different file.") from None
+    return Text(
+        f"The configuration was written to {path}; no consumer was created.", path=str(path), config=config
+    )
 
 
 async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
@@ -256,14 +262,14 @@ def _update_error(
         return error
     parts = [
         f"{field} {format_config_value(a, FIELDS.get(field))} -> {format_config_value(b, FIELDS.get(field))}"
-        + (" (cannot change)" if field in immutable else "")
+        + (" (cannot be changed)" if field in immutable else "")
         for field, (a, b) in sorted(diff.items())
     ]
     reason = one_line(error.description, 100).rstrip(".")
     return JetStreamError(
-        f"Consumer {one_line(name)} stays as it is: {reason} (error {error.code}); "
-        f"asked was {', '.join(parts) or 'nothing else'}.",
-        "Give it another name, or remove it first: "
+        f"Consumer {one_line(name)} was not updated: {reason} (error {error.code}). Requested changes: "
+        f"{', '.join(parts) or 'none'}.",
+        "Use a different name, or remove the consumer first: "
         + command("%js consumer rm", stream, one_line(name), flags="-f"),
         error.code,
         error.status,
@@ -286,7 +292,8 @@ async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> 
         for dead in unmatched_filters(config, stored or []):
             subjects = ", ".join(map(one_line, stream_config["subjects"][:5]))
             return [
-                f"no message of {stream} can match the filter {one_line(dead)}: its subjects are {subjects}."
+                f"the filter {one_line(dead)} cannot match any message in {stream}, whose subjects are "
+                f"{subjects}."
             ]
     return []
 
@@ -297,17 +304,18 @@ async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> 
     takes_body=True,
     example="%js consumer edit ORDERS billing --max-pending 1",
     why=(
-        "The same request as for a new consumer, with the whole configuration and the action update. Where "
-        "the consumer is in the stream does not change; fields that say where it began cannot."
+        "Sends the same request as creating a consumer, with the complete configuration and the action "
+        "update. The consumer keeps its position in the stream, and the fields that set its start "
+        "position cannot be changed."
     ),
     wire=lambda context: _explain_create(context, "update"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
-@flag("--config", type=FILE, help="take the fields to change from this file, JSON or YAML")
-@switch("--force", "-f", help="accepted; nothing is asked here")
+@flag("--config", type=FILE, help="read the fields to change from this JSON or YAML file")
+@switch("--force", "-f", help="ignored: no confirmation is needed")
 @switch("--interactive", "-i", help="not possible here")
-@switch("--dry-run", help="show the difference and change nothing")
+@switch("--dry-run", help="show the changes without applying them")
 @config_options(EDITABLE_FLAGS)
 async def edit(
     context: Context,
@@ -319,9 +327,12 @@ async def edit(
     dry_run: bool,
     **flags: Any,
 ) -> Result:
-    """Change some fields of a consumer and show the difference; the others stay as they are."""
+    """Change the specified fields of a consumer and show what changed."""
     if interactive:
-        refuse("There is no editor behind the magic.", "Use flags, or the cell body: %%js consumer edit …")
+        refuse(
+            "Interactive editing is not supported.",
+            "Use flags, or put the changes in the cell body of %%js consumer edit …",
+        )
     base: dict[str, Any] = {}
     if context.body is not None:
         base = parse_config(context.body, FIELDS, "consumer")
@@ -337,7 +348,8 @@ async def edit(
             check_no_conflict(from_body, wanted, FIELDS)
         if wanted.get("name", consumer) != consumer:
             raise CommandError(
-                "A consumer keeps its name.", command("%js consumer copy", stream, consumer, "NEW")
+                "A consumer cannot be renamed.",
+                command("To copy it under a new name, run: %js consumer copy", stream, consumer, "NEW"),
             )
         if dry_run:
             diff = diff_configs(with_server_defaults(old), with_server_defaults(wanted), FIELDS)
@@ -375,7 +387,7 @@ _PULL_FIELDS = (
     "copy",
     "cp",
     example="%js consumer copy ORDERS billing billing2 --max-deliver 3",
-    why="The configuration of one consumer makes another, which begins anew.",
+    why="Creates a new consumer with the configuration of an existing one. The delivery state is not copied.",
     wire=lambda context: _explain_create(context, "create"),
 )
 @click.argument("stream")
@@ -383,7 +395,7 @@ _PULL_FIELDS = (
 @click.argument("destination")
 @config_options()
 async def copy(context: Context, stream: str, source: str, destination: str, **flags: Any) -> Result:
-    """Make a consumer with the configuration of another; flags change it."""
+    """Create a consumer with the configuration of another one. Flags override the copied settings."""
     check_name(stream, "stream")
     check_name(source, "consumer")
     check_name(destination, "consumer")
@@ -399,7 +411,8 @@ async def copy(context: Context, stream: str, source: str, destination: str, **f
         wanted = _complete_config(apply_flags(flags, config), destination, flags["ephemeral"])
         if await find_consumer(api, stream, destination) is not None:
             raise CommandError(
-                f"{stream} has a consumer {destination} already.", "Copy to a name that is free."
+                f"{stream} already has a consumer named {destination}.",
+                "Choose a different name for the copy.",
             )
         created = await _request_create(api, stream, wanted, "create")
         result = Made(

@@ -116,14 +116,17 @@ class Fetched(Result):
 
 _ACTION_SUFFIXES = {
     "ack": (", acknowledged", ""),
-    "nak": (", refused (nak): it comes again", ", refused (nak): they come again"),
-    "term": (", terminated: it does not come again", ", terminated: they do not come again"),
-    "hold": (
-        ", held: %natslab ack, nak, wpi or term answers it",
-        ", held: %natslab ack, nak, wpi or term answers one",
+    "nak": (
+        ", negatively acknowledged (nak): it will be redelivered",
+        ", negatively acknowledged (nak): they will be redelivered",
     ),
-    "none": (", not answered", ""),
-    "no acks": ("; this consumer wants no acks", ""),
+    "term": (", terminated: it will not be redelivered", ", terminated: they will not be redelivered"),
+    "hold": (
+        ", held: respond with %natslab ack, nak, wpi or term",
+        ", held: respond to each with %natslab ack, nak, wpi or term",
+    ),
+    "none": (", not acknowledged", ""),
+    "no acks": ("; this consumer does not use acks", ""),
 }
 _ACK_BODIES = {"ack": b"", "nak": b"-NAK", "term": b"+TERM"}
 
@@ -149,32 +152,42 @@ def _explain_next(context: Context) -> list[str]:
     "next",
     example="%js consumer next ORDERS billing --count 3 --hold",
     why=(
-        "A pull request names a reply subject. The server answers there with up to `batch` messages: each "
-        "carries the subject it was stored with, and a reply subject of its own, $JS.ACK.…, where the answer "
-        "goes: an empty message or +ACK acknowledges, -NAK asks for it again, +WPI asks for more time, +TERM "
-        "gives it up. Without an answer it comes again when the ack wait is over. When there is less than "
-        "was asked for, the request ends with a status: 404, 408 or 409."
+        "A pull request includes a reply subject, to which the server delivers up to `batch` messages. "
+        "Each message keeps its original subject and has its own reply subject, $JS.ACK.…, for the "
+        "acknowledgement: an empty message or +ACK acknowledges it, -NAK requests a redelivery, +WPI "
+        "requests more time, and +TERM stops redelivery. A message that gets no response is redelivered "
+        "when the ack wait expires. If the batch cannot be filled, the request ends with status 404, 408 "
+        "or 409."
     ),
     wire=_explain_next,
 )
 @click.argument("stream")
 @click.argument("consumer")
-@switch("--ack", default=True, help="acknowledge each message (the default); --no-ack leaves it open")
-@switch("--nak", help="refuse each message: it comes again")
-@switch("--term", help="terminate each message: it does not come again")
+@switch(
+    "--ack", default=True, help="acknowledge each message (the default); --no-ack leaves them unacknowledged"
+)
+@switch("--nak", help="nak each message, so that it is redelivered")
+@switch("--term", help="terminate each message, so that it is not redelivered")
 @switch("--raw", "-r", help="show only the payloads")
 @flag(
     "--wait",
     type=DURATION,
-    help="wait for all so long; without: take what is there, and with --timeout wait for one",
+    help="how long to wait for all messages; by default, fetch only what is available, or with --timeout "
+    "wait for one",
 )
-@flag("--count", type=COUNT, default=1, show_default=True, help="so many messages")
-@switch("--hold", help="keep them: %natslab ack, nak, wpi or term answers one")
-@flag("--group", help="the priority group to ask for")
-@flag("--id", "pin", help="the id of the pin, from .pin of an earlier result")
-@flag("--min-pending", type=NUMBER, help="overflow group: only when so many messages are waiting")
-@flag("--min-ack-pending", type=NUMBER, help="overflow group: only when so many wait for their ack")
-@flag("--priority", type=NUMBER, help="prioritized group: 0 comes first, 9 last")
+@flag("--count", type=COUNT, default=1, show_default=True, help="number of messages to fetch")
+@switch("--hold", help="hold the messages, to respond later with %natslab ack, nak, wpi or term")
+@flag("--group", help="priority group to fetch from")
+@flag("--id", "pin", help="pin ID, from the .pin attribute of an earlier result")
+@flag(
+    "--min-pending", type=NUMBER, help="overflow group: fetch only if at least this many messages are pending"
+)
+@flag(
+    "--min-ack-pending",
+    type=NUMBER,
+    help="overflow group: fetch only if at least this many messages are awaiting an ack",
+)
+@flag("--priority", type=NUMBER, help="prioritized group: priority from 0 (highest) to 9 (lowest)")
 async def next_(
     context: Context,
     stream: str,
@@ -192,27 +205,27 @@ async def next_(
     min_ack_pending: int | None,
     priority: int | None,
 ) -> Fetched:
-    """Fetch messages from a pull consumer, and acknowledge them unless told otherwise."""
+    """Fetch messages from a pull consumer, acknowledging them by default."""
     check_name(stream, "stream")
     check_name(consumer, "consumer")
     if sum((nak, term, hold)) > 1:
-        raise CommandError("--nak, --term and --hold exclude each other.", "Use one of them.")
+        raise CommandError("--nak, --term and --hold cannot be used together.", "Use only one of them.")
     if count > _MAX_COUNT:
-        raise CommandError(f"{count} messages at once are too many.", f"Fetch at most {_MAX_COUNT:,}.")
+        raise CommandError(f"{count} messages are too many for one fetch.", f"Fetch at most {_MAX_COUNT:,}.")
     if hold and context.lab_user:
         raise CommandError(
-            "--hold keeps messages only for the lab's own login.", "Leave out --user, or use --no-ack."
+            "--hold works only with the lab's default user.", "Omit --user, or use --no-ack instead."
         )
     if hold and context.is_external:
-        raise CommandError("Only the lab can hold messages.", "Leave out --server, or --hold.")
+        raise CommandError("Messages can only be held in a lab.", "Omit either --server or --hold.")
     action = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"
     async with context.jetstream(HOLDER if hold else "you") as api:
         state = await fetch_consumer_info(api, stream, consumer)
         if state["config"].get("deliver_subject"):
             raise ClientError(
-                f"{consumer} is a push consumer: the server publishes its messages to "
-                f"{one_line(state['config']['deliver_subject'])}, and nobody fetches.",
-                command("%js consumer sub", stream, consumer),
+                f"{consumer} is a push consumer, so you cannot fetch from it. The server delivers its "
+                f"messages to {one_line(state['config']['deliver_subject'])}.",
+                command("Subscribe instead: %js consumer sub", stream, consumer),
             )
         if state["config"]["ack_policy"] == "none":
             action = "no acks"
@@ -265,15 +278,15 @@ def _describe_received(result: Fetched) -> str:
     n = len(result)
     if not n:
         return ""
-    received = f"{n} message{'s' * (n != 1)} had come"
+    received = f"{n} message{'s' * (n != 1)} had already been received"
     if result.answer == "no acks":
-        return f"{received} before."
+        return f"{received}."
     if result.answered:
-        return f"{received} before; the server is known to have the {result.answer} of {result.answered}."
-    it, comes = ("it", "comes") if n == 1 else ("they", "come")
+        return f"{received}, and the server confirmed the {result.answer} for {result.answered}."
+    it = "it" if n == 1 else "they"
     if result.answer == "hold":
-        return f"{received} before, and {it} {'is' if n == 1 else 'are'} held."
-    return f"{received} before, and no ack is known to have arrived: {it} {comes} again after the ack wait."
+        return f"{received}, and {it} {'is' if n == 1 else 'are'} still held."
+    return f"{received}, but no ack was confirmed, so {it} will be redelivered after the ack wait."
 
 
 def _batch_size(state: dict[str, Any], count: int) -> int:
@@ -336,8 +349,8 @@ async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
         message.answer = say
     if not await send_ack(last, body, timeout):
         raise ClientError(
-            f"The server did not take the {say} of {result.consumer} within {timeout:g} s.",
-            "Was the consumer deleted or reset meanwhile? %js consumer info shows.",
+            f"The server did not confirm the {say} for {result.consumer} within {timeout:g} s.",
+            "The consumer may have been deleted or reset. Check with %js consumer info.",
         )
     last.answer = say
     result.answered = len(result)
@@ -361,12 +374,14 @@ async def _record_ending(
     lowered = description.lower()
     if ending.status == 503:
         await fetch_consumer_info(api, stream, consumer)  # raises an error that names what is missing
-        raise ClientError(f"JetStream does not answer for {consumer}.", "%natslab status shows the server.")
+        raise ClientError(
+            f"JetStream is not responding for {consumer}.", "Check the server with %natslab status."
+        )
     if "deleted" in lowered:
         if not result.messages:
             raise ClientError(
-                f"{consumer} was deleted while it was fetched from.",
-                f"{command('%js consumer ls', stream)} shows what is left.",
+                f"{consumer} was deleted during the fetch.",
+                f"To list the remaining consumers, run: {command('%js consumer ls', stream)}",
             )
         result.why = "then the consumer was deleted (409)"
         return
@@ -374,11 +389,12 @@ async def _record_ending(
         raise await _bad_request_error(api, stream, consumer, group, description)
     if ending.status == 409 and "exceeded" in lowered:
         raise ClientError(
-            f"{consumer} refuses the request: {description} (409).",
-            f"Ask for less, or change its limits: {command('%js consumer info', stream, consumer)}",
+            f"{consumer} rejected the pull request: {description} (409).",
+            "Request less, or raise the consumer's limits. To see them, run: "
+            f"{command('%js consumer info', stream, consumer)}",
         )
     if ending.status == 423:
-        result.why = f"{group or 'the group'} is pinned to another client, and the id is not its (423)"
+        result.why = f"{group or 'the group'} is pinned to another client, so this pin ID was rejected (423)"
         return
     if ending.status == 409:
         result.why = f"the server ended the request: {description} (409)"
@@ -399,10 +415,12 @@ async def _bad_request_error(
         problem = (
             f"has no priority group {one_line(group, 40)}"
             if group
-            else "has priority groups, and none was named"
+            else "has priority groups, but none was specified"
         )
-        return ClientError(f"{consumer} {problem} (400).", f"Name one: --group {quoted(groups[0])}")
-    return ClientError(f"{consumer} refuses the request: {description} (400).", "Check the flags.")
+        return ClientError(
+            f"{consumer} {problem} (400).", f"Specify one, for example: --group {quoted(groups[0])}"
+        )
+    return ClientError(f"{consumer} rejected the pull request: {description} (400).", "Check the flags.")
 
 
 async def _diagnose_shortfall(
@@ -428,9 +446,9 @@ async def _diagnose_shortfall(
         if unacked > 0 and result.answer != "no acks":
             subject = "messages wait" if unacked != 1 else "message waits"
             return f"nothing new, and {unacked} {subject} for an ack{code}"
-        return f"nothing {'more ' if result.messages else ''}is there{code}"
+        return f"no {'more ' if result.messages else ''}messages are available{code}"
     if group and config.get("priority_policy") == "pinned_client":
         return f"the group {group} is pinned to another client{code}"
     if group and config.get("priority_policy") == "overflow":
-        return f"too little is waiting for an overflow client{code}"
+        return f"the backlog is below this overflow client's threshold{code}"
     return f"nothing more came within {wait:g} s{code}"

@@ -37,10 +37,10 @@ from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_arg
 from natslab.errors import CommandError
 
 _INFO_EXPLANATION = (
-    "A consumer lives in the server: where it is in the stream, what it handed out and what was "
-    "acknowledged. The server tells it in one answer."
+    "A consumer's state is stored on the server: its position in the stream, and what has been "
+    "delivered and acknowledged. The server returns all of it in one reply."
 )
-_SELECT = switch("--no-select", help="accepted; nothing is asked here")
+_SELECT = switch("--no-select", help="ignored: natslab never prompts for input")
 
 
 @CONSUMER.verb(
@@ -48,7 +48,7 @@ _SELECT = switch("--no-select", help="accepted; nothing is asked here")
     "list",
     example="%js consumer ls ORDERS",
     records="",
-    why="One request, answered in pages: the consumers of the stream.",
+    why="Requests the list of the stream's consumers, which the server returns in pages.",
     wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
@@ -94,7 +94,7 @@ def _make_listing(stream: str, infos: list[dict[str, Any]], empty: str) -> Listi
 @JSON
 @_SELECT
 async def info_(context: Context, stream: str | None, consumer: str | None, no_select: bool) -> ConsumerInfo:
-    """Show how a consumer is configured and how far it is."""
+    """Show a consumer's configuration and delivery state."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         return ConsumerInfo(await fetch_consumer_info(api, stream, consumer))
@@ -125,7 +125,7 @@ class ConsumerState(ConsumerInfo):
 @JSON
 @_SELECT
 async def state(context: Context, stream: str | None, consumer: str | None, no_select: bool) -> ConsumerState:
-    """Show how far a consumer is."""
+    """Show a consumer's delivery state."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         return ConsumerState(await fetch_consumer_info(api, stream, consumer))
@@ -135,12 +135,12 @@ async def state(context: Context, stream: str | None, consumer: str | None, no_s
     "report",
     example="%js consumer report ORDERS",
     records="",
-    why="One request, answered in pages: every consumer of the stream with its counters.",
+    why="Requests all of the stream's consumers with their counters, which the server returns in pages.",
     wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
-@switch("--raw", "-r", help="show bare numbers")
-@switch("--leaders", "-l", help="accepted; leaders are shown in a cluster")
+@switch("--raw", "-r", help="show unformatted numbers")
+@switch("--leaders", "-l", help="ignored: leaders are always shown in a cluster")
 async def report(context: Context, stream: str | None, raw: bool, leaders: bool) -> Listing:
     """Show all consumers of a stream side by side."""
     async with context.jetstream() as api:
@@ -188,19 +188,24 @@ def _format_peers(cluster: dict[str, Any]) -> str:
 
 #: The flags that select consumers.
 filter_flags = combine_flags(
-    switch("--pull", help="pull consumers"),
-    switch("--push", help="push consumers"),
-    switch("--bound", help="push consumers with a subscriber"),
-    flag("--waiting", type=NUMBER, help="at most so many waiting pull requests"),
-    flag("--ack-pending", type=NUMBER, help="at most so many messages waiting for their ack"),
-    flag("--pending", type=NUMBER, help="at most so many unprocessed messages"),
-    flag("--idle", type=DURATION, help="nothing handed out for so long"),
-    flag("--created", type=DURATION, help="made longer ago than this"),
-    flag("--replicas", type=NUMBER, help="at most so many replicas"),
-    flag("--leader", help="led by a server whose name matches this expression"),
-    switch("--pinned", help="pinned to a client"),
-    switch("--invert", help="those that do not match"),
-    flag("--expression", help="this is so: 'state.num_pending > 5'; config and state are as --json has them"),
+    switch("--pull", help="match pull consumers"),
+    switch("--push", help="match push consumers"),
+    switch("--bound", help="match push consumers that have a subscriber"),
+    flag("--waiting", type=NUMBER, help="match consumers with at most this many waiting pull requests"),
+    flag(
+        "--ack-pending", type=NUMBER, help="match consumers with at most this many messages awaiting an ack"
+    ),
+    flag("--pending", type=NUMBER, help="match consumers with at most this many unprocessed messages"),
+    flag("--idle", type=DURATION, help="match consumers that have delivered nothing for this long"),
+    flag("--created", type=DURATION, help="match consumers older than this"),
+    flag("--replicas", type=NUMBER, help="match consumers with at most this many replicas"),
+    flag("--leader", help="match consumers whose leader's name matches this regular expression"),
+    switch("--pinned", help="match consumers that are pinned to a client"),
+    switch("--invert", help="select the consumers that do not match"),
+    flag(
+        "--expression",
+        help="match a condition on config and state (see --json), such as 'state.num_pending > 5'",
+    ),
 )
 
 
@@ -209,12 +214,12 @@ filter_flags = combine_flags(
     "query",
     example="%js consumer find ORDERS --ack-pending 10",
     records="",
-    why="One request, answered in pages; the flags are applied here.",
+    why="Requests the list of consumers, which the server returns in pages, and filters it locally.",
     wire=lambda context: api_request_lines(f"CONSUMER.LIST.{stream_argument(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @filter_flags
-@flag("--api-level", type=NUMBER, help="needs at least this API level")
+@flag("--api-level", type=NUMBER, help="match consumers that need at least this API level")
 async def find(context: Context, stream: str | None, **flags: Any) -> Result:
     """Find the consumers of a stream that match all of the flags."""
     async with context.jetstream() as api:
@@ -231,12 +236,12 @@ async def find_consumers(
     state are left out. Raises CommandError for invalid flags.
     """
     if flags["pull"] and flags["push"]:
-        raise CommandError("--pull and --push exclude each other.", "Use one of them.")
+        raise CommandError("--pull and --push cannot be used together.", "Use only one of them.")
     try:
         leader = re.compile(flags["leader"] or "")
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--leader is no regular expression: {e}.", "A name matches itself: --leader n1"
+            f"--leader is not a valid regular expression: {e}.", "A plain server name also works: --leader n1"
         ) from None
     stream = await pick_stream(api, stream, all)
     now = datetime.datetime.now(datetime.UTC)
@@ -289,9 +294,9 @@ def _seconds_since(text: str, now: datetime.datetime) -> float:
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
 async def graph(context: Context, stream: str | None, consumer: str | None) -> Any:
-    """Show the live picture of a consumer: what it handed out, and what became of it."""
+    """Show a live view of a consumer's deliveries and acknowledgements."""
     if context.is_external:
-        refuse("Only the lab has pictures.", "Leave out --server.")
+        refuse("This view is only available for a lab.", "Omit --server.")
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         await fetch_consumer_info(api, stream, consumer)

@@ -44,17 +44,17 @@ _START_POLICIES = {
     "last_per_subject": "last_per_subject",
 }
 _INCOMPATIBLE_FLAGS = {
-    "inbox": "--inbox listens to a new subject, and no stream has it.",
-    "match_replies": "--match-replies goes with requests, and a stream holds none.",
+    "inbox": "--inbox subscribes to a new subject, which no stream captures.",
+    "match_replies": "--match-replies works only with live requests, not with messages read from a stream.",
 }
 
 _PULL = {"batch": 200, "expires": 5 * 10**9}
 
 #: The --explain text of `nats sub` with JetStream flags.
 EXPLANATION = (
-    "A stream is read through a consumer. Without --durable it is one of its own that acknowledges "
-    "nothing, goes away afterwards, and is made anew after the last message if it breaks (ordered). "
-    "--direct reads the stored messages without any consumer."
+    "A stream is read through a consumer. Without --durable, the command creates a temporary ordered "
+    "consumer, which uses no acks and is recreated after the last received message if it fails. "
+    "--direct reads the stored messages without a consumer."
 )
 
 
@@ -95,7 +95,7 @@ async def _select_reader(
     """
     for name, problem in _INCOMPATIBLE_FLAGS.items():
         if flags[name]:
-            raise CommandError(problem, f"Leave out --{name.replace('_', '-')}.")
+            raise CommandError(problem, f"Omit --{name.replace('_', '-')}.")
     stream, durable = flags["stream"], flags["durable"]
     if not subjects and not stream:
         raise CommandError(
@@ -107,11 +107,14 @@ async def _select_reader(
     if durable:
         check_name(durable, "consumer")
         if flags["direct"]:
-            raise CommandError("--direct uses no consumer, and --durable names one.", "Use one of them.")
+            raise CommandError(
+                "--direct reads without a consumer, so it cannot be used with --durable.",
+                "Use only one of them.",
+            )
     elif flags["queue"]:
         raise CommandError(
-            "An ordered reader shares with nobody, so it is in no queue group.",
-            "Readers of one --durable share its messages; or leave out --queue.",
+            "An ordered consumer cannot be shared, so it cannot be used with a queue group.",
+            "Use the same --durable in several subscribers to share the messages, or omit --queue.",
         )
     if not stream:
         stream = await find_stream(api, subjects)
@@ -129,21 +132,22 @@ def _parse_start(subjects: tuple[str, ...], flags: dict[str, Any]) -> StartPosit
     given = [name for name in _START_POLICIES if flags[name]]
     if len(given) > 1:
         both = " and ".join(f"--{name.replace('_', '-')}" for name in given[:2])
-        raise CommandError(f"{both} exclude each other.", "Use one of them.")
+        raise CommandError(f"{both} cannot be used together.", "Use only one of them.")
     name = given[0] if given else "all"
     start = StartPosition(_START_POLICIES[name], subjects, flags["terminate_at_end"])
     if name == "start_sequence":
         text = str(flags[name])
         if not (text.isascii() and text.isdecimal() and 0 < int(text[:20]) < 2**63):
             raise CommandError(
-                f"--start-sequence: {one_line(text, 60)!r} is no sequence.", "It is a number from 1."
+                f"--start-sequence: {one_line(text, 60)!r} is not a valid sequence number.",
+                "Sequence numbers start at 1.",
             )
         start.options["opt_start_seq"] = int(text)
     elif name == "since":
         ago = parse_seconds(flags[name])
         if ago is None:
             raise CommandError(
-                f"--since: {one_line(flags[name], 60)!r} is not a duration.", "Write 10m or 1h."
+                f"--since: {one_line(flags[name], 60)!r} is not a duration.", "Use a value such as 10m or 1h."
             )
         start.options = start_time_option(ago)
     return start
@@ -168,19 +172,21 @@ async def _durable_reader(
             )
         except JetStreamError as e:
             raise await explain_not_found(api, stream, durable, e) from None
-        notes.append(f"the durable consumer {durable} was made; it stays when this ends.")
+        notes.append(
+            f"the durable consumer {durable} was created and will remain after this subscription ends."
+        )
     else:
         if any(flags[name] for name in _START_POLICIES):
-            notes.append(f"{durable} was there already and goes on where it was.")
+            notes.append(f"{durable} already exists, so it resumes from its current position.")
         existing = state["config"]
         filters = existing.get("filter_subjects") or [existing.get("filter_subject")]
         if start.subjects and sorted(start.subjects) != sorted(filter(None, filters)):
             filter_text = ", ".join(filter(None, filters)) or "everything"
-            notes.append(f"{durable} was there already and takes {one_line(filter_text)}.")
+            notes.append(f"{durable} already exists and keeps its own filter ({one_line(filter_text)}).")
     if state["config"]["ack_policy"] == "none":
         flags["ack"] = False
     elif not flags["ack"]:
-        notes.append("without --ack nothing is acknowledged, and everything comes again.")
+        notes.append("without --ack, no message is acknowledged, so all of them will be redelivered.")
     reader: Reader
     if state["config"].get("deliver_subject"):
         reader = PushReader(context, stream, durable, flags["queue"], start.at_end)
@@ -194,8 +200,8 @@ async def _durable_reader(
     "sub",
     example="%js consumer sub ORDERS billing --count 3 --wait 2s",
     why=(
-        "Of a pull consumer: pull requests, one after the other. Of a push consumer: a subscription to the "
-        "subject to which the server publishes its messages. Each is acknowledged on its reply subject."
+        "For a pull consumer, sends one pull request after another. For a push consumer, subscribes to "
+        "its delivery subject. Each message is acknowledged on its reply subject."
     ),
     wire=lambda context: api_request_lines(f"CONSUMER.MSG.NEXT.{consumer_path(context)}", _PULL),
 )
@@ -203,10 +209,12 @@ async def _durable_reader(
 @click.argument("consumer", required=False)
 @switch("--ack", default=True, help="acknowledge each message (the default)")
 @switch("--raw", "-r", help="show only the payloads")
-@flag("--deliver-group", help="the queue group of a push consumer")
-@flag("--count", type=COUNT, help="end after so many messages")
+@flag("--deliver-group", help="queue group of the push consumer")
+@flag("--count", type=COUNT, help="stop after this many messages")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without a message",
 )
 async def sub(
     context: Context,
@@ -218,7 +226,10 @@ async def sub(
     count: int | None,
     wait: float | None,
 ) -> Handle:
-    """Take the messages of a consumer, and go on: they gather in the handle."""
+    """Receive messages from a consumer continuously.
+
+    In a notebook, this runs in the background and returns a handle that collects the messages.
+    """
     flags: dict[str, Any] = {
         **dict.fromkeys(
             ("translate", "dump", "match_replies", "timestamp", "delta_time", "subjects_only", "headers_only")
@@ -244,8 +255,8 @@ async def sub(
             reader = PushReader(context, source, name, deliver_group)
         elif deliver_group is not None:
             refuse(
-                f"{name} is a pull consumer and has no queue group: everybody who asks shares it.",
-                "Leave out --deliver-group.",
+                f"{name} is a pull consumer, which clients share without a queue group.",
+                "Omit --deliver-group.",
             )
         else:
             reader = PullReader(context, source, name)
