@@ -22,20 +22,21 @@ from natslab.errors import CommandError, NatslabError
 CONTEXT = NATS.group(
     "context",
     "ctx",
-    help="Logins by name, shared with the nats command line.",
+    help="Manage contexts: named connection settings, shared with the nats CLI.",
     why=(
-        "A context is a file with the flags that say where to connect and as whom. --context NAME uses it. "
-        "The selected one is for terminals: in a notebook a line goes to the lab unless it names a context."
+        "A context is a file that stores server addresses and credentials. Use one with --context NAME. "
+        "The selected context applies only in terminals; in a notebook, commands go to the lab unless "
+        "they specify a context."
     ),
 )
 _SECRET_FIELDS = ("password", "token", "user_seed", "user_jwt")
 _NAME = click.argument("name")
 _OPTIONAL_NAME = click.argument("name", required=False)
-_CONNECT = switch("--connect", help="try to connect with it")
+_CONNECT = switch("--connect", help="also test the connection")
 _SAVE_FLAGS = combine_flags(
-    flag("--description", help="what it is, for the list"),
-    switch("--select", help="select it"),
-    switch("--embed", help="keep the content of credential files in it, not their names"),
+    flag("--description", help="description to show in the list of contexts"),
+    switch("--select", help="also select the context"),
+    switch("--embed", help="store the contents of credentials files instead of their paths"),
 )
 
 
@@ -49,7 +50,7 @@ _SAVE_FLAGS = combine_flags(
 @_NAME
 @_SAVE_FLAGS
 def add(context: Context, name: str, description: str | None, select: bool, embed: bool) -> Facts:
-    """Keep the flags of the line that say where to connect and as whom, or change a context that is there."""
+    """Save the given connection flags as a context, or update an existing context."""
     base = name if name in stored_context.list_names() else context.common.get("context")
     settings = stored_context.load(base, or_file=base != name) if base else {}
     return _save_context(context, name, settings, description, select, embed)
@@ -62,12 +63,12 @@ def add(context: Context, name: str, description: str | None, select: bool, embe
 def copy(
     context: Context, source: str, name: str, description: str | None, select: bool, embed: bool
 ) -> Facts:
-    """Make a context from another, with the flags of the line changed."""
+    """Copy a context. Connection flags override the copied settings."""
     settings = stored_context.load(source, or_file=True)
     if name in stored_context.list_names():
         raise CommandError(
-            f"There is a context {one_line(name, 60)} already.",
-            f"Take another name, or remove it: {command('%nats context rm', name, flags='-f')}",
+            f"The context {one_line(name, 60)} already exists.",
+            f"Choose a different name, or remove it first: {command('%nats context rm', name, flags='-f')}",
         )
     return _save_context(context, name, settings, description, select, embed)
 
@@ -85,7 +86,8 @@ def _save_context(
     given = [kind for kind in stored_context.LOGIN_FLAGS if context.explicit & {*kind}]
     if len(given) > 1:
         raise CommandError(
-            f"--{given[0][0]} and --{given[1][0]} are two logins.", "A context has one: leave out the other."
+            f"--{given[0][0]} and --{given[1][0]} are different authentication methods.",
+            "A context can store only one, so omit the other.",
         )
     if given:  # new credentials replace those of any other kind
         settings |= {
@@ -122,11 +124,11 @@ def _save_context(
 
 
 @CONTEXT.verb("ls", "list", "l", example="%nats context ls", records="")
-@switch("--completion", help="for the shell's completion", hidden=True)
+@switch("--completion", help="format the list for shell completion", hidden=True)
 @JSON
-@switch("--names", help="only the names")
+@switch("--names", help="show only the names")
 def list_contexts(context: Context, completion: bool, names: bool) -> Names | Rows | Text:
-    """List the contexts; a star marks the selected one."""
+    """List the contexts. An asterisk marks the selected one."""
     loaded, selected, notes = {}, stored_context.selected(), []
     for name in stored_context.list_names():
         try:
@@ -176,10 +178,11 @@ def rm(context: Context, name: str, force: bool) -> Text:
 @CONTEXT.verb("select", "switch", "set", example="%nats context select lab", records="")
 @_OPTIONAL_NAME
 def select(context: Context, name: str | None) -> Facts:
-    """Select the context that a terminal uses when a line names none."""
+    """Select the default context for commands run in a terminal."""
     if name is None:
         raise CommandError(
-            "Which context?", f"%nats context select {'|'.join(stored_context.list_names()) or 'NAME'}"
+            "Specify a context.",
+            f"Usage: %nats context select {'|'.join(stored_context.list_names()) or 'NAME'}",
         )
     stored_context.load(name)
     stored_context.select(name)
@@ -188,7 +191,7 @@ def select(context: Context, name: str | None) -> Facts:
 
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")
 def unselect(context: Context) -> Text:
-    """Select none."""
+    """Clear the selected context."""
     selected = stored_context.selected()
     stored_context.select("")
     return Text(
@@ -198,10 +201,12 @@ def unselect(context: Context) -> Text:
 
 @CONTEXT.verb("previous", "-", example="%nats context -", records="")
 def previous(context: Context) -> Facts:
-    """Select the one that was selected before."""
+    """Switch back to the previously selected context."""
     name = stored_context.previous()
     if not name:
-        raise CommandError("No context was selected before.", "See them all: %nats context ls")
+        raise CommandError(
+            "There is no previously selected context.", "To list the contexts, run: %nats context ls"
+        )
     return select(context, name)
 
 
@@ -210,7 +215,7 @@ def previous(context: Context) -> Facts:
 @JSON
 @_CONNECT
 async def info(context: Context, name: str | None, connect: bool) -> Facts:
-    """Show a context, without its secrets; the selected one when none is named."""
+    """Show a context, by default the selected one, with its secrets masked."""
     result = _make_result(_name_or_selected(name))
     if connect:
         result.sections[""].append(("Connection", await _try_connect(_name_or_selected(name)) or "OK"))
@@ -221,7 +226,7 @@ async def info(context: Context, name: str | None, connect: bool) -> Facts:
 @_OPTIONAL_NAME
 @_CONNECT
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
-    """Check one context or all: that their files are there, and with --connect that they let one in."""
+    """Check that the files used by one or all contexts exist. With --connect, also try to connect."""
     rows = []
     for candidate in [name] if name else stored_context.list_names():
         try:
@@ -244,7 +249,8 @@ def _name_or_selected(name: str | None) -> str:
     """Return `name`, or else the selected context's name. Raises CommandError if there is neither."""
     if not (resolved := name or stored_context.selected()):
         raise CommandError(
-            "No context is selected.", "Name one: %nats context info NAME; all: %nats context ls"
+            "No context is selected.",
+            "Specify one with %nats context info NAME, or list them with %nats context ls",
         )
     return resolved
 
