@@ -15,7 +15,7 @@ from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import one_line
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
 
-ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
+ACCOUNT = NATS.group("account", "a", help="Inspect, back up and restore the current account.")
 
 
 @ACCOUNT.verb(
@@ -23,11 +23,12 @@ ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
     "nfo",
     example="%nats account info",
     records="",
-    why="Two requests: who am I ($SYS.REQ.USER.INFO), and what does my account use of JetStream.",
+    why="Sends two requests: $SYS.REQ.USER.INFO for the current user and account, and $JS.API.INFO for "
+    "the account's JetStream usage.",
     wire=lambda _: [*request_lines("$SYS.REQ.USER.INFO"), *request_lines("$JS.API.INFO")],
 )
 async def info(context: Context) -> Facts:
-    """Show the account, its permissions, and what it uses of JetStream."""
+    """Show the current account, the user's permissions and the account's JetStream usage."""
     async with context.client() as client:
         server_info = getattr(client, "_server_info", {})
         reply = await request_user_info(
@@ -84,7 +85,9 @@ async def info(context: Context) -> Facts:
         fields["jetstream"] = js
     else:
         reason = (
-            (js.get("error") or {}).get("description", "it is not there") if js else "nobody answers for it"
+            (js.get("error") or {}).get("description", "it is not there")
+            if js
+            else "the JetStream API has no responders"
         )
         sections["JetStream"] = [("Available", f"no: {reason}")]
     return Facts(sections, fields)

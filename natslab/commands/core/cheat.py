@@ -19,10 +19,10 @@ from natslab.errors import CommandError
 
 @NATS.verb("cheat", example="%nats cheat kv", records="")
 @click.argument("label", required=False)
-@switch("--list", help="only say what there is")
-@flag("--save", type=FILE, help="write them to files in this folder, for the program `cheat`")
+@switch("--list", help="only list the available topics")
+@flag("--save", type=FILE, help="save the cheat sheets in this folder, for the `cheat` program")
 def cheat(context: Context, label: str | None, list: bool, save: Path | None) -> Help | Names:
-    """Show lines to copy: one for each verb of a group."""
+    """Show a cheat sheet with one example for each command in a group."""
     catalogue.load_all()
     topics = {name: group for name, group in NATS.commands.items() if isinstance(group, Group)}
     if list:
@@ -35,7 +35,9 @@ def cheat(context: Context, label: str | None, list: bool, save: Path | None) ->
         return Help("\n\n".join(_format_sheet(group, name, "%nats") for name, group in topics.items()))
     topic = NATS.find(label)
     if not isinstance(topic, Group):
-        raise CommandError(f"There is no cheat for {one_line(label, 60)}.", available_hint(topics, limit=30))
+        raise CommandError(
+            f"There is no cheat sheet for {one_line(label, 60)}.", available_hint(topics, limit=30)
+        )
     return Help(_format_sheet(topic, topic.name or "", "%nats"))
 
 
@@ -56,5 +58,5 @@ def _write_sheet(path: Path, text: str) -> None:
             out.write(f"{text}\n".encode())
     except OSError as e:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be written: {e.strerror}.", "Take another folder."
+            f"{one_line(str(path), 200)} cannot be written: {e.strerror}.", "Specify a different folder."
         ) from None

@@ -14,7 +14,7 @@ from natslab.commands.common.info import Info, Listing, Pairs
 from natslab.commands.common.registry import NATS, NATSLAB
 from natslab.errors import CommandError
 
-ERRORS = NATS.group("errors", "err", "error", help="What JetStream's error codes mean.")
+ERRORS = NATS.group("errors", "err", "error", help="Look up JetStream error codes.")
 
 
 class Meaning(Info):
@@ -27,25 +27,28 @@ class Meaning(Info):
 
     def sections(self) -> dict[str, Pairs]:
         """Return one untitled section with the code's meaning and what to do about it."""
-        return {"": [("Means", self.facts["means"]), ("What to do", self.facts["do"])]}
+        return {"": [("Meaning", self.facts["means"]), ("What to do", self.facts["do"])]}
 
 
 @ERRORS.verb("ls", "list", example="%nats errors ls consumer", records="")
 @click.argument("match", required=False)
 @click.argument("sort", required=False, default="code", type=click.Choice(["code", "means"]))
-@switch("--reverse", "-R", help="the other way round")
+@switch("--reverse", "-R", help="reverse the sort order")
 def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing:
-    """List the error codes that are explained here, or those that match a text or pattern."""
+    """List the known error codes, or those that match a regular expression."""
     try:
         pattern = re.compile(match or "", re.IGNORECASE)
     except re.error as e:
-        raise CommandError(f"{match!r} is no pattern: {e}.", "Use a word: %nats errors ls consumer") from None
+        raise CommandError(
+            f"{match!r} is not a valid regular expression: {e}.",
+            "A plain word also works: %nats errors ls consumer",
+        ) from None
     entries = [(code, *(look_up(code) or ("", ""))) for code in sorted(MEANINGS)]
     entries = [row for row in entries if pattern.search(" ".join(map(str, row)))]
     entries.sort(key=lambda row: row[sort == "means"], reverse=reverse)
     return Listing(
         "",
-        ["NATS Code", "Means"],
+        ["NATS Code", "Meaning"],
         [[str(code), means] for code, means, _ in entries],
         [{"code": code, "means": means, "do": do} for code, means, do in entries],
         empty=f"No code matches {match}" if match else "",
@@ -55,14 +58,14 @@ def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing
 @ERRORS.verb("lookup", "find", "get", "l", "view", "show", example="%nats errors lookup 10071", records="")
 @click.argument("code")
 def lookup(context: Context, code: str) -> Meaning:
-    """Say what an error code means, and what to do."""
+    """Explain an error code and what to do about it."""
     return _lookup(code)
 
 
 @NATSLAB.verb("explain", example="%natslab explain 10065", records="")
 @click.argument("code")
 def explain(context: Context, code: str) -> Meaning:
-    """Say what an error code of JetStream means, and what to do."""
+    """Explain a JetStream error code and what to do about it."""
     return _lookup(code)
 
 
@@ -71,6 +74,10 @@ def _lookup(code: str) -> Meaning:
     entry = look_up(int(code)) if re.fullmatch(r"\d{1,6}", code, re.ASCII) else None
     if entry is None:
         similar = difflib.get_close_matches(code, map(str, MEANINGS), 3, 0.7)
-        hint = f"Near it: {', '.join(similar)}" if similar else "All: %nats errors ls"
-        raise CommandError(f"There is no explanation of the error code {code[:20]!r}.", hint)
+        hint = (
+            f"Similar codes: {', '.join(similar)}"
+            if similar
+            else "To list the known codes, run: %nats errors ls"
+        )
+        raise CommandError(f"natslab has no explanation for the error code {code[:20]!r}.", hint)
     return Meaning({"code": int(code), "means": entry[0], "do": entry[1]})

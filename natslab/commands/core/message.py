@@ -36,14 +36,16 @@ class Outgoing:
         send_on: str,
     ) -> None:
         if context.body is not None and body is not None:
-            raise CommandError("There is a payload in the line and one in the cell body.", "Use one of them.")
+            raise CommandError(
+                "A payload was given both as an argument and in the cell body.", "Use only one of them."
+            )
         self.notes: list[str] = []
         text = context.body if context.body is not None else (body or "")
         if send_on == "newline":
             if context.body is None and body is None:
                 raise CommandError(
-                    "--send-on newline takes its messages from a cell body.",
-                    "Write %%nats … and one message a line.",
+                    "--send-on newline reads its messages from the cell body.",
+                    "Use %%nats … and write one message per line.",
                 )
             texts = [t for t in re.split(r"\r?\n", text.removeprefix("\ufeff")) if t] or [""]
         else:
@@ -58,7 +60,9 @@ class Outgoing:
         else:
             check_subject(subject)
         if _CURLY_QUOTE.search(text) and not _is_json(text) and _is_json(_CURLY_QUOTE.sub('"', text)):
-            self.notes.append('it is no JSON: its quotes are curly, and JSON has straight ones, ".')
+            self.notes.append(
+                'the payload is not valid JSON because it has curly quotes instead of straight ones (").'
+            )
         if body is not None and context.body is None and lost_json_quotes(body):
             self.notes.append(f"{one_line(body, 60)} was sent. {LOST_QUOTES_HINT}")
 
@@ -68,7 +72,7 @@ class Outgoing:
         if not enabled:
             template = _Literal(text)
         for unknown in template.unknown:
-            self.notes.append(f"{unknown} is no template of the CLI and was sent as it is.")
+            self.notes.append(f"{unknown} is not a nats CLI template, so it was sent unchanged.")
         return template
 
     @property
@@ -151,15 +155,19 @@ def parse_header(text: str) -> tuple[str, str]:
     key = key.strip()
     if not colon or not key:
         raise CommandError(
-            f"The header {one_line(text, 60)!r} needs a name, a colon and a value.", "Write -H Name:value"
+            f"The header {one_line(text, 60)!r} needs a name, a colon and a value.",
+            "Use the format -H Name:value.",
         )
     if not _HEADER_NAME.fullmatch(key):
         raise CommandError(
-            f"{one_line(key, 60)!r} cannot be the name of a header.",
-            "Use letters, digits and dashes: -H Order-Id:7",
+            f"{one_line(key, 60)!r} is not a valid header name.",
+            "Use letters, digits and hyphens, as in -H Order-Id:7",
         )
     if "\r" in value or "\n" in value or "\0" in value:
-        raise CommandError(f"The value of the header {key} has a line break in it.", "Put it in the payload.")
+        raise CommandError(
+            f"The value of the header {key} contains a line break.",
+            "Put multi-line text in the payload instead.",
+        )
     return key, value.strip()
 
 
@@ -189,6 +197,6 @@ def check_force_stdin(context: Context, force: bool, body: str | None) -> None:
     """Raise CommandError for --force-stdin without a payload or cell body: a magic has no stdin."""
     if force and context.body is None and body is None:
         refuse(
-            "There is no standard input behind the magic.",
+            "A magic has no standard input.",
             "Put the payload in the cell body: %%nats pub SUBJECT",
         )

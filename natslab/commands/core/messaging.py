@@ -58,8 +58,9 @@ def _subscribe_why(context: Context) -> str:
     if streams.has_stream_flags(context.values):
         return streams.EXPLANATION
     return (
-        "The client tells the server what it wants to hear and gives the subscription a number (sid). From "
-        "then on the server sends every message that matches; what was published before is not sent."
+        "The client sends the server the subject to subscribe to, along with a subscription ID (sid). "
+        "From then on, the server delivers every matching message. Messages published earlier are not "
+        "delivered."
     )
 
 
@@ -82,51 +83,56 @@ def _subscribe_wire(context: Context) -> list[str]:
 )
 @click.argument("subjects", nargs=-1)
 @flag("--queue", help="join this queue group")
-@flag("--durable", help="with a stream: use this consumer, made when it is not there")
+@flag("--durable", help="read the stream with this durable consumer, creating it if necessary")
 @switch("--raw", "-r", help="show only the payloads")
-@flag("--translate", help="run each payload through this program first")
+@flag("--translate", help="pipe each payload through this program before showing it")
 @switch("--ack", help="acknowledge JetStream messages")
-@switch("--match-replies", help="listen to the answers too, and show them with their requests")
+@switch("--match-replies", help="also subscribe to replies, and show each one with its request")
 @switch("--inbox", "-i", help="subscribe to a new inbox")
-@flag("--count", type=COUNT, help="end after so many messages")
+@flag("--count", type=COUNT, help="stop after this many messages")
 @flag("--dump", type=FILE, help="write each message to a file in this folder")
 @switch("--headers-only", help="show only headers")
 @switch("--subjects-only", help="show only subjects")
-@flag("--start-sequence", help="read a stream from this sequence")
+@flag("--start-sequence", help="read a stream starting at this sequence number")
 @switch("--all", help="read a stream from its first message")
-@switch("--new", help="read only what comes into a stream from now on")
-@switch("--last", help="read a stream from its last message")
-@flag("--since", help="read a stream from so long ago (10m)")
-@switch("--last-per-subject", help="read the last message of each subject")
-@switch("--terminate-at-end", "-T", help="end at the end of the stream, and wait for it")
+@switch("--new", help="read only new messages from a stream")
+@switch("--last", help="read a stream starting at its last message")
+@flag("--since", help="read a stream starting this long ago, such as 10m")
+@switch("--last-per-subject", help="read the last message on each subject")
+@switch("--terminate-at-end", "-T", help="wait until the end of the stream is reached, then stop")
 @flag("--stream", help="read this stream")
-@multi_flag("--ignore-subject", "-I", help="leave out messages on this subject")
+@multi_flag("--ignore-subject", "-I", help="ignore messages on this subject")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without a message",
 )
-@switch("--report-subjects", help="count by subject")
-@switch("--report-subscriptions", help="count by subscription")
-@flag("--report-top", type=COUNT, default=10, show_default=True, help="show so many of them")
-@switch("--timestamp", "-t", help="show when each came")
-@switch("--delta-time", "-d", help="show the time since the one before")
-@switch("--graph", help="show how many come in each second")
+@switch("--report-subjects", help="show message counts by subject")
+@switch("--report-subscriptions", help="show message counts by subscription")
+@flag("--report-top", type=COUNT, default=10, show_default=True, help="number of rows to show in the report")
+@switch("--timestamp", "-t", help="show when each message arrived")
+@switch("--delta-time", "-d", help="show the time since the previous message")
+@switch("--graph", help="show a chart of messages per second")
 @switch("--direct", help="read without a consumer (direct get)")
 async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -> Handle:
-    """Subscribe, and go on: the messages gather in the handle.
+    """Subscribe to one or more subjects.
 
-    h = %nats sub orders.new returns a handle at once: h.messages, h.count, h.wait(), h.stop().
+    In a notebook, the subscription runs in the background. h = %nats sub orders.new immediately returns a
+    handle with h.messages, h.count, h.wait() and h.stop().
     """
     reads_stream = streams.has_stream_flags(flags)
     if not subjects and not flags["inbox"] and not reads_stream:
         raise CommandError("subscribe needs a subject.", "For example: %nats sub 'orders.>'")
     if subjects and flags["inbox"]:
-        raise CommandError("--inbox makes a subject of its own.", "Leave out the subject, or --inbox.")
+        raise CommandError("--inbox generates its own subject.", "Omit either the subject or --inbox.")
     if flags["timestamp"] and flags["delta_time"]:
-        raise CommandError("--timestamp and --delta-time exclude each other.", "Use one of them.")
+        raise CommandError("--timestamp and --delta-time cannot be used together.", "Use only one of them.")
     extra = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
     if operator := shell_words.find_shell_operator(extra):
         raise CommandError(
-            f"The {operator} would be one more subject.", shell_words.shell_operator_hint(operator), operator
+            f"The {operator} would be treated as another subject.",
+            shell_words.shell_operator_hint(operator),
+            operator,
         )
     flags["ignore_subject"] = split_commas(flags["ignore_subject"])
     for subject in (*subjects, *flags["ignore_subject"]):
@@ -148,8 +154,8 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
         return result
     if ">" in subjects:
         handle.notes.append(
-            "this subscription hears inboxes too: while it is there, a request to nobody "
-            "is not refused at once but times out."
+            "this subscription also matches inboxes. While it is active, a request with no responder "
+            "times out instead of failing immediately."
         )
     await handle.begin(list(subjects), group)
     result = await Rate(context, handle).go() if flags["graph"] else handle
@@ -163,7 +169,9 @@ def _check_queue_group(group: str) -> None:
     An empty name is accepted.
     """
     if group and (not group.isprintable() or " " in group or len(group) > 200):
-        raise CommandError(f"{one_line(group, 60)!r} cannot be a queue group.", "Use a word without blanks.")
+        raise CommandError(
+            f"{one_line(group, 60)!r} is not a valid queue group name.", "Use a name without spaces."
+        )
 
 
 @NATS.verb(
@@ -172,30 +180,46 @@ def _check_queue_group(group: str) -> None:
     example="%nats request help.please 'I need help'",
     takes_body=True,
     why=(
-        "A request is a publish with a reply subject, an inbox that only the asker subscribes to. Whoever "
-        "answers publishes to that inbox. When nobody subscribes to the subject, the server itself answers "
-        "with status 503."
+        "A request is a message with a reply subject: an inbox that only the requester subscribes to. A "
+        "responder publishes its reply to that inbox. If the subject has no subscribers, the server "
+        "itself replies with status 503 (no responders)."
     ),
     wire=lambda context: message_wire_lines(context, INBOX),
 )
 @click.argument("subject")
 @click.argument("body", required=False)
-@switch("--wait", "-w", default=True, hidden=True, help="wait for an answer")
+@switch("--wait", "-w", default=True, hidden=True, help="wait for a reply")
 @switch("--raw", "-r", help="show only the payloads")
 @HEADER
-@flag("--count", type=COUNT, default=1, show_default=True, help="so many requests, one after the other")
-@flag("--replies", type=NUMBER, default=1, show_default=True, help="collect so many answers; 0: all in time")
 @flag(
-    "--reply-timeout", type=DURATION, default="300ms", show_default=True, help="longest gap between answers"
+    "--count", type=COUNT, default=1, show_default=True, help="number of requests to send, one after another"
 )
-@switch("--wait-for-empty", help="collect answers until an empty one")
-@flag("--translate", help="run each answer through this program first")
-@switch("--force-stdin", help="take the payload from the cell body")
+@flag(
+    "--replies",
+    type=NUMBER,
+    default=1,
+    show_default=True,
+    help="number of replies to collect (0 for all that arrive before the timeout)",
+)
+@flag(
+    "--reply-timeout",
+    type=DURATION,
+    default="300ms",
+    show_default=True,
+    help="maximum time to wait between replies",
+)
+@switch("--wait-for-empty", help="collect replies until an empty one arrives")
+@flag("--translate", help="pipe each reply through this program before showing it")
+@switch("--force-stdin", help="read the payload from the cell body")
 @flag(
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,
-    help="newline: each line of the cell body is a request",
+    help="with newline, send each line of the cell body as a separate request",
 )  # fmt: skip
-@switch("--templates", default=True, help="fill in {{Count}}, {{Time}}, {{ID}}, {{Random 1 9}} and so on")
+@switch(
+    "--templates",
+    default=True,
+    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
+)
 async def request(
     context: Context,
     subject: str,
@@ -212,16 +236,19 @@ async def request(
     send_on: str,
     templates: bool,
 ) -> Reply:
-    """Ask, and show the answer.
+    """Send a request and show the reply.
 
-    Fails at once when nobody subscribes to the subject (no responders), and after --timeout when
-    nobody answers.
+    The command fails immediately if the subject has no subscribers (no responders), or after --timeout if no
+    reply arrives.
     """
     check_force_stdin(context, force_stdin, body)
     outgoing = Outgoing(context, subject, body, header, templates=templates, send_on=send_on)
     program = external_program.Program(translate) if translate else None
     if not wait:
-        refuse("A request without waiting is a publish.", f"%nats pub {quoted(subject)} … --reply SUBJECT")
+        refuse(
+            "A request that does not wait for a reply is just a publish.",
+            f"Use: %nats pub {quoted(subject)} … --reply SUBJECT",
+        )
     result = Reply(subject, [], [], raw, 0 if wait_for_empty else replies)
     async with context.client() as client:
         for target, payload, headers in outgoing.messages(count):
@@ -236,8 +263,8 @@ async def request(
                     result.times.append(took)
             except (nats.errors.NoRespondersError, NoResponders):
                 raise NoResponders(
-                    f"Nobody subscribes to {one_line(target)} (no responders).",
-                    f"Start somebody who answers: %nats reply {quoted(one_line(target))} 'an answer'",
+                    f"There are no subscribers on {one_line(target)} (no responders).",
+                    f"Start a responder first: %nats reply {quoted(one_line(target))} 'an answer'",
                 ) from None
             except (nats.errors.TimeoutError, TimeoutError):
                 if (error := new_error_since(client, before)) is not None:
@@ -247,7 +274,9 @@ async def request(
         raise _timeout_error(context, subject)
     missing = replies * count * outgoing.body_count - len(result.replies)
     if replies and missing > 0 and not wait_for_empty:
-        result.notes.append(f"{len(result.replies)} of {len(result.replies) + missing} answers came in time.")
+        result.notes.append(
+            f"{len(result.replies)} of {len(result.replies) + missing} replies arrived in time."
+        )
     result.notes += outgoing.notes
     return result
 
@@ -255,8 +284,9 @@ async def request(
 def _timeout_error(context: Context, subject: str) -> Timeout:
     """Return the Timeout for a request to `subject` that has subscribers but got no reply."""
     return Timeout(
-        f"Nobody answered the request on {one_line(subject)} within {context.timeout:g} s.",
-        "Somebody subscribes there (else the server says so at once) and is slow or silent.",
+        f"The request on {one_line(subject)} received no reply within {context.timeout:g} s.",
+        "The subject has a subscriber (otherwise the request would fail immediately), but it is slow or "
+        "does not reply.",
     )
 
 
@@ -316,9 +346,7 @@ async def request_replies(
                 raise nats.errors.NoRespondersError
             if until_empty and not msg.data:
                 if not count:
-                    raise ClientError(
-                        f"The first answer on {subject} is empty.", "Leave out --wait-for-empty."
-                    )
+                    raise ClientError(f"The first reply on {subject} was empty.", "Omit --wait-for-empty.")
                 break
             count += 1
             yield _to_message(msg), time.monotonic() - started
@@ -347,21 +375,25 @@ def _reply_wire(context: Context) -> list[str]:
     example="%nats reply help.please 'OK, I can help'",
     takes_body=True,
     why=(
-        "The client subscribes, in a queue group so that several responders share the work, and publishes "
-        "its answer to the reply subject of each request."
+        "The client subscribes in a queue group, so that several responders can share the load. For each "
+        "request, it publishes a reply to the request's reply subject."
     ),
     wire=_reply_wire,
 )
 @click.argument("subject")
 @click.argument("body", required=False)
-@switch("--echo", help="answer with what was asked")
-@flag("--command", help="run this program and answer with its output; {{1}} is a word of the subject, from 0")
-@flag("--queue", "-q", default="NATS-RPLY-22", show_default=True, help="queue group")
-@flag("--sleep", type=DURATION, help="pause up to so long, by chance, before each answer")
-@HEADER
-@flag("--count", type=COUNT, help="end after so many requests")
+@switch("--echo", help="reply with the request's own payload")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--command", help="reply with the output of this program; {{0}}, {{1}} and so on are the subject's tokens"
+)
+@flag("--queue", "-q", default="NATS-RPLY-22", show_default=True, help="queue group")
+@flag("--sleep", type=DURATION, help="wait a random time, up to this long, before each reply")
+@HEADER
+@flag("--count", type=COUNT, help="stop after this many requests")
+@flag(
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without a request",
 )
 async def reply(
     context: Context,
@@ -375,18 +407,21 @@ async def reply(
     count: int | None,
     wait: float | None,
 ) -> Replies:
-    """Answer requests, and go on: the requests gather in the handle.
+    """Reply to requests on a subject.
 
-    The answer is the argument (with templates, {{Request}} is what was asked), an echo, a
-    program's output, or what the Python of the cell body returns: %%nats reply SUBJECT with
-    def handle(msg): return 'an answer'.
+    The reply can be the argument (a template in which {{Request}} is the request's payload), an echo or a
+    program's output.
+
+    In a notebook, the responder runs in the background and returns a handle that collects the requests. It
+    can also reply with the return value of a Python function: use %%nats reply SUBJECT followed by def
+    handle(msg): return 'an answer'.
     """
     check_subject(subject, wildcards=True)
     _check_queue_group(queue)
     sources = [
         n
         for n, v in (
-            ("a text", body),
+            ("an argument", body),
             ("--echo", echo),
             ("--command", command),
             ("a cell body", context.body),
@@ -394,7 +429,10 @@ async def reply(
         if v
     ]
     if len(sources) > 1:
-        raise CommandError(f"The answer is given twice: {sources[0]} and {sources[1]}.", "Use one of them.")
+        raise CommandError(
+            f"The reply was specified twice, with {sources[0]} and with {sources[1]}.",
+            "Use only one of them.",
+        )
     headers = [(k, Template(v, request=True)) for k, v in map(parse_header, header)]
     label = f"reply {one_line(subject)}" + (f" in group {queue}" if queue else "")
     notes: list[str] = []
@@ -408,9 +446,9 @@ async def reply(
         responder = _program_responder(external_program.Program(command), headers)
     elif body:
         template = Template(body, request=True)
-        notes += [f"{u} is no template of the CLI and is sent as it is." for u in template.unknown]
+        notes += [f"{u} is not a nats CLI template, so it is sent unchanged." for u in template.unknown]
         if lost_json_quotes(body):
-            notes.append(f"{one_line(body, 60)} is the answer. {LOST_QUOTES_HINT}")
+            notes.append(f"the reply is {one_line(body, 60)}. {LOST_QUOTES_HINT}")
         responder = _template_responder(template, headers)
     else:
         responder = _echo_responder(headers)
@@ -448,7 +486,8 @@ def _program_responder(program: external_program.Program, headers: HeaderTemplat
         code, output = await program.run(message.subject, message.data)
         if code != 0:
             raise HandlerError(
-                f"{program.argv[0]} ended with code {code}: {one_line(output, 100)}", "h.errors has them all."
+                f"{program.argv[0]} exited with code {code}: {one_line(output, 100)}",
+                "All errors are in the handle's errors attribute (h.errors).",
             )
         return output, _render_headers(headers, n, message)
 
@@ -497,15 +536,15 @@ def _trace_wire(context: Context) -> list[str]:
     "trace",
     example="%nats trace orders.new --deliver",
     why=(
-        "The message carries two headers that ask every server on its way to report what it does with it. "
-        "With Nats-Trace-Only it is routed but neither delivered nor stored."
+        "The message carries two headers that make every server on its path report what it does with it. "
+        "With Nats-Trace-Only, the message is routed but not delivered or stored."
     ),
     wire=_trace_wire,
 )
 @click.argument("subject")
 @click.argument("payload", required=False)
-@switch("--deliver", help="deliver the message too")
-@switch("--timestamp", "-T", help="show the times")
+@switch("--deliver", help="also deliver the message")
+@switch("--timestamp", "-T", help="show timestamps")
 @HEADER
 async def trace(
     context: Context,
@@ -515,9 +554,9 @@ async def trace(
     timestamp: bool,
     header: tuple[str, ...],
 ) -> Traced:
-    """Show the way that a message takes through the servers, as they report it.
+    """Show the path that a message takes through the servers, as they report it.
 
-    Without --deliver the message is only routed: nobody gets it and no stream stores it.
+    Without --deliver, the message is only routed: no subscriber receives it and no stream stores it.
     """
     outgoing = Outgoing(context, subject, payload, header, templates=False, send_on="eof")
     async with context.client() as client:
@@ -530,13 +569,13 @@ async def trace(
 @NATS.verb(
     "rtt",
     example="%nats rtt 10",
-    why="The client sends PING and measures how long the PONG takes.",
+    why="The client sends a PING and measures the time until the PONG arrives.",
     wire=lambda _: ["PING"],
 )
 @click.argument("iterations", type=Number(1, 100_000), default=5)
 @switch("--json", "-j", help="show the times as JSON")
 async def rtt(context: Context, iterations: int) -> RoundTrips:
-    """Measure round trips to the server; the times are in the result."""
+    """Measure the round-trip time to the server. The returned result holds the times."""
     async with context.client() as client:
         times = [await _measure_rtt(client, context.timeout) for _ in range(iterations)]
         info = getattr(client, "_server_info", {})
@@ -583,35 +622,42 @@ def _events_wire(context: Context) -> list[str]:
     example="%nats events --js-advisory --count 1",
     records="",
     why=(
-        "Servers publish what happens to them on subjects of the system account; JetStream publishes "
-        "advisories on $JS.EVENT.> in the account of the stream. Listening is a plain subscription."
+        "Servers publish their events on subjects in the system account. JetStream publishes advisories "
+        "on $JS.EVENT.> in the stream's account. Both are received with an ordinary subscription."
     ),
     wire=_events_wire,
 )
-@switch("--all", "-a", help="all events")
+@switch("--all", "-a", help="show all kinds of events")
 @switch("--json", "-j", help="show the events as JSON")
-@switch("--cloudevent", help="as CloudEvents, in --json and .events")
-@switch("--short", help="one line each")
-@flag("--filter", default=".", show_default=True, help="only events that match this regular expression")
-@switch("--js-metric", help="JetStream metrics")
-@switch("--js-advisory", help="JetStream advisories")
-@switch("--srv-advisory", default=True, help="what the server tells of connections")
-@multi_flag("--subjects", help="what is published on these subjects")
-@flag("--stream", help="events that this stream has stored, and then new ones")
-@flag("--since", type=DURATION, help="with --stream: from so long ago")
-@flag("--count", type=COUNT, help="end after so many events")
+@switch("--cloudevent", help="use the CloudEvents format in --json and .events")
+@switch("--short", help="show each event on one line")
+@flag("--filter", default=".", show_default=True, help="show only events that match this regular expression")
+@switch("--js-metric", help="show JetStream metrics")
+@switch("--js-advisory", help="show JetStream advisories")
+@switch("--srv-advisory", default=True, help="show the servers' connection events")
+@multi_flag("--subjects", help="also show messages published on these subjects")
+@flag("--stream", help="show the events stored in this stream, followed by new ones")
+@flag("--since", type=DURATION, help="with --stream: start this long ago")
+@flag("--count", type=COUNT, help="stop after this many events")
 @flag(
-    "--wait", type=DURATION, help="with --count: wait for them so long; without: until nothing came so long"
+    "--wait",
+    type=DURATION,
+    help="with --count, the maximum time to wait; otherwise, stop after this long without an event",
 )
 async def events(context: Context, wait: float | None, **flags: Any) -> Events:
-    """Listen to what servers and JetStream tell, and go on: the events gather in the handle."""
+    """Subscribe to server events and JetStream advisories.
+
+    In a notebook, this runs in the background and returns a handle that collects the events.
+    """
     if flags["since"] is not None and not flags["stream"]:
-        raise CommandError("--since is about events that a stream has stored.", "Name it: --stream NAME")
+        raise CommandError(
+            "--since applies only to events stored in a stream.", "Specify the stream with --stream NAME."
+        )
     try:
         pattern = re.compile(flags["filter"], re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--filter: {one_line(flags['filter'], 60)!r} is no regular expression: {e}.", ""
+            f"--filter: {one_line(flags['filter'], 60)!r} is not a valid regular expression: {e}.", ""
         ) from None
     for subject in flags["subjects"]:
         check_subject(subject, wildcards=True)

@@ -46,24 +46,25 @@ BULK_THRESHOLD = 2000  # above this many, messages are sent at full speed and on
 #: The `--explain` paragraph for each way of publishing.
 _WHY = {
     "plain": (
-        "The client hands the server a subject and a payload. The server copies the message to every "
-        "subscription that matches the subject, and to one member of each queue group. Nobody answers: when "
-        "nobody listens, the message is gone (at most once)."
+        "The client sends the server a subject and a payload. The server delivers a copy to every "
+        "matching subscription, and to one member of each queue group. The publisher gets no "
+        "confirmation, and if there are no subscribers, the message is discarded (at-most-once delivery)."
     ),
     "stored": (
-        "A JetStream publish is a request: the stream that captures the subject stores the message and "
-        "answers with its sequence, the PubAck. Without such a stream the server says at once that nobody "
-        "is there."
+        "A JetStream publish is a request. The stream that captures the subject stores the message and "
+        "replies with a publish acknowledgement (PubAck) containing its sequence number. If no stream "
+        "captures the subject, the server immediately reports no responders."
     ),
     "batch": (
-        "Each message says to which batch it belongs and which one it is; the stream keeps them aside and "
-        "answers with an empty message. The last one says commit: then all of them are stored at once, with "
-        "consecutive sequences, or, when anything is wrong, none."
+        "Each message carries the batch ID and its position in the batch. The stream stages the messages "
+        "and confirms with an empty reply. The last message commits the batch: all the messages are then "
+        "stored together with consecutive sequence numbers or, if anything is wrong, none of them is."
     ),
     "planned": (
-        "The message is stored like any other, and its headers tell the stream when to publish it, and to "
-        "which of its own subjects. What the stream publishes then goes into the stream and from there to "
-        "consumers; a plain subscription does not hear it. One schedule is kept for each subject."
+        "The message is stored like any other. Its headers specify when the stream should publish it, and "
+        "to which of the stream's own subjects. The scheduled message is written to the stream and "
+        "reaches its consumers, but core NATS subscribers do not receive it. Each subject can hold one "
+        "schedule."
     ),
 }
 
@@ -99,27 +100,38 @@ def _publish_wire(context: Context) -> list[str]:
 )
 @click.argument("subject")
 @click.argument("body", required=False)
-@flag("--reply", help="subject for answers")
+@flag("--reply", help="reply subject")
 @HEADER
-@switch("--atomic", help="all messages or none: one batch of a stream; implies -J")
-@flag("--count", type=COUNT, default=1, show_default=True, help="so many messages")
-@switch("--force-stdin", help="take the payload from the cell body")
+@switch("--atomic", help="store the messages as one atomic batch, all or nothing; implies -J")
+@flag("--count", type=COUNT, default=1, show_default=True, help="number of messages to publish")
+@switch("--force-stdin", help="read the payload from the cell body")
 @switch("--jetstream", "-J", help="wait for the stream's acknowledgement")
-@switch("--quiet", "-q", help="show nothing")
-@flag("--schedule-after", help="the stream publishes it after so long: 30s; implies -J")
-@flag("--schedule-at", help="… at this time: 2026-12-31T23:59:59Z")
-@flag("--schedule-cron", help="… by six cron fields, seconds first ('0 30 9 * * *'), or @hourly")
-@flag("--schedule-dest", help="the subject to which the stream publishes it; one of the stream's own")
-@flag("--schedule-every", help="… again and again: 5s; 1s at least")
-@flag("--schedule-source", help="publish the last message of this subject instead of the payload")
-@flag("--schedule-ttl", help="what it publishes lives so long")
+@switch("--quiet", "-q", help="suppress the output")
+@flag(
+    "--schedule-after", help="have the stream publish the message after this delay, such as 30s; implies -J"
+)
+@flag("--schedule-at", help="have the stream publish the message at this time, such as 2026-12-31T23:59:59Z")
+@flag(
+    "--schedule-cron",
+    help="publish on a cron schedule with six fields, seconds first ('0 30 9 * * *'), or @hourly",
+)
+@flag(
+    "--schedule-dest", help="subject to publish the scheduled message to; it must belong to the same stream"
+)
+@flag("--schedule-every", help="publish repeatedly at this interval, such as 5s (at least 1s)")
+@flag("--schedule-source", help="publish the last message on this subject instead of the payload")
+@flag("--schedule-ttl", help="time to live for the messages that the schedule publishes")
 @flag(
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,
-    help="newline: each line of the cell body is a message",
+    help="with newline, send each line of the cell body as a separate message",
 )  # fmt: skip
 @flag("--sleep", type=DURATION, help="pause between messages")
-@switch("--templates", default=True, help="fill in {{Count}}, {{Time}}, {{ID}}, {{Random 1 9}} and so on")
-@switch("--dry-run", help="let the server route it without delivering it, and show the way")
+@switch(
+    "--templates",
+    default=True,
+    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
+)
+@switch("--dry-run", help="show how the message would be routed, without delivering it")
 async def publish(
     context: Context,
     subject: str,
@@ -138,19 +150,19 @@ async def publish(
 ) -> Published:
     """Publish messages.
 
-    The payload is the argument or the cell body (%%nats pub SUBJECT), byte for byte. Templates in
-    subject, payload and headers: {{Count}} {{Time}} {{TimeStamp}} {{Unix}} {{UnixNano}} {{ID}}
-    {{Random 10 100}}.
+    The payload is the argument or the cell body (%%nats pub SUBJECT), sent byte for byte. The subject,
+    payload and headers can contain these templates: {{Count}} {{Time}} {{TimeStamp}} {{Unix}} {{UnixNano}}
+    {{ID}} {{Random 10 100}}.
 
-    With -J a stream must take the message and say so. It heeds the headers Nats-Msg-Id (the same id
-    again is a duplicate), Nats-Expected-Last-Sequence, Nats-Expected-Last-Subject-Sequence,
+    With -J, a stream must store and acknowledge the message. The stream honours the headers Nats-Msg-Id (a
+    repeated ID is treated as a duplicate), Nats-Expected-Last-Sequence, Nats-Expected-Last-Subject-Sequence,
     Nats-Expected-Last-Msg-Id and Nats-Expected-Stream.
     """
     planned = Schedule.from_flags(subject, schedule)
     if atomic and planned is not None:
         raise CommandError("A batch cannot be scheduled.", "Use --atomic or a --schedule flag, not both.")
     if atomic and sleep:
-        raise CommandError("A batch waits for nothing between its messages.", "Leave out --sleep.")
+        raise CommandError("An atomic batch cannot pause between messages.", "Omit --sleep.")
     check_force_stdin(context, force_stdin, body)
     extra = () if planned is None else planned.header
     outgoing = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
@@ -158,14 +170,15 @@ async def publish(
         check_subject(reply)
         if jetstream or atomic or planned is not None:
             raise CommandError(
-                "The stream answers to the reply subject, so it cannot be given with -J.",
-                "Leave out --reply.",
+                "--reply cannot be used with -J, because the stream sends its acknowledgement to the "
+                "reply subject.",
+                "Omit --reply.",
             )
     total = count * outgoing.body_count
     if atomic and total > _MAX_BATCH:
         raise CommandError(
             f"{total:,} messages are too many for one batch.",
-            f"Send {_MAX_BATCH:,} at most, or leave out --atomic.",
+            f"Send at most {_MAX_BATCH:,}, or omit --atomic.",
         )
     async with context.client() as client:
         before = client.last_error
@@ -297,8 +310,8 @@ async def _no_interest_notes(context: Context, client: Client, sent: Published) 
             ]
             if any(matches(subject, sent.subject) for subject in filters):
                 return []
-        reason = f"no consumer takes {one_line(sent.subject)}"
-        return [f"nothing is kept: {sent.stream} keeps messages by interest, and {reason}."]
+        reason = f"no consumer's filter matches {one_line(sent.subject)}"
+        return [f"nothing was retained: {sent.stream} uses interest retention, and {reason}."]
     return []
 
 
@@ -317,8 +330,8 @@ def _add_stored_count(error: ClientError, stored: int) -> ClientError:
     if stored:
         count = f"{stored} message{'s' if stored != 1 else ''}"
         progress = (
-            f"{count}{' before it' if stored <= MAX_SEQUENTIAL else ''} "
-            f"{'are' if stored != 1 else 'is'} stored."
+            f"{count}{' before this one' if stored <= MAX_SEQUENTIAL else ''} "
+            f"{'were' if stored != 1 else 'was'} stored."
         )
         error.hint = f"{error.hint} {progress}".strip()
         error.args = (error.what, error.hint)

@@ -27,7 +27,9 @@ class Schedule:
         if ttl:
             self.header.append(f"Nats-Schedule-TTL:{ttl}")
         lead_in = f"the last message of {source} is" if source else "it is"
-        self.summary = f"{lead_in} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
+        self.summary = f"{lead_in} published to {dest} {when}" + (
+            (f" and expires after {ttl}" if ttl != "never" else " and never expires") if ttl else ""
+        )
 
     @classmethod
     def from_flags(cls, subject: str, flags: dict[str, Any]) -> Schedule | None:
@@ -38,22 +40,24 @@ class Schedule:
             for name, value in (("dest", dest), ("source", source), ("ttl", ttl)):
                 if value:
                     raise CommandError(
-                        f"--schedule-{name} says nothing about when.", "Add for example: --schedule-after 30s"
+                        f"--schedule-{name} also needs a flag that sets when to publish.",
+                        "For example, add --schedule-after 30s.",
                     )
             return None
         if len(given) > 1:
             names = " and ".join("--" + n.replace("_", "-") for n in given)
-            raise CommandError(f"{names} exclude each other.", "Use one of them.")
+            raise CommandError(f"{names} cannot be used together.", "Use only one of them.")
         if not dest:
             raise CommandError(
-                "A schedule needs the subject to which the message is published then.",
-                "Add --schedule-dest SUBJECT: another subject of the same stream.",
+                "A schedule needs a destination subject.",
+                "Add --schedule-dest SUBJECT, using another subject of the same stream.",
             )
         check_subject(dest)
         if dest == subject:
             raise CommandError(
-                f"The schedule is kept on {one_line(subject, 60)}, so it cannot publish there too.",
-                "Take another subject of the stream for --schedule-dest.",
+                f"The schedule is stored on {one_line(subject, 60)}, so it cannot also publish to that "
+                "subject.",
+                "Use another of the stream's subjects for --schedule-dest.",
             )
         if source:
             check_subject(source)
@@ -72,23 +76,28 @@ def _parse_rule(name: str, text: str) -> tuple[str, str]:
         fields = text.split()
         if not text.startswith("@") and len(fields) != 6:
             raise CommandError(
-                f"{flag}: {one_line(text, 60)!r} has {len(fields)} fields; six are needed, seconds first.",
-                "At half past nine: '0 30 9 * * *'",
+                f"{flag}: {one_line(text, 60)!r} must have six fields, starting with seconds, but it has "
+                f"{len(fields)}.",
+                "For example, '0 30 9 * * *' means every day at 09:30.",
             )
-        return text.strip(), f"by {' '.join(fields)}"
+        return text.strip(), f"on the schedule {' '.join(fields)}"
     if name == "schedule_at":
         at = _parse_time(text)
         if at is None:
             raise CommandError(
-                f"{flag}: {one_line(text, 60)!r} is no time.", "Write it as 2026-12-31T23:59:59Z"
+                f"{flag}: {one_line(text, 60)!r} is not a valid time.", "Use the format 2026-12-31T23:59:59Z."
             )
         return f"@at {_format_time(at)}", f"at {text.strip()}"
     secs = parse_seconds(text)
     if secs is None:
-        raise CommandError(f"{flag}: {one_line(text, 60)!r} is not a duration.", "Write 30s, 5m or 1h30m.")
+        raise CommandError(
+            f"{flag}: {one_line(text, 60)!r} is not a duration.", "Use a value such as 30s, 5m or 1h30m."
+        )
     if name == "schedule_every":
         if secs < 1:
-            raise CommandError(f"{flag}: the shortest is 1s.", "Write for example: --schedule-every 1s")
+            raise CommandError(
+                f"{flag}: the interval must be at least 1s.", "For example: --schedule-every 1s"
+            )
         return f"@every {_go_duration(secs)}", f"every {text.strip()}"
     return f"@at {_format_time(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
         f"after {text.strip()}"
@@ -102,7 +111,8 @@ def _parse_ttl(text: str) -> str:
         return "never"
     if secs is None or secs < 1:
         raise CommandError(
-            f"--schedule-ttl: {one_line(text, 60)!r} is no lifetime.", "Write 1s or longer, or never."
+            f"--schedule-ttl: {one_line(text, 60)!r} is not a valid TTL.",
+            "Use a duration of at least 1s, or the value never.",
         )
     return _go_duration(secs)
 

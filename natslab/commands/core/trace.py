@@ -37,8 +37,9 @@ async def trace_message(
     version = str(client._server_info.get("version", ""))
     if major_minor(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
         raise ClientError(
-            f"{context.target_name} runs {one_line(version, 20)}, and tracing needs 2.11; nothing was sent.",
-            "Who subscribes to it: %nats account report connections",
+            f"{context.target_name} runs version {one_line(version, 20)}, but tracing needs 2.11 or later, "
+            "so nothing was sent.",
+            "To find the subject's subscribers, use %nats account report connections",
         )
     if not deliver:
         headers[_TRACE_ONLY] = "true"
@@ -78,7 +79,7 @@ async def trace_message(
         context.attached.traces.add_reports(json.dumps(event).encode() for event in events)
     traced = Traced(subject, parse_hops(context.account_names.translate_reply(events)), deliver)
     if not _is_complete(events):
-        traced.notes.append("a server on the way did not report in time.")
+        traced.notes.append("a server on the path did not send its report in time.")
     return traced
 
 
@@ -94,12 +95,16 @@ async def _collect_reports(queue: asyncio.Queue[Msg], subject: str, timeout: flo
                 try:
                     events.append(load_json((await queue.get()).data))
                 except ValueError:
-                    raise ClientError("The server's trace is no JSON.", "Is that a nats-server?") from None
+                    raise ClientError(
+                        "The server's trace report is not valid JSON.",
+                        "Check that the server is a nats-server.",
+                    ) from None
     except TimeoutError:
         if not events:
             raise Timeout(
-                f"No server reported the way of a message to {subject} within {timeout:g} s.",
-                "Tracing needs nats-server 2.11, and the right to publish to the place of the trace.",
+                f"No trace report for the message to {subject} arrived within {timeout:g} s.",
+                "Tracing needs nats-server 2.11 or later, and permission to publish to the trace "
+                "destination subject.",
             ) from None
     return events
 

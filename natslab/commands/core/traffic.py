@@ -74,16 +74,17 @@ class Traffic(Rate):
             ]
             for kind, rate in sorted(rates.items())
         ]
-        columns = ["Kind", "Messages", "Payload", "A second", ""]
+        columns = ["Kind", "Messages", "Payload", "Per second", ""]
         return Rows(self.heard.what, columns, rows, dict(kinds), f"No {self.heard.what} yet.")
 
 
 @NATS.verb("traffic", example="%nats traffic 'orders.>'")
 @click.argument("subjects", default=">")
 async def traffic(context: Context, subjects: str) -> Traffic:
-    """Count messages by kind, live: requests, replies, JetStream; in the system account RAFT too.
+    """Count messages live by kind: requests, replies, JetStream and, in the system account, RAFT.
 
-    It subscribes: meanwhile a request to nobody on these subjects times out instead of being refused.
+    This creates a subscription. While it is active, a request on these subjects that has no responder times
+    out instead of failing immediately.
     """
     check_subject(subjects, wildcards=True)
     counter = _TrafficCounter(context, subjects)
