@@ -55,14 +55,15 @@ class Events(Handle):
         if flags["stream"]:
             if account or extra:
                 raise CommandError(
-                    "--stream reads events that were stored, and the other flags listen to new ones.",
-                    "Leave out --js-advisory, --js-metric, --all and --subjects.",
+                    "--stream reads stored events, so it cannot be combined with flags that subscribe to "
+                    "live ones.",
+                    "Omit --js-advisory, --js-metric, --all and --subjects.",
                 )
             await self._read_stream(flags["stream"], flags["since"])
             return
         if not (account or system or extra):
             raise CommandError(
-                "No events were chosen.", "Choose some: --js-advisory, --js-metric, --srv-advisory or --all"
+                "No events were selected.", "Add --js-advisory, --js-metric, --srv-advisory or --all."
             )
         self.name = context.client_name(next_name(context.session, "events"))
         try:
@@ -85,7 +86,7 @@ class Events(Handle):
                     self._client = await context.connect(self.name, **self._reconnect_options())
                     await self._subscribe_events(self._client, extra, str)
         except BaseException:
-            await asyncio.shield(self.finish("it could not begin"))
+            await asyncio.shield(self.finish("it failed to start"))
             raise
         self.register()
 

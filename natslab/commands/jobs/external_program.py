@@ -33,10 +33,13 @@ class Program:
     def __init__(self, line: str) -> None:
         self.argv = shell.split(line)
         if not self.argv:
-            raise CommandError("The command is empty.", "Give a program and its arguments: --command 'date'")
+            raise CommandError(
+                "The command is empty.", "Specify a program and its arguments, for example: --command 'date'"
+            )
         if _PLACEHOLDER.search(self.argv[0]):
             raise CommandError(
-                f"{self.argv[0]!r} would let a message choose the program.", "Name the program itself."
+                f"{self.argv[0]!r} is not allowed, because it would let a message choose which program runs.",
+                "Use a fixed program name.",
             )
 
     def render_argv(self, subject: str, request: bytes) -> list[str]:
@@ -55,7 +58,8 @@ class Program:
         for before, after in zip(self.argv, filled, strict=True):
             if after.startswith("-") and not before.startswith("-"):
                 raise CommandError(
-                    f"The message would give {self.argv[0]} the option {after!r}.", "It was not run."
+                    f"The message would pass the option {after!r} to {self.argv[0]}.",
+                    "The program was not run.",
                 )
         return filled
 
@@ -97,13 +101,16 @@ async def _run_process(
         )
     except (OSError, ValueError) as e:
         reason = "there is no such program" if isinstance(e, FileNotFoundError) else str(e)
-        raise CommandError(f"{name} cannot be run: {reason}.", "Name a program of this machine.") from None
+        raise CommandError(
+            f"{name} cannot be run: {reason}.", "Specify a program that is installed on this machine."
+        ) from None
     try:
         async with asyncio.timeout(max(0.0, limit - (time.monotonic() - started))):
             output, _ = await process.communicate(stdin)
     except TimeoutError:
         raise CommandError(
-            f"{name} took longer than {limit:g} s and was ended.", "Make it quicker."
+            f"{name} was killed after running for more than {limit:g} s.",
+            "Use a program that finishes sooner.",
         ) from None
     finally:
         if process.returncode is None:

@@ -86,14 +86,17 @@ def _timeout_hint(session: Session) -> str:
     try:
         links = session.require_lab().fleet.links.values()
     except LabError:
-        return "Did the publisher use that subject?"
+        return "Check that the publisher uses the same subject."
     for link in links:
         if link.state in ("cut", "held"):
             return (
-                f"{link.description[:1].upper()}{link.description[1:]} is {link.state}: "
-                f"%natslab picture topology"
+                f"{link.description[:1].upper()}{link.description[1:]} is {link.state}. To see it, "
+                "run: %natslab picture topology"
             )
-    return "Did the publisher use that subject? %natslab picture routing shows who published what."
+    return (
+        "Check that the publisher uses the same subject. %natslab picture routing shows what each "
+        "client published."
+    )
 
 
 class Handle(Result):
@@ -257,7 +260,8 @@ class Handle(Result):
                 wanted = count or self.limit
                 out_of = f" of {wanted}" if wanted else ""
                 raise Timeout(
-                    f"{self.what}: {self.count}{out_of} messages came within {timeout:g} s.",
+                    f"{self.what}: received {self.count}{out_of} "
+                    f"message{'' if (wanted or self.count) == 1 else 's'} within {timeout:g} s.",
                     _timeout_hint(self._context.session),
                 ) from None
         if count and self.count < count:
@@ -277,7 +281,7 @@ class Handle(Result):
                 async with asyncio.timeout(remaining):
                     await self._changed.wait()
             await self._has_capacity.wait()
-        await self.finish(f"nothing came for {timeout:g} s")
+        await self.finish(f"no message arrived for {timeout:g} s")
 
     async def waited(self, wait: float | None, to_end: float | None = None) -> None:
         """Wait as --wait requests, or return at once if both arguments are None.
@@ -308,7 +312,7 @@ class Handle(Result):
                 await self.until_quiet(timeout)
         except BaseException:
             # The command failed or was interrupted, so the caller never gets the handle.
-            await asyncio.shield(self.finish("the wait was over"))
+            await asyncio.shield(self.finish("the wait timed out or was interrupted"))
             raise
 
     def stop(self) -> Handle:
@@ -464,7 +468,9 @@ class Handle(Result):
         async def on_disconnected() -> None:
             """Notify the user that the connection was lost, unless the job is ending."""
             if not self.why:
-                frontend.show_note("The connection was lost; what is published meanwhile is not heard.")
+                frontend.show_note(
+                    "The connection was lost. Messages published before it is restored will be missed."
+                )
 
         async def on_reconnected() -> None:
             """Notify the user that the connection is back."""
@@ -545,7 +551,7 @@ class Handle(Result):
     def _finish_soon(self) -> None:
         """Schedule the job's end on natslab's loop, because it has reached its limit."""
         # In a task, because a connection cannot be closed inside its own callback.
-        loop().spawn(self.finish(f"{self.limit} message{'s' if self.limit != 1 else ''} came"))
+        loop().spawn(self.finish(f"it received {self.limit} message{'s' if self.limit != 1 else ''}"))
 
     # Display
 
@@ -687,7 +693,11 @@ class Replies(Handle):
         except Exception as e:
             description = f"{type(e).__name__}: {client_errors.error_text(e)}" if str(e) else type(e).__name__
             error_reply = self._record_failure(
-                HandlerError(f"The handler raised {description}.", "h.errors has them all."), description
+                HandlerError(
+                    f"The handler raised {description}.",
+                    "All errors are in the handle's errors attribute (h.errors).",
+                ),
+                description,
             )
             self.errors[-1].__cause__ = e
             return error_reply
@@ -705,7 +715,9 @@ class Replies(Handle):
                 await self._client.publish(message.reply, payload, headers=headers or None)
             except (NatslabError, nats.errors.Error) as e:
                 reason = e.what if isinstance(e, NatslabError) else client_errors.error_text(e)
-                self.errors.append(HandlerError(f"The answer could not be sent: {reason}", "Send less."))
+                self.errors.append(
+                    HandlerError(f"The reply could not be sent: {reason}", "Send a smaller reply.")
+                )
                 reply = None
         self._record(message, reply if message.reply else None)
         if self.limit and self.count >= self.limit:

@@ -167,8 +167,8 @@ class Pull:
             if received:
                 return PullOutcome()
             raise Timeout(
-                f"JetStream did not end the request for {consumer} within {wait + _GRACE:g} s.",
-                "Is the server frozen? %natslab status shows.",
+                f"JetStream did not complete the pull request for {consumer} within {wait + _GRACE:g} s.",
+                "The server may be frozen. Check with %natslab status.",
             ) from None
         finally:
             if temporary is not None and not client.is_closed:
@@ -249,7 +249,9 @@ async def send_ack(message: StreamMessage, body: bytes, timeout: float) -> bool:
     """
     client = message.client
     if client is None or client.is_closed:
-        raise ClientError("The client that fetched the message is gone.", "Fetch the message again.")
+        raise ClientError(
+            "The client that fetched the message is no longer connected.", "Fetch the message again."
+        )
     try:
         await client.request(message.reply, body, timeout=timeout)
     except nats.errors.TimeoutError:

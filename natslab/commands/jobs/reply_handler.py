@@ -12,7 +12,7 @@ from natslab.commands.common.results import Message
 from natslab.commands.common.shell_words import encode_payload
 from natslab.errors import CommandError, HandlerError
 
-_HINT = "Write: def handle(msg): return 'an answer'"
+_HINT = "For example: def handle(msg): return 'an answer'"
 
 
 class CellNamespace(dict[str, Any]):
@@ -51,17 +51,17 @@ class Handler:
             code = compile(source, "<%%nats reply>", "exec")
         except SyntaxError as e:
             location = f" in line {e.lineno} of the cell body" if e.lineno else ""
-            raise CommandError(f"The handler is not Python{location}: {e.msg}.", _HINT) from None
+            raise CommandError(f"The handler is not valid Python{location}: {e.msg}.", _HINT) from None
         except (ValueError, RecursionError, MemoryError) as e:
-            raise CommandError(f"The handler is not Python: {e}.", _HINT) from None
+            raise CommandError(f"The handler is not valid Python: {e}.", _HINT) from None
         names = CellNamespace(outer, __name__="__main__", print=capture_print)
         try:
             exec(code, names)
         except Exception as e:
-            raise CommandError(f"The cell raises {type(e).__name__}: {e}.", _HINT) from None
+            raise CommandError(f"The cell raised {type(e).__name__}: {e}.", _HINT) from None
         handle = dict.get(names, "handle")
         if not callable(handle):
-            raise CommandError("The cell does not define a function handle.", _HINT)
+            raise CommandError("The cell does not define a function named handle.", _HINT)
         self._handle: Callable[[Message], Any] = handle
 
     def __call__(self, message: Message) -> bytes | None:
@@ -97,5 +97,5 @@ def to_payload(result: Any) -> bytes | None:
     except (TypeError, ValueError):
         raise HandlerError(
             f"The handler returned {type(result).__name__}, which cannot be sent.",
-            "Return text, bytes, a dict or a list of plain values, or None for no answer.",
+            "Return a string, bytes, a dict or list of JSON-compatible values, or None to send no reply.",
         ) from None

@@ -179,9 +179,12 @@ class PullReader(Reader):
         self._config = details["config"]
         if groups := details["config"].get("priority_groups"):
             raise CommandError(
-                f"{self.consumer} has priority groups, and a reader has no place in one.",
+                f"{self.consumer} has priority groups, which this command does not support.",
                 command(
-                    "%js consumer next", self.stream, self.consumer, flags=f"--group {quoted(groups[0])}"
+                    "Fetch the messages instead: %js consumer next",
+                    self.stream,
+                    self.consumer,
+                    flags=f"--group {quoted(groups[0])}",
                 ),
             )
         self.done = self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0
@@ -199,7 +202,11 @@ class PullReader(Reader):
                 outcome = await self._fetch_batch(sub)
                 if (reason := await self._handle_outcome(outcome)) is not None:
                     return reason
-            return AT_END if self.done else f"{self._delivered} messages came"
+            return (
+                AT_END
+                if self.done
+                else f"it received {self._delivered} message{'s' if self._delivered != 1 else ''}"
+            )
         finally:
             if not client.is_closed:
                 with contextlib.suppress(nats.errors.Error):
@@ -236,7 +243,7 @@ class PullReader(Reader):
         if outcome.status == 503 or "deleted" in outcome.description.lower():
             return await self._handle_missing()
         if outcome.status == 400 or "exceeded" in outcome.description.lower():
-            raise ClientError(f"{self.consumer} refuses the request: {outcome.description}.", "")
+            raise ClientError(f"{self.consumer} rejected the pull request: {outcome.description}.", "")
         await asyncio.sleep(_RETRY_DELAY)
         return None
 
@@ -383,10 +390,10 @@ class PushReader(Reader):
         if config.get("deliver_group", "") != group:
             actual = config.get("deliver_group")
             raise CommandError(
-                f"{self.consumer} delivers to "
+                f"{self.consumer} has "
                 + (f"the queue group {actual}" if actual else "no queue group")
-                + f", not to {one_line(group, 40) or 'none'}.",
-                f"--deliver-group {quoted(actual)}" if actual else "Leave out --deliver-group.",
+                + f", but {one_line(group, 40) or 'none'} was specified.",
+                f"Use --deliver-group {quoted(actual)}" if actual else "Omit --deliver-group.",
             )
         self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._handle_push)
 
@@ -442,7 +449,7 @@ class DirectReader(Reader):
     def __init__(self, context: Context, stream: str, start: StartPosition) -> None:
         super().__init__(context, stream)
         if len(start.subjects) > 1 and start.policy != "last_per_subject":
-            raise CommandError("--direct reads one subject.", "Use wildcards, or leave out --direct.")
+            raise CommandError("--direct can read only one subject.", "Use a wildcard, or omit --direct.")
         self._start = start
         self._last_seq = 0  # the stream's last sequence at the start
         self._position: dict[str, Any] = {"seq": 1}
@@ -456,9 +463,9 @@ class DirectReader(Reader):
             raise await explain_not_found(self.api, self.stream, "", e) from None
         if not details["config"].get("allow_direct"):
             raise CommandError(
-                f"{self.stream} allows no direct reads.",
-                f"Allow them: {command('%js stream edit', self.stream, flags='--allow-direct -f')}; "
-                "or leave out --direct.",
+                f"{self.stream} does not allow direct gets.",
+                f"Enable them with {command('%js stream edit', self.stream, flags='--allow-direct -f')}, "
+                "or omit --direct.",
             )
         self._getter = direct_get.StreamReader(self.api, details["config"])
         self._last_seq = int(details["state"]["last_seq"])
@@ -525,9 +532,9 @@ async def find_stream(api: Api, subjects: tuple[str, ...]) -> str:
     label = " and ".join(map(one_line, subjects))
     if not streams:
         raise CommandError(
-            f"No stream has messages on {label}.", "%js stream ls shows the streams and their subjects."
+            f"No stream captures {label}.", "%js stream ls shows the streams and their subjects."
         )
     raise CommandError(
-        f"{label} is in several streams: {', '.join(sorted(streams))}.",
-        f"Name one: --stream {quoted(min(streams))}",
+        f"Several streams match {label}: {', '.join(sorted(streams))}.",
+        f"Specify one, for example: --stream {quoted(min(streams))}",
     )

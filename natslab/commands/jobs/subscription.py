@@ -44,7 +44,8 @@ class Subscribed(Handle):
                 self.line_end, self._dump = b"\0", None
             else:
                 raise CommandError(
-                    "There is no standard output behind the magic.", "Name a folder: --dump FOLDER"
+                    "A magic has no standard output to dump messages to.",
+                    "Specify a folder with --dump FOLDER.",
                 )
 
     def _can_auto_unsubscribe(self, subjects: Sequence[str]) -> bool:
@@ -109,7 +110,7 @@ class Subscribed(Handle):
             write_atomic(path, json.dumps(_to_dump(message)))
         except OSError as e:
             self.errors.append(
-                CommandError(f"{path} cannot be written: {e.strerror}.", "Name another folder.")
+                CommandError(f"{path} cannot be written: {e.strerror}.", "Specify a different folder.")
             )
 
     def text(self) -> str:

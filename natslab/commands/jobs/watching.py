@@ -48,7 +48,7 @@ class Watching(Handle):
         if not self.limit or self.count < self.limit:
             self._task = self._context.spawn(self._poll())
         else:
-            await self.finish("it was enough")
+            await self.finish("it reached its limit")
         return self
 
     async def _poll(self) -> None:
@@ -64,7 +64,7 @@ class Watching(Handle):
             except NatslabError as e:  # keep polling: the server may come back
                 self.trouble = e.what
             self._update_display()
-        loop().spawn(self.finish("it was enough"))
+        loop().spawn(self.finish("it reached its limit"))
 
     async def _refresh(self) -> None:
         """Fetch a new report into `latest`, and store its terminal text as the job's next message."""
@@ -101,9 +101,9 @@ class Watching(Handle):
         """Return the newest report's text, any refresh error, and while the job runs, how to stop it."""
         lines = [self.latest.text()] if self.latest is not None else []
         if self.trouble:
-            lines.append(f"The last look failed: {escape_line(self.trouble)}")
+            lines.append(f"The last refresh failed: {escape_line(self.trouble)}")
         if not self.ended:
-            lines.append(f"\nIt goes on: %natslab stop {self.id}")
+            lines.append(f"\nStill refreshing. To stop, run: %natslab stop {self.id}")
         return "\n".join(lines)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
