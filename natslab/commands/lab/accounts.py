@@ -17,8 +17,9 @@ from natslab.servers.config.server import Account, Export, Import
 
 NATSLAB_ACCOUNT = NATSLAB.group(
     "account",
-    help="Accounts of the lab: their users hear only each other, exports and imports apart.",
-    why="Every server reloads its configuration; with --auth jwt the account is signed and pushed.",
+    help="Manage the lab's accounts, which are isolated from each other except for exports and imports.",
+    why="Every server reloads its configuration. With --auth jwt, the account's JWT is signed and pushed "
+    "instead.",
 )
 
 _COUNT_LIMIT = Number(-1, 2**31 - 1)
@@ -27,16 +28,16 @@ _SIZE_LIMITS = ("payload", "js_disk", "js_memory")
 
 @NATSLAB_ACCOUNT.verb("add", example="%natslab account add SHOP --js-streams 2")
 @click.argument("name")
-@flag("--connections", type=_COUNT_LIMIT, default=-1, help="at most so many connections")
-@flag("--subscriptions", type=_COUNT_LIMIT, default=-1, help="at most so many subscriptions of a connection")
-@flag("--payload", type=MESSAGE_SIZE, default=-1, help="the largest message")
-@switch("--jetstream", default=True, help="with JetStream (the default)")
-@flag("--js-disk", type=SIZE, default=-1, help="at most so much on disk")
-@flag("--js-memory", type=SIZE, default=-1, help="at most so much in memory")
-@flag("--js-streams", type=_COUNT_LIMIT, default=-1, help="at most so many streams")
-@flag("--js-consumers", type=_COUNT_LIMIT, default=-1, help="at most so many consumers of a stream")
+@flag("--connections", type=_COUNT_LIMIT, default=-1, help="maximum number of connections")
+@flag("--subscriptions", type=_COUNT_LIMIT, default=-1, help="maximum number of subscriptions per connection")
+@flag("--payload", type=MESSAGE_SIZE, default=-1, help="maximum message size")
+@switch("--jetstream", default=True, help="enable JetStream (the default)")
+@flag("--js-disk", type=SIZE, default=-1, help="maximum disk storage")
+@flag("--js-memory", type=SIZE, default=-1, help="maximum memory storage")
+@flag("--js-streams", type=_COUNT_LIMIT, default=-1, help="maximum number of streams")
+@flag("--js-consumers", type=_COUNT_LIMIT, default=-1, help="maximum number of consumers per stream")
 def add(context: Context, name: str, **options: Any) -> Text:
-    """Add an account, or replace the limits of one."""
+    """Add an account, or replace the limits of an existing one."""
     context.lab.add_account(name, **options)
     account = context.lab.fleet.accounts.tenants[name]
     limits = _describe_limits(account)
@@ -65,7 +66,7 @@ def ls(context: Context) -> Rows:
 @NATSLAB_ACCOUNT.verb("rm", "remove", example="%natslab account rm SHOP")
 @click.argument("name")
 def rm(context: Context, name: str) -> Text:
-    """Remove an account that has no streams, and its users."""
+    """Remove an account and its users. The account must not have any streams."""
     context.lab.do(context.lab.fleet.accounts.remove(name))
     return Text(f"The account {name} and its users are removed.", name=name)
 
@@ -73,10 +74,13 @@ def rm(context: Context, name: str) -> Text:
 @NATSLAB_ACCOUNT.verb("export", example="%natslab account export SHOP 'orders.>' --to BILLING")
 @click.argument("account")
 @click.argument("subject")
-@switch("--service", help="others send requests to it; otherwise a stream: others hear what is published")
-@switch("--many-responses", help="a service may answer one request several times")
-@multi_flag("--to", help="a private export: only this account may import it")
-@switch("--rm", help="take the export back")
+@switch(
+    "--service",
+    help="export a service that others send requests to, rather than a stream that they subscribe to",
+)
+@switch("--many-responses", help="allow the service to send several replies to one request")
+@multi_flag("--to", help="make the export private, so that only this account may import it")
+@switch("--rm", help="remove the export")
 def export(
     context: Context,
     account: str,
@@ -86,13 +90,15 @@ def export(
     to: tuple[str, ...],
     rm: bool,
 ) -> Text:
-    """Offer a subject to other accounts. Nothing crosses before one imports it."""
+    """Export a subject to other accounts. No messages cross until another account imports it."""
     lab = context.lab
     if rm:
         lab.do(lab.fleet.accounts.remove_export(account, subject))
         return Text(f"{account} no longer exports {subject}.")
     if many_responses and not service:
-        raise CommandError("Only a service responds.", "Add --service, or leave out --many-responses.")
+        raise CommandError(
+            "--many-responses applies only to service exports.", "Add --service, or omit --many-responses."
+        )
     kind: Any = "service" if service else "stream"
     exported = Export(kind, subject, tuple(dict.fromkeys(to)), traced=True, many_responses=many_responses)
     lab.do(lab.fleet.accounts.add_export(account, exported))
@@ -104,17 +110,17 @@ def export(
 )
 @click.argument("account")
 @click.argument("subject")
-@flag("--from", "source", help="the account that exports it")
-@flag("--prefix", default="", help="here its subjects begin with this")
-@flag("--local", default="", help="here it has this subject")
-@switch("--rm", help="take the import back")
+@flag("--from", "source", help="exporting account")
+@flag("--prefix", default="", help="prefix to add to the imported subjects")
+@flag("--local", default="", help="subject to use in the importing account")
+@switch("--rm", help="remove the import")
 def import_(
     context: Context, account: str, subject: str, source: str | None, prefix: str, local: str, rm: bool
 ) -> Text:
-    """Take a stream or a service that another account exports, or a part of it."""
+    """Import all or part of a stream or service that another account exports."""
     lab = context.lab
     if source is None:
-        raise CommandError("From which account?", "Name the one that exports it: --from SHOP")
+        raise CommandError("The exporting account was not specified.", "Add --from, for example: --from SHOP")
     if rm:
         lab.do(lab.fleet.accounts.remove_import(account, subject, source))
         return Text(f"{account} no longer imports {subject} from {source}.")

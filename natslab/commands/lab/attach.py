@@ -36,7 +36,9 @@ from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import POLL_INTERVAL, Survey
 from natslab.tape.tape import Tape
 
-READ_ONLY_HELP = f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}"
+READ_ONLY_HELP = (
+    f"Your administrator can create two read-only users with this configuration:\n\n\b\n{READ_ONLY}"
+)
 
 _LOGIN_FLAGS = {LITERAL_USER, *(name for kind in stored_context.LOGIN_FLAGS for name in kind)}
 _CONNECTION_PARAMS = [
@@ -55,24 +57,35 @@ TARGET_FLAGS = combine_flags(
         else flag(*p.opts, p.name or "", type=p.type, help=p.help or "")
         for p in _CONNECTION_PARAMS
     ),
-    flag("--system", help="a second login, of the system account: a context, or a URL that holds it"),
-    flag("--system-user", help="the same as a user, on the same servers"),
-    flag("--system-password", help="its password"),
-    flag("--system-creds", type=LOCATION, help="the same as a credentials file"),
-    flag("--system-nkey", type=LOCATION, help="the same as a file with an nkey seed"),
-    flag("--system-inbox-prefix", help="subject prefix of its inboxes"),
+    flag("--system", help="system account credentials, as a context or a URL that includes them"),
+    flag("--system-user", help="system account user on the same servers"),
+    flag("--system-password", help="password of the system account user"),
+    flag("--system-creds", type=LOCATION, help="credentials file of the system account user"),
+    flag("--system-nkey", type=LOCATION, help="file containing the NKey seed of the system account user"),
+    flag("--system-inbox-prefix", help="inbox prefix of the system account user"),
 )
 
 
 @NATSLAB.verb("attach", example="%natslab attach shop --system shop-sys", records="", help=READ_ONLY_HELP)
 @TARGET_FLAGS
-@flag("--name", help="what the pictures call it")
-@flag("--every", type=DURATION, default="30s", show_default=True, help="ask for reports so often")
-@flag("--traces", metavar="SUBJECT", help="sample the traces that the account's msg_trace sends there")
+@flag("--name", help="name to show in views")
+@flag(
+    "--every",
+    type=DURATION,
+    default="30s",
+    show_default=True,
+    help="interval between polls of the monitoring data",
+)
+@flag(
+    "--traces",
+    metavar="SUBJECT",
+    help="sample the traces that the account's msg_trace setting sends to this subject",
+)
 def attach_(context: Context, /, target: str | None, **flags: Any) -> Text:
-    """Watch a NATS that is already there; lines and views go there from now on.
+    """Attach to an existing NATS system and make it the target of later commands and views.
 
-    Without an address: NATS_URL, NATS_CONTEXT or the selected context. Lines that change something need -f.
+    If no address is given, NATS_URL, NATS_CONTEXT or the selected context is used. Commands that would change
+    the system need -f.
     """
     attached = attach(target, **flags)
     logins = [account for account, _ in attached.survey.overview.logins if account]
@@ -124,7 +137,10 @@ def attach(
             if attached.survey.account is not None:
                 reports = run(attached.survey.with_all_consumers(run(attached.survey.poll_reports())))
                 if reason := interference.push_consumer_risk(reports, reports.account, [traces]):
-                    raise CommandError(f"Traces cannot be sampled: {reason}.", "Name the dest of msg_trace.")
+                    raise CommandError(
+                        f"Traces cannot be sampled: {reason}.",
+                        "Specify the subject that is configured as dest in msg_trace.",
+                    )
             run(attached.traces.listen(attached.survey.account, traces))
             undo.pop_all()
     session = attached.session
@@ -149,9 +165,11 @@ def connect_external(
     if unknown := sorted(flags.keys() - valid):
         raise CommandError(f"attach has no option {unknown[0]}.", available_hint(sorted(valid), 99))
     if not every >= 1:
-        raise CommandError("Reports are asked for at most once a second.", "For example: --every 10s")
+        raise CommandError("The polling interval must be at least one second.", "For example: --every 10s")
     if name is not None and (not name.isprintable() or len(name) > 60 or name == "lab"):
-        raise CommandError("That name cannot be used for a NATS.", "Use a short word: --name prod")
+        raise CommandError(
+            "That name cannot be used for an attached system.", "Use a short name, for example: --name prod"
+        )
     options = {key: value for key, value in flags.items() if value}
     system_options = {
         key.removeprefix("system_"): options.pop(key) for key in list(options) if key.startswith("system_")
@@ -201,7 +219,10 @@ def _with_environment(options: dict[str, Any]) -> dict[str, Any]:
     ):
         defaults["context"] = chosen
     if not (defaults | options).keys() & {"server_url", "context"}:
-        raise CommandError("Which NATS?", "Name an address or a context: %natslab attach nats://HOST:4222")
+        raise CommandError(
+            "No NATS system was specified.",
+            "Specify an address or a context: %natslab attach nats://HOST:4222",
+        )
     return defaults | options
 
 
@@ -222,10 +243,11 @@ async def _start_attached(name: str | None, every: float, logins: list[dict[str,
         observers = [await _start_observer(context, undo) for context in contexts]
         first, last = observers[0], observers[-1]
         if first is not last and (first.system or not last.system):
-            wrong = "first login is" if first.system else "login of --system is not"
+            wrong = "first user belongs" if first.system else "--system user does not belong"
             raise ClientError(
-                f"The {wrong} of the system account.",
-                "Name your account's login first, and that one after --system.",
+                f"The {wrong} to the system account.",
+                "Give your own account's credentials first, and the system account's credentials with "
+                "--system.",
             )
         flags = logins[0]
         name = name or one_line(
@@ -269,35 +291,39 @@ async def _start_observer(context: Context, undo: contextlib.AsyncExitStack) -> 
             e, action="attach", server=context.target_name, timeout=context.timeout
         )
         if re.search(r"the lab|%natslab (status|log)", error.hint):  # a hint that assumes a lab
-            raise ClientError(error.what, "Check the address and the login.") from None
+            raise ClientError(error.what, "Check the address and the credentials.") from None
         raise error from None
     return observer
 
 
 @NATSLAB.verb("detach", example="%natslab detach", records="")
 def detach(context: Context) -> Text:
-    """Close all connections to the attached NATS; its views stay readable."""
+    """Close all connections to the attached NATS system. Its views remain readable."""
     if (attached := context.session.attached) is None:
         return Text("No NATS is attached.")
     attached.detach()
     return Text(
-        f"Detached from {attached.name}." + (" Lines go to the lab again." if context.session.lab else "")
+        f"Detached from {attached.name}." + (" Commands now go to the lab." if context.session.lab else "")
     )
 
 
 @NATSLAB.verb("use", example="%natslab use lab", records="")
 @click.argument("name")
 def use(context: Context, name: str) -> Text:
-    """Say where lines and new views go: to the lab, or to the attached NATS of that name."""
+    """Choose the target of later commands and new views: the lab, or an attached system by name."""
     if context.session.lab is not None and name in ("lab", context.session.lab.name):
         context.session.select(None)
-        return Text("Lines go to the lab.")
+        return Text("Commands now go to the lab.")
     if context.session.attached is not None and name == context.session.attached.name:
         context.session.select(context.session.attached)
-        return Text(f"Lines go to {name}, which is not ours.")
+        return Text(f"Commands now go to the external system {name}.")
     names = [
         *(["lab"] if context.session.lab else []),
         *([context.session.attached.name] if context.session.attached else []),
     ]
-    hint = available_hint(names) if names else "Begin with %natslab up, or %natslab attach."
-    raise LabError(f"Nothing here is called {one_line(name, 60)}.", hint)
+    hint = (
+        available_hint(names)
+        if names
+        else "Start a lab with %natslab up, or attach to a system with %natslab attach."
+    )
+    raise LabError(f"There is no lab or attached system named {one_line(name, 60)}.", hint)

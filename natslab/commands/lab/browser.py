@@ -16,14 +16,14 @@ from natslab.lab import Lab
 
 
 @NATSLAB.verb("browser", example="%natslab browser")
-@flag("--pub", default="chat.browser", show_default=True, help="the subject of what is typed")
-@flag("--sub", default="chat.>", show_default=True, help="the subject that it subscribes to")
-@flag("--user", default="app", show_default=True, help="the user of the lab that it logs in as")
+@flag("--pub", default="chat.browser", show_default=True, help="subject to publish typed messages to")
+@flag("--sub", default="chat.>", show_default=True, help="subject to subscribe to")
+@flag("--user", default="app", show_default=True, help="lab user to connect as")
 def browser(context: Context, pub: str, sub: str, user: str) -> Chat:
-    """Connect this browser to the lab's WebSocket, as a small chat.
+    """Open a small chat that connects this browser to the lab over WebSocket.
 
-    In a lab with --websocket. Where the browser cannot reach the server (Binder, a hub) or does not trust
-    its certificate, the kernel passes the frames on.
+    The lab must have been started with --websocket. If the browser cannot reach the server (as on Binder or
+    JupyterHub) or does not trust its certificate, the kernel relays the frames.
     """
     check_subject(pub)
     check_subject(sub, wildcards=True)
@@ -45,7 +45,7 @@ class Chat(Text):
     def _websocket_url(self) -> str:
         """Return the lab's WebSocket URL. Raises LabError if the lab has stopped."""
         if not self._lab.running:
-            raise LabError("The lab of this chat is down.", "Start one, and run the cell again.")
+            raise LabError("This chat's lab is no longer running.", "Start a lab and run the cell again.")
         return self._endpoint.url
 
     def _build_connect_line(self, info: str) -> str:
@@ -61,7 +61,9 @@ class Chat(Text):
             fields = load_json(info)
             if fields["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
                 return connect_line("browser", fleet.login(self._user), fields.get("nonce", ""))
-        raise ClientError("What answered the browser is no server of this lab.", "Start the lab again.")
+        raise ClientError(
+            "The server that the browser reached does not belong to this lab.", "Restart the lab."
+        )
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
         """Create a chat widget, and return its MIME bundle (with this result as text) and metadata."""

@@ -16,9 +16,10 @@ _MAX_DECISIONS = 20  # the newest are shown
 @NATSLAB.verb("callout", example="%natslab callout", records="")
 @click.argument("action", type=click.Choice(["stop", "start"]), required=False)
 def callout(context: Context, action: str | None) -> Result:
-    """Show the last decisions of the auth callout, or stop or start it.
+    """Show the auth callout's recent decisions, or stop or start the callout service.
 
-    In a lab with --auth callout. Give it your own function in Python: lab.callout.use(decide)
+    The lab must have been started with --auth callout. To supply your own Python function, call
+    lab.callout.use(decide).
     """
     lab = context.lab
     service = lab.callout
@@ -36,5 +37,7 @@ def callout(context: Context, action: str | None) -> Result:
         for decision in decisions[-_MAX_DECISIONS:]
     ]
     entries = [dataclasses.asdict(decision) for decision in decisions]
-    empty = f"{service!r} Nobody has asked it yet: log in with a token of lab.callout.issue('ann')."
+    empty = (
+        f"{service!r} It has received no requests yet. Connect with a token from lab.callout.issue('ann')."
+    )
     return Rows(repr(service), ["Client", "Outcome", "Detail"], rows, entries, empty)

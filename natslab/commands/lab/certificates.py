@@ -22,18 +22,30 @@ CERT = NATSLAB.group("cert", help="Issue and rotate the certificates of a lab wi
 @CERT.verb("issue", example="%natslab cert issue renewed --valid 90d")
 @click.argument("name")
 @multi_flag(
-    "--san", help="a host, IP address, e-mail address or URI that it is for; else 127.0.0.1 and localhost"
+    "--san",
+    help="subject alternative name: a host, IP address, email address or URI (default: 127.0.0.1 and "
+    "localhost)",
 )
-@flag("--valid", type=DURATION, default="1y", show_default=True, help="for so long")
-@flag("--age", type=DURATION, default=0, help="as if it had been issued so long ago")
-@flag("--starts-in", type=DURATION, default=0, help="as by a CA whose clock is so far ahead")
-@flag("--ca", default="lab", show_default=True, help="who signs it; a new name makes a new CA")
+@flag("--valid", type=DURATION, default="1y", show_default=True, help="how long the certificate is valid")
+@flag("--age", type=DURATION, default=0, help="backdate the certificate by this long")
+@flag(
+    "--starts-in",
+    type=DURATION,
+    default=0,
+    help="delay the start of validity by this long, as if the CA's clock were ahead",
+)
+@flag(
+    "--ca",
+    default="lab",
+    show_default=True,
+    help="CA that signs the certificate; a new name creates a new CA",
+)
 def issue(
     context: Context, name: str, san: tuple[str, ...], valid: float, age: float, starts_in: float, ca: str
 ) -> Text:
-    """Issue a certificate with a new key, for a server or a client.
+    """Issue a server or client certificate with a new key.
 
-    Its files are lab.certificates[NAME].cert, .key and .ca; they go with the lab.
+    Its files are lab.certificates[NAME].cert, .key and .ca. They are deleted when the lab stops.
     """
     issued = context.lab.certificates.issue(
         name, split_commas(san), valid=valid, starts=starts_in - age, ca=ca
@@ -46,7 +58,7 @@ def issue(
 
 @CERT.verb("ls", "list", example="%natslab cert ls", records="")
 def ls(context: Context) -> Rows:
-    """List the certificates, and which servers show them."""
+    """List the certificates and the servers that use them."""
     lab = context.lab
     served = {name: lab.certificates.served[name] for name in lab.servers}
     certificates = list(dict.fromkeys([*lab.certificates, *served.values()]))
@@ -62,7 +74,7 @@ def ls(context: Context) -> Rows:
     ]
     return Rows(
         "",
-        ["Name", "For", "CA", "Validity", "Shown by"],
+        ["Name", "For", "CA", "Validity", "Used by"],
         rows,
         [_certificate_json(cert) for cert in certificates],
     )
@@ -71,14 +83,15 @@ def ls(context: Context) -> Rows:
 @CERT.verb("rotate", example="%natslab cert rotate renewed n1")
 @click.argument("name")
 @click.argument("server", required=False)
-@flag("--key", help="with the key of this other certificate, as after half a deployment")
+@flag("--key", help="use the key of this other certificate, to simulate an incomplete deployment")
 def rotate(context: Context, name: str, server: str | None, key: str | None) -> Text:
-    """Give a server that certificate: replace its files, and reload. Connections stay."""
+    """Replace a server's certificate and reload its configuration. Existing connections stay open."""
     lab = context.lab
     certificate, target = lab.certificates[name], pick_server(server)
     lab.server(target.name).rotate(name, key)
     return Text(
-        f"{target.phrase} shows the certificate {name} to new connections.", **_certificate_json(certificate)
+        f"{target.phrase} presents the certificate {name} to new connections.",
+        **_certificate_json(certificate),
     )
 
 

@@ -14,12 +14,13 @@ from natslab.commands.common.server_names import pick_server
 
 @NATSLAB.verb("conf", "config", example="%natslab conf n1", records="", takes_body=True)
 @click.argument("server", required=False)
-@switch("--reset", help="first forget what earlier cells added")
-@switch("--force", "-f", help="restart also when a stream in memory is lost")
+@switch("--reset", help="first discard the settings that earlier cells added")
+@switch("--force", "-f", help="restart even if a memory stream would be lost")
 def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text:
-    """Show a server's configuration as it runs, passwords masked.
+    """Show a server's running configuration, with passwords masked.
 
-    A cell body in nats-server's syntax is laid over it; over that of every server when none is named.
+    A cell body in nats-server syntax is merged into the configuration. If no server is named, it applies to
+    every server.
     """
     if context.body is None and not reset:
         target = pick_server(server).server

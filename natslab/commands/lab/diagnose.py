@@ -99,7 +99,9 @@ class Diagnosis(Report):
             return [one_line(text, 400) for text in advice]
         # Outputs are compared, so this must not depend on whether a second report has arrived yet.
         unchecked = [phrase for phrase in self.overview.unchecked if phrase != TRENDS]
-        trends = "Growth and rates are judged over the time watched; --wait 1m watches longer."
+        trends = (
+            "Growth and rates are assessed only over the time observed. Use --wait 1m to observe for longer."
+        )
         return [
             one_line(text, 1000) for text in (*advice, *coverage(self.overview.checked, unchecked), trends)
         ]
@@ -112,7 +114,7 @@ class Diagnosis(Report):
         if self.overview is None:
             return repr(self)
         lines = [
-            f"Watched for {format_elapsed(self._watched)}.",
+            f"Observed for {format_elapsed(self._watched)}.",
             *coverage(self.overview.checked, self.overview.unchecked),
         ]
         summary = "\n".join(one_line(line, 1000) for line in lines)
@@ -135,18 +137,25 @@ def _format_finding(finding: Finding) -> str:
 
 @NATSLAB.verb("doctor", example="%natslab doctor", records="", help=READ_ONLY_HELP)
 @TARGET_FLAGS
-@flag("--wait", type=DURATION, help="watch so long first; 10s where the line names the NATS")
-@switch("--sample", help="take a sample of the traffic too, as %natslab sample")
-@switch("--json", help="show the facts as JSON")
+@flag(
+    "--wait",
+    type=DURATION,
+    help="observe for this long before reporting (10s by default if the command names a system)",
+)
+@switch("--sample", help="also sample the traffic, as %natslab sample does")
+@switch("--json", help="show the result as JSON")
 def doctor(
     context: Context, /, target: str | None, wait: float | None, sample: bool, **flags: Any
 ) -> Diagnosis:
-    """Say what needs attention: in the NATS that is named or attached; else on this machine and in its lab.
+    """Diagnose problems in a named or attached NATS system, or else on this machine and in the lab.
 
-    In a terminal the exit status is 0 when all is well, 2 with a trouble, and 1 when it cannot be told.
+    In a terminal, the exit status is 0 if everything is healthy, 2 if there is a problem, and 1 if the health
+    cannot be determined.
     """
     if not 0 <= (wait or 0) <= _MAX_WAIT:
-        raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
+        raise CommandError(
+            "--wait must be between 0s and 10m.", "To monitor a system continuously, use %natslab attach"
+        )
     # Without a lab to watch, use the environment's NATS: a cron job must not mistake a healthy machine for a
     # healthy NATS.
     by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
@@ -205,7 +214,7 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
 
     With `wait` 0 it polls once. `on_progress` is called with what it is waiting for.
     """
-    on_progress("for more reports, to see what changes")
+    on_progress("for more monitoring data to detect changes")
     remaining = wait
     await survey.poll(max_age=1.0 if wait else 0.0)
     while remaining > 0:
@@ -213,7 +222,7 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
         await survey.poll()
         remaining -= SECOND_POLL_DELAY
     if wait and survey.engine.pending:
-        on_progress("whether a suspicion lasts")
+        on_progress("to see whether a possible problem persists")
         await asyncio.sleep(survey.engine.pending)
         await survey.poll()
     return survey.overview
@@ -222,14 +231,19 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
 @NATSLAB.verb("sample", example="%natslab sample 'orders.>' --wait 2s", records="")
 @click.argument("subjects", nargs=-1)
 @flag(
-    "--count", type=COUNT, default=sampling.DEFAULT_COUNT, show_default=True, help="at most so many messages"
+    "--count",
+    type=COUNT,
+    default=sampling.DEFAULT_COUNT,
+    show_default=True,
+    help="maximum number of messages to sample",
 )
-@flag("--wait", type=DURATION, default="10s", show_default=True, help="at most so long")
+@flag("--wait", type=DURATION, default="10s", show_default=True, help="maximum time to sample")
 def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
-    """Listen briefly, and find subjects that nobody hears, near misses, and clients that get no answer.
+    """Sample traffic to find subjects without subscribers, near misses and requests without replies.
 
-    Without subjects it listens under the first tokens of all subscriptions and streams. Payloads are dropped
-    unread. Meanwhile a request that nobody else hears ends in a timeout instead of "no responders".
+    If no subjects are given, it subscribes below the first token of every subscription and stream subject.
+    Payloads are discarded without being read. During the sample, a request that has no other subscriber times
+    out instead of failing with "no responders".
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)
@@ -241,7 +255,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     ]
     patterns = one_line(join_names(taken.patterns))
     empty = (
-        f"All that was published on {patterns} is heard."
+        f"Every subject published on {patterns} has a subscriber."
         if taken.counts
         else f"Nothing was published on {patterns}."
     )

@@ -18,16 +18,17 @@ from natslab.servers.process import config_check
 from natslab.session import current_lab
 
 _SERVER = click.argument("server", required=False)
-_FORCE = switch("--force", "-f", help="also the last server that runs")
+_FORCE = switch("--force", "-f", help="allow this even for the last running server")
 
 
 @NATSLAB.verb("kill", example="%natslab kill n1", records="fault")
 @_SERVER
 @_FORCE
 def kill(context: Context, server: str | None, force: bool) -> Text:
-    """End a server like a crash (SIGKILL), or a client by cutting its connection.
+    """Simulate a crash: kill a server (SIGKILL), or drop a client's connection.
 
-    A server is named, or by what it does: leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), meta.
+    Identify a server by its name or by its role: leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM) or
+    meta.
     """
     lab = context.lab
     if server is not None and server not in lab.servers and not is_role(server):
@@ -35,7 +36,9 @@ def kill(context: Context, server: str | None, force: bool) -> Text:
         for handle in list(lab.jobs.values()):
             if handle.name == server:
                 handle.stop()
-        return Text(f"{server} is dead: its connection was cut without a word.", client=server, state="down")
+        return Text(
+            f"{server} is dead: its connection was dropped without warning.", client=server, state="down"
+        )
     target = pick_server(server)
     _check_not_last(target, force)
     target.server.kill()
@@ -48,7 +51,7 @@ def kill(context: Context, server: str | None, force: bool) -> Text:
 @_SERVER
 @click.argument("consumer", required=False)
 @click.argument("seq", required=False, type=COUNT)
-@flag("--reason", help="with a message: why, for the server's advisory")
+@flag("--reason", help="when terminating a message: the reason to include in the server's advisory")
 @_FORCE
 def term(
     context: Context,
@@ -58,37 +61,41 @@ def term(
     reason: str | None,
     force: bool,
 ) -> Text:
-    """Ask a server to end (SIGTERM); with STREAM CONSUMER SEQ: give up on a held message."""
+    """Shut down a server gracefully (SIGTERM), or terminate a held message (STREAM CONSUMER SEQ)."""
     if server is not None and consumer is not None:
         if seq is None:
-            raise CommandError("term needs the sequence too.", f"%natslab term {server} {consumer} SEQ")
+            raise CommandError(
+                "term also needs the message's sequence number.",
+                f"Usage: %natslab term {server} {consumer} SEQ",
+            )
         return context.lab.do(
             context.session.bind(None, term_message(context, server, consumer, seq, reason))
         )
     if reason:
         raise CommandError(
-            "--reason belongs to a message.", "%natslab term STREAM CONSUMER SEQ --reason TEXT"
+            "--reason applies only when terminating a message.",
+            "Usage: %natslab term STREAM CONSUMER SEQ --reason TEXT",
         )
     target = pick_server(server)
     _check_not_last(target, force)
     target.server.stop()
     return _fault_result(
-        target, f"has ended.{_describe_consequence(target, 'at once')} Start it again: %natslab restart"
+        target, f"has shut down.{_describe_consequence(target, 'at once')} Start it again: %natslab restart"
     )
 
 
 @NATSLAB.verb("freeze", "pause", example="%natslab freeze n1 --for 5s", records="fault")
 @_SERVER
-@flag("--for", "for_", type=DURATION, help="let it go on after so long")
+@flag("--for", "for_", type=DURATION, help="thaw the server automatically after this long")
 @_FORCE
 def freeze(context: Context, server: str | None, for_: float | None, force: bool) -> Text:
-    """Stop a server's clock (SIGSTOP): its connections stay open and nothing answers."""
+    """Suspend a server's process (SIGSTOP). Its connections stay open, but it stops responding."""
     target = pick_server(server)
     _check_not_last(target, force)
     target.server.freeze()
     consequence = _describe_consequence(target, "in 3 to 11 s")
     if for_ is None:
-        return _fault_result(target, f"is frozen.{consequence} Let it go on: %natslab thaw")
+        return _fault_result(target, f"is frozen.{consequence} Resume it: %natslab thaw")
     process = context.lab.fleet.servers[target.name]
 
     async def thaw_later() -> None:
@@ -104,16 +111,16 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
 @NATSLAB.verb("thaw", "resume", example="%natslab thaw n1", records="fault")
 @_SERVER
 def thaw(context: Context, server: str | None) -> Text:
-    """Let a frozen server go on (SIGCONT)."""
+    """Resume a frozen server (SIGCONT)."""
     target = pick_server(server, ("frozen",))
     target.server.thaw()
-    return _fault_result(target, "goes on.", append_name=False)
+    return _fault_result(target, "has resumed.", append_name=False)
 
 
 @NATSLAB.verb("restart", "start", example="%natslab restart n1", records="fault")
 @_SERVER
 def restart(context: Context, server: str | None) -> Text:
-    """Start a server again, on the same port and store; one that runs is stopped first."""
+    """Restart a server with the same port and storage. A running server is stopped first."""
     target = pick_server(server, ("down",))
     target.server.restart()
     catch_up = " It catches up with the others in up to 3 s." if _cluster_members(target) else ""
@@ -123,19 +130,22 @@ def restart(context: Context, server: str | None) -> Text:
 @NATSLAB.verb("ldm", "lame-duck", example="%natslab ldm n1", records="fault")
 @_SERVER
 def ldm(context: Context, server: str | None) -> Text:
-    """Let a server send its clients away one by one and then end (lame duck mode)."""
+    """Put a server in lame duck mode: it gradually disconnects its clients, then shuts down."""
     target = pick_server(server)
     target.server.lame_duck()
-    return _fault_result(target, "sends its clients away and then ends.", append_name=False)
+    return _fault_result(target, "is disconnecting its clients and will then shut down.", append_name=False)
 
 
 @NATSLAB.verb("reload", example="%natslab reload n1", records="fault", takes_body=True)
 @_SERVER
 def reload(context: Context, server: str | None) -> Text:
-    """Let a server read its configuration again; %%natslab reload n1 gives it a new one in the cell body."""
+    """Make a server reload its configuration.
+
+    To supply a new configuration, put it in the cell body of %%natslab reload n1.
+    """
     target = pick_server(server)
     target.server.reload(context.body)
-    result = Text(f"{target.phrase} took the configuration.", server=target.name)
+    result = Text(f"{target.phrase} reloaded the configuration.", server=target.name)
     lab = context.lab
     result.notes += config_check.as_notes(lab.do(lab.fleet.server(target.name).config_warnings()))
     return result
@@ -173,9 +183,11 @@ def _describe_consequence(target: ServerRef, when: str) -> str:
         return ""
     left = len(_running(members))
     if left > len(members) // 2:
-        return f" What it led gets another leader {when}."
-    are = "is" if left == 1 else "are"
-    return f" {left} of {len(members)} {are} left, no majority: JetStream takes nothing there."
+        return f" Any RAFT group that it led elects a new leader {when}."
+    return (
+        f" With {left} of {len(members)} servers left, there is no quorum, so JetStream accepts no "
+        "writes in this cluster."
+    )
 
 
 def _check_not_last(target: ServerRef, force: bool) -> None:
@@ -184,6 +196,6 @@ def _check_not_last(target: ServerRef, force: bool) -> None:
     names = tuple(lab.fleet.servers)
     if len(names) > 1 and _running(names) == [target.name] and not force:
         raise LabError(
-            f"{target.name} is the last server that runs: nothing would answer any more.",
-            "Start another first: %natslab restart NAME; or say --force.",
+            f"{target.name} is the last running server, so the lab would stop responding.",
+            "Start another server first with %natslab restart NAME, or add --force.",
         )

@@ -25,14 +25,18 @@ from natslab.servers.process import binary, config_check
 
 @NATSLAB.verb("audit", example="%natslab audit", records="", takes_body=True)
 @click.argument("server", required=False)
-@flag("--config", "-c", type=FILE, help="a configuration file, in place of the lab's servers")
+@flag("--config", "-c", type=FILE, help="check this configuration file instead of the lab's servers")
 def audit(context: Context, server: str | None, config: Path | None) -> Rows:
-    """Hold the running configuration against a hardening checklist; it changes nothing.
+    """Check the running configuration against a security checklist, without changing anything.
 
-    A file or a cell body is checked without a lab. For the health of a NATS there is %nats audit.
+    A file or a cell body can be checked without a lab. To check the health of a NATS system instead, use
+    %nats audit.
     """
     if sum(given is not None for given in (server, config, context.body)) > 1:
-        raise CommandError("That names two configurations.", "Give a server, --config or a cell body.")
+        raise CommandError(
+            "More than one configuration was specified.",
+            "Specify only one of a server, --config or a cell body.",
+        )
     source = config or context.body
     warnings: list[str] = []
     if source is not None:
@@ -48,16 +52,16 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     failed = [finding for finding in findings if finding.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
-        ["Check", "Wants", "Result"],
+        ["Check", "Requirement", "Result"],
         [[finding.check, finding.wants, _format_verdict(finding.failing)] for finding in findings],
         [dataclasses.asdict(finding) for finding in findings],
     )
     result.notes += [f"{finding.check}: {finding.fix}" for finding in failed]
     unchecked = ["natslab's own users, such as app"] if source is None else []
     if any("operator" in settings for settings in configurations):
-        unchecked.append("what JWTs say")
+        unchecked.append("the contents of JWTs")
     if any(finding.check == "callout" for finding in findings):
-        unchecked.append("what the callout grants")
+        unchecked.append("the permissions that the callout grants")
     result.notes += [f"Not checked: {'; '.join(unchecked)}."] if unchecked else []
     result.notes += warnings
     result.exits(int(bool(failed)))
@@ -92,8 +96,8 @@ def _audit_all(configurations: list[syntax.Settings], exempt: Collection[str]) -
                 failing += [name for name in finding.failing if name not in failing]
     except (TypeError, AttributeError):
         raise CommandError(
-            "Users, permissions or exports in this configuration have a shape that no server takes.",
-            "`nats-server -t -c FILE` names the line.",
+            "The users, permissions or exports in this configuration have an invalid structure.",
+            "Run `nats-server -t -c FILE` to find the line.",
         ) from None
     return list(by_check.values())
 
@@ -105,5 +109,5 @@ def _server_notes(settings: syntax.Settings) -> list[str]:
     """
     verdict = config_check.check_settings(binary.find(), settings)
     errors = sorted(set(verdict.errors))
-    notes = [one_line(f"nats-server refuses this configuration: {error}.", 200) for error in errors[:5]]
+    notes = [one_line(f"nats-server rejects this configuration: {error}.", 200) for error in errors[:5]]
     return notes + config_check.as_notes(verdict.warnings)

@@ -32,15 +32,15 @@ def _message_arguments(function: Any) -> Any:
 @NATSLAB.verb("ack", example="%natslab ack ORDERS billing 7")
 @_message_arguments
 async def ack(context: Context, stream: str, consumer: str, seq: int) -> Text:
-    """Acknowledge a held message: the consumer is done with it."""
+    """Acknowledge a held message, marking it as processed."""
     return await _acknowledge(context, "ack", b"", stream, consumer, seq)
 
 
 @NATSLAB.verb("nak", example="%natslab nak ORDERS billing 7 --delay 5s")
 @_message_arguments
-@flag("--delay", type=DURATION, help="not again before so long")
+@flag("--delay", type=DURATION, help="wait this long before redelivering")
 async def nak(context: Context, stream: str, consumer: str, seq: int, delay: float | None) -> Text:
-    """Refuse a held message: the consumer hands it out again."""
+    """Negatively acknowledge a held message, so that the consumer redelivers it."""
     body = b"-NAK"
     if delay:
         body += b" " + json.dumps({"delay": round(delay * 1e9)}).encode()
@@ -50,7 +50,7 @@ async def nak(context: Context, stream: str, consumer: str, seq: int, delay: flo
 @NATSLAB.verb("wpi", example="%natslab wpi ORDERS billing 7")
 @_message_arguments
 async def wpi(context: Context, stream: str, consumer: str, seq: int) -> Text:
-    """Say that work on a held message goes on (work in progress): its ack wait begins anew."""
+    """Send an in-progress ack for a held message, which restarts its ack wait."""
     return await _acknowledge(context, "wpi", b"+WPI", stream, consumer, seq)
 
 
@@ -65,7 +65,7 @@ async def term_message(context: Context, stream: str, consumer: str, seq: int, r
 
 @NATSLAB.verb("held", example="%natslab held", records="")
 def held(context: Context) -> Rows:
-    """List the messages that were fetched with --hold and not answered yet."""
+    """List the messages fetched with --hold that are still waiting for an ack, nak or term."""
     entries = sorted(context.lab.held.items())
     rows = [
         [stream, consumer, str(seq), str(m.attempt), one_line(m.subject), format_message(m)]
@@ -95,8 +95,8 @@ async def _acknowledge(
     if message.client.is_closed:
         del lab.held[(stream, consumer, seq)]
         raise ClientError(
-            f"The client that held {name} is gone, and with it the message.",
-            "The consumer hands it out again when its ack wait is over.",
+            f"The client that held {name} has disconnected, so the message is no longer held.",
+            "The consumer will redeliver it when the ack wait expires.",
         )
     confirmed = await send_ack(message, body, _ACK_TIMEOUT)
     after = await _fetch_consumer(api, lab, message)
@@ -107,8 +107,9 @@ async def _acknowledge(
         message.at = time.time()
     if not confirmed:
         raise ClientError(
-            f"The server knows nothing of the delivery of {name} any more, and took no {kind}.",
-            "The consumer was reset, or the server was killed before it wrote that down; fetch it again.",
+            f"The server no longer has a record of delivering {name}, so it did not accept the {kind}.",
+            "Either the consumer was reset, or the server was killed before it saved the delivery. Fetch "
+            "the message again.",
         )
     result = Text(
         f"{name}: {_OUTCOMES[kind]}"
@@ -143,27 +144,30 @@ async def _acknowledge(
         )
     elif wait and age > wait:
         result.notes.append(
-            f"its ack wait ({format_ns(round(wait * 1e9))}) was over: it was handed out again or "
-            "about to be, and this answer counts for that too."
+            f"the ack wait ({format_ns(round(wait * 1e9))}) had expired, so the message was or was about "
+            f"to be redelivered. This {kind} also applies to that delivery."
         )
     return result
 
 
 _OUTCOMES = {
     "ack": "acknowledged",
-    "nak": "refused; it comes again",
-    "wpi": "work in progress; its ack wait begins anew",
-    "term": "terminated; it does not come again",
+    "nak": "negatively acknowledged; it will be redelivered",
+    "wpi": "in progress; its ack wait has restarted",
+    "term": "terminated; it will not be redelivered",
 }
-_SETTLED_REASONS = "acknowledged, given up, or removed from the stream before"
-_NO_EFFECT_NOTE = f"it changed nothing: {{seq}} was not waiting for an answer any more ({_SETTLED_REASONS})."
+_SETTLED_REASONS = (
+    "it had been acknowledged, terminated or removed from the stream, or had reached max_deliver"
+)
+_NO_EFFECT_NOTE = f"this had no effect because {{seq}} was no longer awaiting an ack ({_SETTLED_REASONS})."
 _DISCARDED_NOTE = (
-    "with ack policy all, only deliveries after the ack floor (consumer sequence {floor}) can be answered, "
-    "and this one has consumer sequence {cseq}. If {seq} is still pending, answer its next delivery."
+    "with ack policy all, only deliveries above the ack floor (consumer sequence {floor}) can be "
+    "acknowledged, and this one has consumer sequence {cseq}. If {seq} is still pending, respond to "
+    "its next delivery."
 )
 _REMOVED_NOTE = (
-    f"{{seq}} was not waiting for an answer any more ({_SETTLED_REASONS}); {{stream}} drops what is "
-    "acknowledged, and so it drops {seq} if it still had it."
+    f"{{seq}} was no longer awaiting an ack ({_SETTLED_REASONS}). {{stream}} removes acknowledged "
+    f"messages, so it removes {{seq}} if it still has it."
 )
 
 
@@ -197,8 +201,8 @@ async def _fetch_consumer(api: Api, lab: Lab, message: StreamMessage) -> dict[st
         noun = "consumer" if e.code == NO_CONSUMER else "stream"
         name = message.consumer if e.code == NO_CONSUMER else message.stream
         raise ClientError(
-            f"The {noun} {name} is gone: nobody takes answers for what it handed out.",
-            "What was held of it is let go.",
+            f"The {noun} {name} no longer exists, so its messages cannot be acknowledged.",
+            "The messages held from it have been released.",
         ) from None
 
 
@@ -208,8 +212,11 @@ def _not_held_error(lab: Lab, stream: str, consumer: str, seq: int) -> CommandEr
     keys = sorted(lab.held)
     listing = ", ".join(f"{s} {c} {n}" for s, c, n in keys[:10]) + (", …" if len(keys) > 10 else "")
     return CommandError(
-        f"{stream} {seq} of {consumer} is not held.",
-        f"Held are {listing}."
+        f"Message {seq} of {stream} is not being held for {consumer}.",
+        f"The held messages are: {listing}."
         if keys
-        else f"Nothing is. Fetch and hold: {command('%js consumer next', stream, consumer, flags='--hold')}",
+        else (
+            "No messages are held. To fetch and hold one, run: "
+            f"{command('%js consumer next', stream, consumer, flags='--hold')}"
+        ),
     )

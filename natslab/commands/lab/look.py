@@ -27,11 +27,11 @@ _SERVER = click.argument("server", required=False)
 
 @NATSLAB.verb("log", example="%natslab log n1 --since 5s --level warn", records="")
 @_SERVER
-@flag("--since", type=DURATION, help="only the last so many seconds")
-@flag("--level", help="only lines of this level or worse: debug info warn error fatal")
-@flag("--grep", help="only lines with this text in them")
-@flag("--tail", type=COUNT, help="only the last so many lines")
-@switch("--time", help="show the times too")
+@flag("--since", type=DURATION, help="show only entries from this recent period, such as 5s")
+@flag("--level", help="show only entries at this level or above: debug, info, warn, error, fatal")
+@flag("--grep", help="show only entries that contain this text")
+@flag("--tail", type=COUNT, help="show only this many of the most recent entries")
+@switch("--time", help="show timestamps")
 def log(
     context: Context,
     server: str | None,
@@ -65,27 +65,25 @@ def _format_clock(at: float) -> str:
 )
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
-@flag("--dock", type=click.Choice(SIDES), help="beside the notebook, in JupyterLab")
+@flag("--dock", type=click.Choice(SIDES), help="dock the view beside the notebook (JupyterLab only)")
 def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | None) -> View | Text:
-    """Show a live view; further words narrow it."""
+    """Show a live view. Additional arguments filter what it shows."""
     opened = _open_view(name, of)
     if dock is not None:
         # The workbench shows only the default session, and finds a view there by its name.
         if context.session is DEFAULT_SESSION and frontend.dock(opened, dock):
             return Text(f"{opened!r}, beside the notebook", view=opened.name, dock=dock)
         if frontend.is_interactive():
-            print(
-                "Nothing here shows views beside the notebook, as JupyterLab with natslab does: here it is."
-            )
+            print("Docking needs JupyterLab with the natslab extension, so the view is shown here instead.")
     return opened
 
 
 @NATSLAB.verb("picture", example="%natslab picture routing", records="")
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
-@switch("--film", help="what happened last, as a few moments side by side")
+@switch("--film", help="show the most recent activity as a series of frames")
 def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool) -> Picture:
-    """Show a still of a view, which stays in the notebook."""
+    """Show a static picture of a view, which is saved with the notebook."""
     opened = _open_view(name, of)
     return opened.film() if film else opened.picture()
 
@@ -97,7 +95,7 @@ def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
     """
     if name is None:
         raise CommandError(
-            "Which view?", f"{available_hint(views.list_views(), 99)} For example: %natslab view routing"
+            "Specify a view.", f"{available_hint(views.list_views(), 99)} For example: %natslab view routing"
         )
     views.load_view(name)
     return current_session().view_source().view(name, *filters)
@@ -105,7 +103,7 @@ def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
 
 @NATSLAB.verb("jobs", example="%natslab jobs", records="")
 def jobs(context: Context) -> Rows:
-    """List the live verbs that run: subscriptions, responders, listeners."""
+    """List the background jobs, such as subscriptions, responders and watches."""
     handles = dict(running_jobs(context.session))
     rows = [
         [str(number), h.kind, h.name, one_line(h.what, 80), str(h.count)] for number, h in handles.items()
@@ -116,7 +114,7 @@ def jobs(context: Context) -> Rows:
     ]
     return Rows(
         "" if rows else "Nothing runs in the background.",
-        ["Id", "Verb", "Client", "What", "Messages"],
+        ["Id", "Command", "Client", "What", "Messages"],
         rows,
         entries,
     )
@@ -125,12 +123,14 @@ def jobs(context: Context) -> Rows:
 @NATSLAB.verb("stop", example="%natslab stop 2")
 @click.argument("ids", type=NUMBER, nargs=-1)
 def stop(context: Context, ids: tuple[int, ...]) -> Text:
-    """End live verbs by their number in %natslab jobs, or all of them."""
+    """Stop background jobs by their IDs in %natslab jobs, or stop all of them."""
     handles = dict(running_jobs(context.session))
     for number in ids:
         if number not in handles:
             available = ", ".join(map(str, handles)) or "none"
-            raise CommandError(f"There is no job {number}.", f"Running: {available}. See %natslab jobs")
+            raise CommandError(
+                f"There is no job {number}.", f"Running jobs: {available}. For details, run: %natslab jobs"
+            )
     for number in ids or tuple(handles):
         handles[number].stop()
     count = len(ids or handles)

@@ -26,12 +26,16 @@ from natslab.sources.survey.source import POLL_INTERVAL
     "--dir",
     "folder",
     type=click.Path(path_type=Path),
-    help="write prometheus.yml, nats-rules.yml and dashboard.html there",
+    help="write prometheus.yml, nats-rules.yml and dashboard.html to this folder",
 )
-@flag("--port", type=click.IntRange(1, 65535), help="on 127.0.0.1; a free one when left out")
-@flag("--speed", type=float, help="divide the rules' durations by this; 60 in a lab, else 1")
+@flag("--port", type=click.IntRange(1, 65535), help="port to listen on at 127.0.0.1 (a free port by default)")
+@flag(
+    "--speed",
+    type=float,
+    help="divide the rules' durations by this factor (default: 60 in a lab, otherwise 1)",
+)
 @switch("--rules", help="only show the Prometheus rule file")
-@switch("--stop", help="stop asking and listening")
+@switch("--stop", help="stop collecting and serving metrics")
 def metrics(
     context: Context,
     /,
@@ -45,10 +49,11 @@ def metrics(
 ) -> Text:
     """Serve Prometheus metrics and a dashboard, and evaluate twelve alerting rules.
 
-    Names and labels are those of nats-surveyor and prometheus-nats-exporter. The endpoint is on 127.0.0.1
-    and wants a token, which is in the files of --dir.
+    Metric names and labels match those of nats-surveyor and prometheus-nats-exporter. The endpoint listens on
+    127.0.0.1 and requires a token, which is included in the files written by --dir.
 
-    With an address, and in a terminal, it shows the metrics once; with --dir it serves until interrupted.
+    If you give an address or run the command in a terminal, it prints the metrics once. With --dir, it
+    instead serves them until interrupted.
     """
     from natslab.sources.metrics.rules import RULES, format_rule_file
 
@@ -61,7 +66,10 @@ def metrics(
         return Text("No metrics are served now.")
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
-            raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
+            raise CommandError(
+                "The metrics port requires a token, which is only available in the files written by --dir.",
+                "Add --dir, for example: --dir monitoring",
+            )
         with connect_external(target, None, POLL_INTERVAL, flags) as attached:
             served = attached.metrics(speed=speed, port=port)
             if folder is not None:

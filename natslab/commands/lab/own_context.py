@@ -26,7 +26,7 @@ async def write_context(lab: Lab) -> None:
     """
     login = lab.login
     fields = {
-        "description": f"natslab: {lab.tape.lab}; gone with that lab",
+        "description": f"natslab: {lab.tape.lab} (removed when the lab stops)",
         "url": ",".join(login["servers"]),
         "user": login.get("user", ""),
         "password": login.get("password", ""),

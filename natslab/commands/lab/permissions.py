@@ -11,23 +11,29 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, escape_text
 from natslab.errors import CommandError
 
-PERMISSIONS = NATSLAB.group("permissions", help="Who may do what, why not, and what a client needs.")
+PERMISSIONS = NATSLAB.group(
+    "permissions", help="Test permissions, explain violations and work out what a client needs."
+)
 
 _PUBLISH_LABELS = {"allowed": "pub", "answer": "answer", "refused": ""}
 
 
 @PERMISSIONS.verb("try", example="%natslab permissions try orders.new '_INBOX.>'")
 @click.argument("subjects", nargs=-1)
-@multi_flag("--user", help="only this user")
-@switch("--again", help="the subjects and users of the last time")
+@multi_flag("--user", help="test only this user")
+@switch("--again", help="reuse the subjects and users from the previous test")
 def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], again: bool) -> Rows:
-    """Let each user publish and subscribe to each subject; the view `permissions` shows it.
+    """Test whether each user can publish and subscribe to each subject.
 
-    It happens on a server of its own with the same rules, so nothing reaches the lab's subscribers or
-    streams. Without subjects: those that the rules name or a client was refused, as many as fit.
+    The `permissions` view shows the result. The test runs on a separate server with the same rules, so no
+    messages reach the lab's subscribers or streams. If no subjects are given, it tests those that appear in
+    the rules or were denied to a client, as many as fit.
     """
     if again and (subjects or user):
-        raise CommandError("--again takes subjects and users from the last time.", "Leave it out, or them.")
+        raise CommandError(
+            "--again reuses the subjects and users from the previous test.",
+            "Omit either --again or the subjects and users.",
+        )
     matrix = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
 
     def cell(name: str, subject: str) -> str:
@@ -42,7 +48,7 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
 @PERMISSIONS.verb("why", example="%natslab permissions why", records="")
 @click.argument("name", required=False)
 def why(context: Context, name: str | None) -> Text:
-    """Explain the last permissions violations, or those of one user or client."""
+    """Explain the most recent permissions violations, optionally for one user or client."""
     context.lab.permissions.read_logs()
     violations = [
         violation
@@ -50,7 +56,11 @@ def why(context: Context, name: str | None) -> Text:
         if name in (None, violation.user, violation.client)
     ]
     recent = list(dict.fromkeys(map(repr, reversed(violations))))[:5]
-    nothing = f"No user or client called {name!r} was refused anything." if name else "Nothing was refused."
+    nothing = (
+        f"No permissions violations were recorded for a user or client named {name!r}."
+        if name
+        else "No permissions violations were recorded."
+    )
     return Text(
         escape_text("\n\n".join(reversed(recent)) or nothing), violations=msgspec.to_builtins(violations)
     )
@@ -59,23 +69,23 @@ def why(context: Context, name: str | None) -> Text:
 @PERMISSIONS.verb("allow", example="%natslab permissions allow shop")
 @click.argument("user")
 def allow(context: Context, user: str) -> Text:
-    """Make the smallest change that allows what a user was refused last, and try all again."""
+    """Make the smallest change that allows a user's last denied operation, then repeat the test."""
     violation, updated = context.lab.permissions.allow(user)
     result = Text(escape_text(f"{user} now has these {updated.config()}"), permissions=updated.settings())
     if violation.wanted != violation.right:
         result.warn(f"Its clients have to connect with the inbox prefix {violation.wanted.subject[:-2]}.")
     elif violation.right.operation == "subscribe":
-        result.warn("A subscription that was refused has to be made again.")
+        result.warn("The client must subscribe again, because its denied subscription is not restored.")
     return result
 
 
 @PERMISSIONS.verb("needs", example="%natslab permissions needs billing", records="")
 @click.argument("client")
 def needs(context: Context, client: str) -> Text:
-    """Least privilege: the permissions for all that a client of this lab has done, and no more.
+    """Work out the minimum permissions for everything that a lab client has done.
 
-    CLIENT is the name of `--as` or of `lab.connect`. Its publishes and subscriptions are sent again to a
-    server of its own: with all of the permissions, and without each.
+    CLIENT is the name given to `--as` or `lab.connect`. Its publishes and subscriptions are replayed on a
+    separate server, first with all the proposed permissions and then with each one removed in turn.
     """
     needed = context.lab.permissions.needs(client)
     return Text(escape_text(repr(needed)), permissions=needed.permissions.settings(), line=needed.line)
@@ -84,6 +94,6 @@ def needs(context: Context, client: str) -> Text:
 @PERMISSIONS.verb("forget", example="%natslab permissions forget billing", records="")
 @click.argument("client")
 def forget(context: Context, client: str) -> Text:
-    """Begin the record of a client anew, so that `needs` leaves out what it did so far."""
+    """Clear a client's recorded activity, so that `needs` ignores what it has done so far."""
     context.lab.permissions.forget(client)
-    return Text(escape_text(f"The record of {client} begins anew."))
+    return Text(escape_text(f"The recorded activity of {client} was cleared."))

@@ -21,21 +21,22 @@ from natslab.views import _contract as views
 @NATSLAB.verb("record", example="%natslab record on", records="")
 @click.argument("what", type=click.Choice(["on", "off"]), default="on")
 def record(context: Context, what: str) -> Text | Recording:
-    """Record a block of this lab: on begins it, off ends it and gives the recording back.
+    """Record part of a lab session: `on` starts recording, and `off` stops and returns the recording.
 
-    In Python the same is: with lab.record() as rec: …
+    The Python equivalent is: with lab.record() as rec: …
     """
     target = context.session.target()
     if what == "on":
         if target.recording is not None:
             raise CommandError(
-                "This lab is being recorded already.", "End it first: rec = %natslab record off"
+                "This lab is already being recorded.",
+                "Stop the current recording first: rec = %natslab record off",
             )
         target.recording = target.record()
         target.recording.start()
         return Text("Recording. End it with: rec = %natslab record off")
     if target.recording is None:
-        raise CommandError("Nothing is being recorded.", "Begin first: %natslab record on")
+        raise CommandError("Nothing is being recorded.", "Start a recording first: %natslab record on")
     recording, target.recording = target.recording, None
     recording.stop()
     return recording
@@ -44,11 +45,15 @@ def record(context: Context, what: str) -> Text | Recording:
 @NATSLAB.verb("save", example="%natslab save run1", records="")
 @click.argument("path", type=FILE)
 def save(context: Context, path: Path) -> Text:
-    """Write the tape, all that happened, to a file."""
+    """Save the tape (the log of all events) to a file."""
     target = context.session.target()
     saved = target.save(path)
     cut = target.tape.cut
-    truncation = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
+    truncation = (
+        f" It was too long, so its first {cut:,} events were dropped, except for those still in effect."
+        if cut
+        else ""
+    )
     return Text(
         f"The tape is in {path}.{truncation} Look at it again: %natslab open {quoted(path)}",
         path=str(saved),
@@ -59,10 +64,10 @@ def save(context: Context, path: Path) -> Text:
 @NATSLAB.verb("open", example="rec = %natslab open run1", records="")
 @click.argument("path", type=FILE)
 def open_(context: Context, path: Path) -> Recording:
-    """Open a saved tape: its views work without a server, rec.view('routing').
+    """Open a saved tape. Its views, such as rec.view('routing'), work without a server.
 
-    As a cell's last line it shows the views that were shown last before it was saved.
-    While no lab is up, %natslab view, picture and export are about it too.
+    As the last line of a cell, it displays the views that were shown most recently before the tape was saved.
+    While no lab is running, %natslab view, picture and export also use this tape.
     """
     context.session.recording = open_tape(path)
     return context.session.recording
@@ -72,9 +77,10 @@ def open_(context: Context, path: Path) -> Recording:
 @click.argument("path", type=FILE)
 @click.argument("chosen", metavar="[VIEW]...", nargs=-1)
 def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
-    """Write one HTML page on which the views can be scrubbed without kernel and network.
+    """Export views to an HTML page that can replay them without a kernel or a network connection.
 
-    Those that were opened in this lab, or the named ones: routing, 'acks ORDERS', ...
+    By default, it exports the views opened in this lab. You can also name them: routing, 'acks ORDERS' and so
+    on.
     """
     specs: list[tuple[str, ...]] = [tuple(shell_words.split(spec)) for spec in chosen]
     for name in specs:

@@ -13,21 +13,21 @@ from natslab.servers.cluster import rescue as meta_group
 @NATSLAB.verb("rescue", example="%natslab rescue -f", records="fault")
 @FORCE
 def rescue(context: Context, force: bool) -> Text:
-    """Let the survivors of a cluster go on without its dead majority.
+    """Recover a cluster that has permanently lost a majority of its servers.
 
-    Lowers the quorum of the meta group ($JS.API.META.RESCUE), waits for a leader, and removes the dead
-    servers for good. What only they had is lost.
+    This lowers the meta group's quorum ($JS.API.META.RESCUE), waits for a leader, and permanently removes the
+    dead servers. Data stored only on those servers is lost.
     """
     lab = context.lab
     dead, survivors = meta_group.find_casualties(lab.fleet)
     require_force(
         force,
-        f"rescue would remove {join_names(dead)} for good, with all that is stored only there.",
+        f"This would permanently remove {join_names(dead)}, along with any data stored only there.",
         "%natslab rescue -f",
     )
     lab.do(meta_group.rescue(lab.fleet))
     result = Text(
-        f"The meta group goes on with {join_names(survivors)}, without {join_names(dead)}.", removed=dead
+        f"The meta group continues with {join_names(survivors)}, without {join_names(dead)}.", removed=dead
     )
     result.notes.append("Streams that lost their majority wait for new servers: %natslab add")
     return result

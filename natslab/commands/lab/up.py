@@ -34,52 +34,67 @@ class Size(click.ParamType[int]):
         """Return the size in bytes, with k = 1024. Raises click.BadParameter if it is invalid."""
         match = _SIZE.fullmatch(str(value).strip()[:24])
         if match is None:
-            self.fail(f"{value!r} is no size; write 65536, 64k or 1M.", param, ctx)
+            self.fail(f"{value!r} is not a valid size. Use a value such as 65536, 64k or 1M.", param, ctx)
         unit = 1024 ** ("kmg".index(match[2].lower()) + 1) if match[2] else 1
         return int(match[1]) * int(unit)
 
 
 #: The flags that apply to every topology.
 _LAB_FLAGS = combine_flags(
-    flag("--port", type=NUMBER, help="port of the first server; the system picks one otherwise"),
-    flag("--store", type=FILE, help="a folder that keeps streams after the lab"),
-    flag("--max-payload", type=Size(), help="the largest message, e.g. 64k"),
+    flag("--port", type=NUMBER, help="port of the first server (a free port by default)"),
+    flag("--store", type=FILE, help="storage folder, which keeps the streams after the lab stops"),
+    flag("--max-payload", type=Size(), help="maximum message size, such as 64k"),
     switch(
         "--watch",
         default=True,
-        help="record what happens (the default); --no-watch: no pictures, nothing added to messages",
+        help="record events (the default); --no-watch disables views and adds nothing to messages",
     ),
     switch(
         "--wires",
         default=True,
-        help="join servers by wires that can be cut (the default); --no-wires: directly",
+        help="connect the servers through links that can be cut (the default); --no-wires connects them "
+        "directly",
     ),
-    switch("--tls", help="clients must speak TLS; a CA and certificates are made for this lab"),
-    switch("--mutual", help="mutual TLS: clients must show a certificate too"),
-    switch("--tls-first", help="TLS before the server says anything"),
-    switch("--http", help="open the unauthenticated monitoring port too"),
+    switch("--tls", help="require TLS for clients; a CA and certificates are generated for the lab"),
+    switch("--mutual", help="use mutual TLS, so that clients must also present a certificate"),
+    switch("--tls-first", help="perform the TLS handshake before the server sends INFO"),
+    switch("--http", help="also open the unauthenticated HTTP monitoring port"),
     flag(
         "--auth",
         type=click.Choice(AUTH_MODES),
-        help="users: bcrypt hashes; nkeys: public keys; jwt: operator mode, for %nats auth; "
-        "callout: a Python function decides",
+        help="authentication method: users (bcrypt hashes), nkeys (public keys), jwt (operator mode, for "
+        "%nats auth) or callout (a Python function)",
     ),
-    switch("--websocket", help="listen for WebSocket clients too, such as %natslab browser"),
-    flag("--origin", "origins", multiple=True, help="the same, only for pages of this origin; repeatable"),
-    switch("--mqtt", help="listen for MQTT clients too"),
-    flag("--version", help="of nats-server, e.g. 2.14; pip or uv fetches it once. See %natslab upgrade"),
+    switch("--websocket", help="also accept WebSocket clients, such as %natslab browser"),
+    flag(
+        "--origin",
+        "origins",
+        multiple=True,
+        help="accept WebSocket clients only from pages with this origin (repeatable)",
+    ),
+    switch("--mqtt", help="also accept MQTT clients"),
+    flag(
+        "--version",
+        help="nats-server version, such as 2.14, downloaded once with pip or uv; see %natslab upgrade",
+    ),
 )
-_NAME = flag("--name", help="what the pictures call the lab")
+_NAME = flag("--name", help="name of the lab, shown in views")
 
 
 @NATSLAB.verb("up", example="%natslab up", records="")
 @click.argument("name", required=False)
-@flag("--servers", type=COUNT, default=1, show_default=True, help="so many servers, as one cluster")
+@flag(
+    "--servers",
+    type=COUNT,
+    default=1,
+    show_default=True,
+    help="number of servers; several servers form one cluster",
+)
 @_LAB_FLAGS
-@switch("--cluster", help="one server too is a cluster, so that %natslab add can add others")
-@switch("--js", default=True, hidden=True, help="accepted; JetStream is always on")
+@switch("--cluster", help="configure even a single server as a cluster, so that %natslab add can add more")
+@switch("--js", default=True, hidden=True, help="ignored: JetStream is always enabled")
 def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **flags: Any) -> Text:
-    """Start real nats-servers for this notebook."""
+    """Start a lab of real NATS servers for this notebook."""
     options = _lab_options(**flags)
     previous = context.session.lab
     lab = Lab.up(servers, name=_lab_name(name, previous), clustered=cluster, **options)
@@ -91,17 +106,20 @@ def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool
 @_NAME
 @_LAB_FLAGS
 def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, **flags: Any) -> Text:
-    """Start clusters that are joined by gateways: each word says a cluster's name and its servers."""
+    """Start a supercluster: clusters connected by gateways, each given as NAME=SERVERS."""
     options = _lab_options(**flags)
     sizes: dict[str, int] = {}
     for spec in clusters:
         cluster, equals, number = spec.partition("=")
         if not equals or not number.isascii() or not number.isdecimal() or len(number) > 3:
             raise CommandError(
-                f"{spec!r} does not say how many servers.", "Write NAME=SERVERS: %natslab super EAST=3 WEST=3"
+                f"{spec!r} does not specify a number of servers.",
+                "Use the format NAME=SERVERS, as in %natslab super EAST=3 WEST=3",
             )
         if cluster in sizes:
-            raise CommandError(f"The cluster {cluster} is there twice.", "Give each its own name.")
+            raise CommandError(
+                f"The cluster {cluster} is listed twice.", "Give each cluster a different name."
+            )
         sizes[cluster] = int(number)
     previous = context.session.lab
     lab = Lab.supercluster(sizes, name=_lab_name(name, previous), **options)
@@ -111,7 +129,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
 @NATSLAB.verb("leaf", example="%natslab leaf hub edge1", records="")
 @click.argument("hub", required=False)
 @click.argument("edges", nargs=-1)
-@flag("--servers", type=COUNT, default=1, show_default=True, help="so many servers of the hub")
+@flag("--servers", type=COUNT, default=1, show_default=True, help="number of servers in the hub")
 @_NAME
 @_LAB_FLAGS
 def leaf(
@@ -119,10 +137,12 @@ def leaf(
 ) -> Text:
     """Start a hub and leafnodes that connect to it.
 
-    Each is a JetStream domain of its name: %js --js-domain edge1 stream ls
+    Each has its own JetStream domain of the same name, for example: %js --js-domain edge1 stream ls
     """
     if hub is None:
-        raise CommandError("leaf needs a hub and an edge.", "For example: %natslab leaf hub edge1")
+        raise CommandError(
+            "leaf needs the names of a hub and at least one leafnode.", "For example: %natslab leaf hub edge1"
+        )
     options = _lab_options(**flags)
     previous = context.session.lab
     lab = Lab.leafnodes(hub, edges, servers=servers, name=_lab_name(name, previous), **options)
@@ -131,9 +151,9 @@ def leaf(
 
 @NATSLAB.verb("add", example="%natslab add")
 @click.argument("name", required=False)
-@flag("--cluster", help="into this cluster")
+@flag("--cluster", help="cluster to add the server to")
 def add(context: Context, name: str | None, cluster: str | None) -> Text:
-    """Add a server to the lab while it runs: to its cluster, or another leafnode."""
+    """Add a server to the running lab, as a cluster member or as another leafnode."""
     lab = context.lab
     server = lab.add(name, cluster)
     result = Text(
@@ -145,12 +165,12 @@ def add(context: Context, name: str | None, cluster: str | None) -> Text:
 
 @NATSLAB.verb("remove", "rm", example="%natslab remove n3", records="fault")
 @click.argument("server", required=False)
-@switch("--force", "-f", help="also when streams are lost with it")
+@switch("--force", "-f", help="remove the server even if streams would be lost")
 def remove(context: Context, server: str | None, force: bool) -> Text:
-    """Take a server out of the lab for good; the others forget it."""
+    """Permanently remove a server from the lab and from its cluster."""
     lab = context.lab
     if server is None:
-        raise CommandError("Which server?", f"For example: %natslab remove {list(lab.servers)[-1]}")
+        raise CommandError("Specify a server.", f"For example: %natslab remove {list(lab.servers)[-1]}")
     target = resolve_server(server, lab)
     degraded = lab.remove(target.name, force=force)
     left = f"{join_names(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
@@ -173,7 +193,9 @@ def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dic
     "max_payload" is omitted if it is None. Raises CommandError for a value out of range.
     """
     if port is not None and not 1 <= port <= 65535:
-        raise CommandError(f"{port} is not a port.", "Choose one from 1024 to 65535, or leave out --port.")
+        raise CommandError(
+            f"{port} is not a valid port.", "Choose a port from 1024 to 65535, or omit --port."
+        )
     if max_payload is not None:
         if not 1 <= max_payload <= 64 * 1024 * 1024:
             raise CommandError("--max-payload must be between 1 byte and 64 MiB.", "The usual limit is 1M.")
@@ -184,7 +206,9 @@ def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dic
 def _lab_name(name: str | None, previous: Lab | None) -> str:
     """Return `name`, or else the running lab's name, or else "lab". Raises CommandError if it is invalid."""
     if name is not None and (not name.isprintable() or len(name) > 60):
-        raise CommandError("That name cannot be used for a lab.", "Use a short word: %natslab up demo")
+        raise CommandError(
+            "That name cannot be used for a lab.", "Use a short name, for example: %natslab up demo"
+        )
     return name or (previous.name if previous else "lab")
 
 
@@ -202,13 +226,18 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     if lab is not previous:
         result.notes += _even_size_notes(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
-            result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
+            result.notes.append(
+                "In a cluster, JetStream is unavailable until a second server joins: %natslab add"
+            )
         if lab.fleet.certificates and lab.fleet.links:
             result.notes.append(
-                "Wires between servers stay readable, for the pictures; --no-wires encrypts them."
+                "Links between servers stay unencrypted so that views can inspect them; --no-wires "
+                "encrypts them."
             )
         if lab.fleet.callout:
-            result.notes.append("The callout lets in who shows a token of lab.callout.issue('ann').")
+            result.notes.append(
+                "The callout accepts clients that present a token from lab.callout.issue('ann')."
+            )
         if lab.fleet.operator:
             result.notes.append("%nats auth now works on this lab's operator, not in your nsc folders.")
     return result
@@ -248,7 +277,7 @@ def _lab_json(lab: Lab) -> dict[str, Any]:
 
 @NATSLAB.verb("down", example="%natslab down", records="")
 def down(context: Context) -> Text:
-    """Stop the servers and remove what they kept; views of the lab stay readable."""
+    """Stop the servers and delete their data. The lab's views remain readable."""
     lab = context.session.lab
     if lab is None:
         return Text("There is no lab to stop.")
@@ -258,14 +287,14 @@ def down(context: Context) -> Text:
 
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
-    """Show the servers and their states, the clients and the live verbs; what watching costs."""
+    """Show the servers, clients and background jobs, or the monitoring cost of an attached system."""
     if (attached := context.session.remote) is not None:
         return _attached_status(attached, context.session.lab)
     lab = context.lab
     fields = _lab_json(lab)
     rows = [[s["name"], s["state"]] for s in fields["servers"]]
     rows += [
-        [f"{wire['a']}-{wire['b']}", f"wire, {wire['state']}"]
+        [f"{wire['a']}-{wire['b']}", f"link, {wire['state']}"]
         for wire in fields["wires"]
         if wire["state"] != "open"
     ]

@@ -16,10 +16,21 @@ from natslab.commands.common.server_names import pick_server
 
 @NATSLAB.verb("upgrade", example="%natslab upgrade n1", records="fault")
 @click.argument("server", required=False)
-@flag("--to", help="this version, also an older one: 2.14 or 2.14.6; otherwise the installed one")
-@switch("--force", "-f", help="also when streams are lost or go offline, or another server is away")
+@flag(
+    "--to",
+    help="version to switch to, newer or older, such as 2.14 or 2.14.6 (the installed version by default)",
+)
+@switch(
+    "--force",
+    "-f",
+    help="proceed even if streams would be lost or go offline, or another server is unavailable",
+)
 def upgrade(context: Context, server: str | None, to: str | None, force: bool) -> Text:
-    """Give a server another version: lame duck mode, a start on the same store, and a wait for its health."""
+    """Switch a server to another nats-server version.
+
+    The server enters lame duck mode and restarts with the same storage. The command then waits until it is
+    healthy.
+    """
     target = pick_server(server)
     was_up = target.server.state == "up"
     outcome = target.server.upgrade(to, force=force)
@@ -28,9 +39,9 @@ def upgrade(context: Context, server: str | None, to: str | None, force: bool) -
     when = "already" if was_up and outcome.before == outcome.version else "now"
     result = Text(f"{target.phrase} {when} runs {version}.", **dataclasses.asdict(outcome))
     for label, names in (
-        ("Away meanwhile, with no other replica", outcome.interrupted),
-        ("Lost, as only its memory had the messages", outcome.lost),
-        ("Offline there until it is upgraded again", outcome.unsupported),
+        ("Unavailable during the restart, having no other replica", outcome.interrupted),
+        ("Lost, because the messages were stored only in this server's memory", outcome.lost),
+        ("Offline on this server until it is upgraded again", outcome.unsupported),
     ):
         if names:
             result.notes.append(f"{label}: {join_names(names)}.")

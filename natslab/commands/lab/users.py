@@ -15,18 +15,22 @@ from natslab.servers.config.server import TRACES, User
 
 NATSLAB_USER = NATSLAB.group(
     "user",
-    help="Users of the lab. The lab makes and keeps their secrets: --user NAME is enough to log in.",
-    why="Every server reloads its configuration; with --auth jwt the user's account signs a JWT.",
+    help="Manage the lab's users. The lab generates and stores their secrets, so --user NAME is enough to "
+    "connect.",
+    why="Every server reloads its configuration. With --auth jwt, the user's account signs a JWT instead.",
 )
 
 
 @NATSLAB_USER.verb("add", example="%natslab user add ann --pub-allow 'orders.>'")
 @click.argument("name")
-@flag("--account", help="in this account; otherwise a new user is in A, as you are")
+@flag("--account", help="account of the user; new users are in the default account A unless you specify one")
 @combine_flags(*PERMISSION_FLAGS)
-@switch("--allow-responses", help="it may answer each request once, and else publish only what is allowed")
+@switch(
+    "--allow-responses",
+    help="allow one reply to each request, and otherwise only explicitly allowed publishes",
+)
 def add(context: Context, name: str, account: str | None, **permissions: Any) -> Text:
-    """Add a user, or replace the permissions of one."""
+    """Add a user, or replace the permissions of an existing one."""
     context.lab.add_user(name, account, **permissions)
     account, user = context.lab.fleet.accounts.user(name)
     summary = _describe_permissions(user)

@@ -22,7 +22,9 @@ from natslab.session import current_lab
 MAX_DELAY = 30.0  # seconds; a leader sends a heartbeat each second, and followers wait 4 to 9 s for it
 _SERVERS = click.argument("servers", nargs=-1)
 _ISOLATE = flag(
-    "--isolate", metavar="SERVER", help="all wires of this server, or from this cluster to others"
+    "--isolate",
+    metavar="SERVER",
+    help="apply to all links of this server, or all links from this cluster to others",
 )
 
 
@@ -30,9 +32,9 @@ _ISOLATE = flag(
 @_SERVERS
 @_ISOLATE
 def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Cut the wire between two servers: its connections are reset and new ones refused.
+    """Cut the link between two servers. Its connections are reset, and new ones are refused.
 
-    Two clusters (EAST WEST) mean all wires between them.
+    Naming two clusters (EAST WEST) cuts all links between them.
     """
     change = _change_links("cut", servers, isolate, Link.cut, ("cut",))
     return change.to_result(
@@ -45,7 +47,7 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
 @_SERVERS
 @_ISOLATE
 def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Let nothing through a wire: its connections stay open, as when a network loses everything."""
+    """Block all traffic on a link while its connections stay open, simulating total packet loss."""
     change = _change_links("hold", servers, isolate, Link.hold, ("cut", "held"))
     return change.to_result(
         f"{change.isolation_phrase if isolate else change.phrase} held.{change.consequence} Heal: "
@@ -57,21 +59,25 @@ def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
 @_SERVERS
 @_ISOLATE
 def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Let everything on a wire arrive later, each way: the last word says how much."""
+    """Add latency to a link in both directions. The last argument is the delay."""
     if not servers:
-        raise CommandError("delay needs two servers and a time.", "For example: %natslab delay n1 n2 80ms")
+        raise CommandError(
+            "delay needs two servers and a duration.", "For example: %natslab delay n1 n2 80ms"
+        )
     seconds = duration(servers[-1])
     if seconds is None:
         raise CommandError(
-            f"{servers[-1]!r} is no time: the last word of delay says how long.",
+            f"The last argument of delay must be a duration, not {servers[-1]!r}.",
             "For example: %natslab delay n1 n2 80ms",
         )
     if not seconds:
-        raise CommandError("A delay of nothing is none.", "To end one: %natslab heal n1 n2")
+        raise CommandError(
+            "The delay must be greater than zero.", "To remove a delay, run: %natslab heal n1 n2"
+        )
     if seconds > MAX_DELAY:
         raise CommandError(
-            f"A delay of {seconds:g} s is more than servers bear: they would take each other for dead.",
-            f"Choose {MAX_DELAY:g}s at most, or cut the wire.",
+            f"A delay of {seconds:g} s is too long: the servers would consider each other dead.",
+            f"Use at most {MAX_DELAY:g}s, or cut the link instead.",
         )
 
     async def apply_delay(link: Link) -> None:
@@ -79,7 +85,7 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
 
     change = _change_links("delay", servers[:-1], isolate, apply_delay, ("cut",))
     return change.to_result(
-        f"{change.phrase} {seconds * 1000:g} ms long each way now. Heal: {change.heal_command}"
+        f"{change.phrase} now delayed by {seconds * 1000:g} ms in each direction. Heal: {change.heal_command}"
     )
 
 
@@ -87,7 +93,7 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
 @_SERVERS
 @_ISOLATE
 def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Make a wire whole again: the one between two servers, all of one server, or all."""
+    """Restore the link between two servers, all links of one server, or every link."""
     lab = context.lab
     specs = (*servers, isolate) if isolate is not None else servers
     sides = [resolve_link_end(spec, lab) for spec in specs]
@@ -96,7 +102,7 @@ def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
     change = LinkChange([lab.fleet.link(a, b) for a, b in healed], sides)
     was_cut = any(before[link.names] == "cut" and link.type == "route" for link in change.links)
     catch_up = " Replicas that were cut off catch up in up to 18 s." if was_cut else ""
-    return change.to_result(f"{change.phrase} whole again.{catch_up}")
+    return change.to_result(f"{change.phrase} healed.{catch_up}")
 
 
 class LinkChange:
@@ -111,28 +117,28 @@ class LinkChange:
 
     @property
     def phrase(self) -> str:
-        """The start of a sentence about the links, such as "The wire between n1 and n2 is"."""
+        """The start of a sentence about the links, such as "The link between n1 and n2 is"."""
         if not self.sides:
-            return "Every wire is"
+            return "Every link is"
         if len(self.sides) == 2:
-            noun = "wire" if len(self.links) == 1 else f"{len(self.links)} wires"
+            noun = "link" if len(self.links) == 1 else f"{len(self.links)} links"
             are = "is" if len(self.links) == 1 else "are"
             return f"The {noun} between {' and '.join(end.phrase for end in self.sides)} {are}"
         return f"The {self._describe_links(f' of {self.sides[0].phrase}')}"
 
     @property
     def isolation_phrase(self) -> str:
-        """The start of a sentence about an isolated side: "n1 is isolated: its wires to n2 and n3 are"."""
+        """The start of a sentence about an isolated side: "n1 is isolated: its links to n2 and n3 are"."""
         return f"{self.sides[0].phrase} is isolated: its {self._describe_links('')}"
 
     def _describe_links(self, owner: str) -> str:
-        """Return "wires<owner> to <far ends> are" for the first side; a cluster's far ends are clusters."""
+        """Return "links<owner> to <far ends> are" for the first side; a cluster's far ends are clusters."""
         near, plural = self.sides[0], len(self.links) > 1
         ends = [link.b if link.a in near.names else link.a for link in self.links]
         if len(near.names) > 1:
             cluster_of = current_lab().fleet.topology.cluster_of
             ends = list(dict.fromkeys(cluster_of(end) or end for end in ends))
-        return f"wire{'s' if plural else ''}{owner} to {join_names(ends)} {'are' if plural else 'is'}"
+        return f"link{'s' if plural else ''}{owner} to {join_names(ends)} {'are' if plural else 'is'}"
 
     @property
     def consequence(self) -> str:
@@ -144,8 +150,8 @@ class LinkChange:
         if len(self.sides) > 1 or len(members) < 2:
             return ""
         if len(members) - 1 > len(members) // 2:
-            return " If it led anything, the others have another leader in 3 to 11 s."
-        return " Neither side is a majority: JetStream takes nothing."
+            return " If it was a leader, the other servers elect a new one in 3 to 11 s."
+        return " Neither side has a quorum, so JetStream accepts no writes."
 
     @property
     def _meta_consequence(self) -> str:
@@ -169,8 +175,8 @@ class LinkChange:
             return ""
         location = "" if len(minority) == len(clusters) else f" in {join_names(minority)}"
         return (
-            " Clients use the streams of their own cluster; none can be made or changed"
-            f"{location}: that takes {quorum} of all {len(clustered)} servers."
+            " Clients can still use the streams in their own cluster, but streams cannot be created "
+            f"or changed{location}, because that needs {quorum} of the {len(clustered)} servers."
         )
 
     @property
@@ -202,14 +208,16 @@ def _change_links(
     lab = current_lab()
     if isolate is not None and servers:
         raise CommandError(
-            f"--isolate {isolate} means all wires of {isolate}, and {join_names(servers)} stands beside it.",
-            "Leave out one of them.",
+            f"--isolate {isolate} already selects all links of {isolate}, so it cannot be combined with "
+            f"{join_names(servers)}.",
+            "Use either --isolate or two server names.",
         )
     if isolate is None and len(servers) != 2:
         suffix = " 80ms" if action == "delay" else ""
         raise CommandError(
-            f"{action} needs two servers{' and a time' if suffix else ''}.",
-            f"For example: %natslab {action} n1 n2{suffix}, or for all wires of one: --isolate n1{suffix}",
+            f"{action} needs two servers{' and a duration' if suffix else ''}.",
+            f"For example: %natslab {action} n1 n2{suffix}. For all links of one server, use --isolate "
+            f"n1{suffix}",
         )
     sides = [resolve_link_end(spec, lab) for spec in (servers if isolate is None else (isolate,))]
     changed = lab.change(change, excluded, *(end.name for end in sides))
