@@ -4,4 +4,4 @@ from __future__ import annotations
 
 from natslab.commands.common.registry import NATS
 
-SCHEMA = NATS.group("schema", help="What the JSON of JetStream's API and of services looks like.")
+SCHEMA = NATS.group("schema", help="Inspect the JSON schemas of JetStream API and service messages.")

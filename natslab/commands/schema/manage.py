@@ -37,23 +37,24 @@ class Facts(Text):
 @SCHEMA.verb("search", "find", "list", "ls", example="%nats schema search consumer", records="")
 @click.argument("pattern", default=".")
 def search(context: Context, pattern: str) -> Names:
-    """List the types of messages that match a regular expression."""
+    """List the message types that match a regular expression."""
     try:
         names = [name for name in MESSAGES if re.search(pattern, name, re.IGNORECASE)]
     except re.error as e:
         raise CommandError(
-            f"{one_line(pattern, 60)!r} is no regular expression: {e}.", "Write a part of the name: stream"
+            f"{one_line(pattern, 60)!r} is not a valid regular expression: {e}.",
+            "Part of a name also works, such as stream.",
         ) from None
-    return Names(names, "No type of message is called so.")
+    return Names(names, "No message type matches.")
 
 
 @SCHEMA.verb(
     "info", "show", "view", example="%nats schema info io.nats.jetstream.api.v1.pub_ack_response", records=""
 )
 @_TYPE
-@switch("--yaml", help="as YAML")
+@switch("--yaml", help="show the schema as YAML")
 def info(context: Context, schema: str, yaml: bool) -> Facts:
-    """Show the JSON Schema of a type of message."""
+    """Show the JSON Schema of a message type."""
     document = _find_schema(schema)
     if not yaml:
         return Facts(json.dumps(document, indent=2), document)
@@ -71,43 +72,48 @@ def info(context: Context, schema: str, yaml: bool) -> Facts:
 @_TYPE
 @click.argument("file")
 def validate(context: Context, schema: str, file: str) -> Facts:
-    """Check a JSON file against a type of message."""
+    """Validate a JSON file against the schema of a message type."""
     document = _find_schema(schema)
     try:
         content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
         instance = load_json(decode_text(content))
     except OSError as e:
         raise CommandError(
-            f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check its name."
+            f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check the file name."
         ) from None
     except LimitError as e:
         raise CommandError(
-            f"{one_line(file, 200)} cannot be read: {e}.", "Check a smaller part of it."
+            f"{one_line(file, 200)} cannot be read: {e}.", "Validate a smaller part of it."
         ) from None
     except ValueError as e:
-        raise CommandError(f"{one_line(file, 200)} is no JSON: {e}.", "Mend it there.") from None
+        raise CommandError(
+            f"{one_line(file, 200)} is not valid JSON: {e}.", "Fix the file and try again."
+        ) from None
     return _validate_json(instance, document, file)
 
 
 @SCHEMA.verb("request", "req", example="%nats schema request '$JS.API.INFO'", records="")
 @click.argument("subject")
 @click.argument("body", default="{}")
-@flag("--schema", help="the type that the answer must have")
-@switch("--show", help="show the answer too")
+@flag("--schema", help="message type that the reply must have")
+@switch("--show", help="also show the reply")
 async def request(context: Context, subject: str, body: str, schema: str | None, show: bool) -> Facts:
-    """Ask, and check the answer against the type that it says it has."""
+    """Send a request and validate the reply against the type that it declares."""
     async with context.client() as client:
         reply = await client.request(subject, body.encode(), timeout=context.timeout)
     try:
         instance = load_json(reply.data)
         type = str(instance["type"])
     except (ValueError, KeyError, TypeError):
-        raise CommandError("The answer does not say of which type it is.", "See it: %nats request") from None
+        raise CommandError(
+            "The reply does not declare its type.", "To see the reply, use %nats request"
+        ) from None
     if schema is not None and type != schema:
         raise CommandError(
-            f"The answer is a {one_line(type, 100)}.", "Leave out --schema to check it as that."
+            f"The reply has a different type: {one_line(type, 100)}.",
+            "Omit --schema to validate it against that type.",
         )
-    result = _validate_json(instance, _find_schema(type), "The answer")
+    result = _validate_json(instance, _find_schema(type), "The reply")
     if show:
         result.notes.append(one_line(reply.data, 2000))
     return result
@@ -118,8 +124,10 @@ def _find_schema(type: str) -> dict[str, Any]:
     if type not in MESSAGES:
         similar = [name for name in MESSAGES if type.rpartition(".")[2] in name]
         raise CommandError(
-            f"{one_line(type, 100)} is no type that natslab knows.",
-            f"Did you mean {similar[0]}?" if len(similar) == 1 else "See them: %nats schema search",
+            f"{one_line(type, 100)} is not a known message type.",
+            f"Did you mean {similar[0]}?"
+            if len(similar) == 1
+            else "To list the types, run: %nats schema search",
         )
     return build_schema(type)
 
@@ -137,6 +145,8 @@ def _validate_json(instance: Any, document: dict[str, Any], label: str) -> Facts
     ]
     if not errors:
         return Facts(f"{one_line(label, 200)} is a valid {document['$id']}", [])
-    result = Facts("\n".join([f"{one_line(label, 200)} is no valid {document['$id']}:", "", *errors]), errors)
+    result = Facts(
+        "\n".join([f"{one_line(label, 200)} is not a valid {document['$id']}:", "", *errors]), errors
+    )
     result.exits(1)
     return result
