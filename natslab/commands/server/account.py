@@ -20,7 +20,9 @@ from natslab.commands.server.listing import SERVER
 from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, ServerReply, Servers, explain_poll
 from natslab.errors import CommandError, Timeout
 
-ACCOUNT = SERVER.group("account", "acct", help="One account, as the servers know it.", group_flags=JSON)
+ACCOUNT = SERVER.group(
+    "account", "acct", help="Inspect or purge an account across all servers.", group_flags=JSON
+)
 
 _POLL_INTERVAL = 0.02  # seconds between checks that the streams are gone
 
@@ -30,14 +32,14 @@ _POLL_INTERVAL = 0.02  # seconds between checks that the streams are gone
     "i",
     example="%nats server account info A",
     records="",
-    why=f"{POLL_EXPLANATION} What it knows of the account is shown.",
+    why=f"{POLL_EXPLANATION} The command shows what the servers report about the account.",
     wire=lambda _: explain_poll("ACCOUNTZ"),
 )
 @click.argument("account")
-@flag("--host", help="only what the server of this name says")
+@flag("--host", help="query only the server with this name")
 @ARCHIVE
 async def info(context: Context, account: str, host: str | None, archive: Path | None) -> Facts:
-    """Show who is connected in an account, and what it gives to others and takes from them."""
+    """Show an account's connections, exports and imports."""
     servers = Servers(context, host=host)
     replies = await _request_account(servers, account)
     first = replies[0].facts["account_detail"]
@@ -75,8 +77,8 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
     example="%nats server account purge A -f",
     records="fault",
     why=(
-        "The leader of the meta group, or the server that is alone, removes every stream of the account; "
-        "asked in the system account."
+        "Sends a request in the system account that makes the meta leader, or a standalone server, remove "
+        "every stream in the account."
     ),
     wire=lambda context: [
         *explain_poll("ACCOUNTZ"),
@@ -87,7 +89,7 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
 @click.argument("account")
 @FORCE
 async def purge(context: Context, account: str, force: bool) -> Text:
-    """Remove every stream of an account, and with them their consumers, buckets and object stores."""
+    """Remove all of an account's streams, including their consumers, buckets and object stores."""
     servers = Servers(context)
     await _request_account(servers, account)
     names = await _stream_names(servers, account)
@@ -98,7 +100,7 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     )
     require_force(
         force,
-        f"purge would remove {summary} of {one_line(account)} for good.",
+        f"This would permanently remove {summary} from the account {one_line(account)}.",
         command("%nats server account purge", account, flags="-f"),
     )
     subject = f"ACCOUNT.PURGE.{context.account_names.to_key(account)}"
@@ -108,8 +110,9 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     while left := await _stream_names(servers, account):
         if time.monotonic() >= deadline:
             raise Timeout(
-                f"{join_names(left)} of {one_line(account)} {'is' if len(left) == 1 else 'are'} still there.",
-                "%nats server report jetstream shows the servers.",
+                f"{join_names(left)} in the account {one_line(account)} "
+                f"{'has' if len(left) == 1 else 'have'} not been removed yet.",
+                "Check the servers with %nats server report jetstream.",
                 subject,
             )
         await asyncio.sleep(_POLL_INTERVAL)
@@ -125,7 +128,9 @@ async def _request_account(servers: Servers, account: str) -> list[ServerReply]:
         names = {
             str(name) for a in await servers.request("ACCOUNTZ") for name in a.facts.get("accounts") or []
         }
-        raise CommandError(f"There is no account {one_line(account, 40)}.", available_hint(sorted(names)))
+        raise CommandError(
+            f"There is no account named {one_line(account, 40)}.", available_hint(sorted(names))
+        )
     return matches
 
 

@@ -27,11 +27,11 @@ from natslab.errors import ClientError, CommandError, LabError, NatslabError
 
 CHECK = SERVER.group(
     "check",
-    help="Health checks, in the form that monitoring systems read: OK, WARNING or CRITICAL.",
+    help="Run health checks that report OK, WARNING or CRITICAL to a monitoring system.",
     group_flags=format_flags,
     why=(
-        "What is asked is what the other verbs ask; the answer is held against limits and said in a form "
-        "that monitoring systems read: OK, WARNING or CRITICAL."
+        "A check sends the same requests as the other commands, compares the replies with thresholds, and "
+        "reports OK, WARNING or CRITICAL in a format that monitoring systems can read."
     ),
 )
 
@@ -47,7 +47,8 @@ def compile_regex(text: str, flag: str) -> re.Pattern[str]:
         return re.compile(text)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"{flag} is no regular expression: {e}.", "Plain words match themselves."
+            f"{flag} is not a valid regular expression: {e}.",
+            "Fix the expression, or use plain text, which matches literally.",
         ) from None
 
 
@@ -63,27 +64,45 @@ def compile_regex(text: str, flag: str) -> re.Pattern[str]:
     type=DURATION,
     default="500ms",
     show_default=True,
-    help="warn when connecting takes so long",
+    help="warn if connecting takes this long",
 )
-@flag("--connect-critical", type=DURATION, default="1s", show_default=True, help="critical")
+@flag(
+    "--connect-critical",
+    type=DURATION,
+    default="1s",
+    show_default=True,
+    help="like --connect-warn, but report critical",
+)
 @flag(
     "--rtt-warn",
     type=DURATION,
     default="500ms",
     show_default=True,
-    help="warn when PING and PONG take so long",
+    help="warn if a PING/PONG round trip takes this long",
 )
-@flag("--rtt-critical", type=DURATION, default="1s", show_default=True, help="critical")
+@flag(
+    "--rtt-critical",
+    type=DURATION,
+    default="1s",
+    show_default=True,
+    help="like --rtt-warn, but report critical",
+)
 @flag(
     "--req-warn",
     type=DURATION,
     default="500ms",
     show_default=True,
-    help="warn when a message to us takes so long",
+    help="warn if a test message takes this long to come back",
 )
-@flag("--req-critical", type=DURATION, default="1s", show_default=True, help="critical")
+@flag(
+    "--req-critical",
+    type=DURATION,
+    default="1s",
+    show_default=True,
+    help="like --req-warn, but report critical",
+)
 async def check_connection(context: Context, **flags: Any) -> Check:
-    """Connect, and see how long that, a PING and a message take."""
+    """Check how long it takes to connect, to complete a PING and to receive a test message."""
     check = Check("Connection", "connection", flags)
     started = time.monotonic()
     try:
@@ -103,7 +122,7 @@ async def check_connection(context: Context, **flags: Any) -> Check:
         await sub.next_msg(context.timeout)
         took["req"] = time.monotonic() - started
     except (nats.errors.Error, TimeoutError):
-        check.say("critical", "the server does not answer")
+        check.say("critical", "the server is not responding")
         return check.done()
     finally:
         await client.close()
@@ -128,19 +147,19 @@ async def check_connection(context: Context, **flags: Any) -> Check:
     records="",
     wire=lambda context: request_lines(format_argument(context, "subject")),
 )
-@flag("--subject", required=True, help="ask here")
-@flag("--payload", default="", help="with this payload")
-@multi_flag("--headers", help="with this header, as Key:value")
-@flag("--match-payload", help="the answer's payload must match this expression")
-@multi_flag("--match-headers", help="the answer must have this header, as Key:expression")
-@flag("--response-critical", type=DURATION, help="critical when the answer takes so long")
-@flag("--response-warn", type=DURATION, help="warn when it takes so long")
+@flag("--subject", required=True, help="subject to send the request to")
+@flag("--payload", default="", help="payload of the request")
+@multi_flag("--headers", help="header of the request, as Key:value")
+@flag("--match-payload", help="regular expression that the reply's payload must match")
+@multi_flag("--match-headers", help="header that the reply must have, as Key:expression")
+@flag("--response-critical", type=DURATION, help="report critical if the reply takes this long")
+@flag("--response-warn", type=DURATION, help="warn if the reply takes this long")
 async def check_request(
     context: Context, subject: str, payload: str, headers: tuple[str, ...], match_payload: str | None,
     match_headers: tuple[str, ...], response_critical: float | None, response_warn: float | None,
     **flags: Any,
 ) -> Check:  # fmt: skip
-    """Ask a service something, and see what it answers."""
+    """Send a request to a service and check its reply."""
     check_subject(subject)
     check = Check("Request", "request", flags)
     pattern = compile_regex(match_payload or "", "--match-payload")
@@ -152,10 +171,10 @@ async def check_request(
                 subject, payload.encode(), timeout=context.timeout, headers=sent or None
             )
         except nats.errors.NoRespondersError:
-            check.say("critical", f"nobody answers on {one_line(subject)}")
+            check.say("critical", f"no responders on {one_line(subject)}")
             return check.done()
         except (nats.errors.TimeoutError, TimeoutError):
-            check.say("critical", f"no answer within {format_seconds(context.timeout)}")
+            check.say("critical", f"no reply within {format_seconds(context.timeout)}")
             return check.done()
     took = time.monotonic() - started
     if match_payload and pattern.search(reply.data.decode("utf-8", "replace")) is None:
@@ -166,16 +185,16 @@ async def check_request(
         if actual is None or compile_regex(value.strip(), "--match-headers").search(str(actual)) is None:
             check.say("critical", f"the header {key.strip()} does not match {value.strip()}")
     check.limits(
-        f"answer {'later than' if took >= (response_warn or response_critical or took + 1) else 'within'} "
+        f"reply {'later than' if took >= (response_warn or response_critical or took + 1) else 'within'} "
         f"{format_seconds(response_warn or response_critical or 0)}",
         took,
         response_warn,
         response_critical,
     )
     if check.ok:
-        check.say("ok", "valid answer")
+        check.say("ok", "valid reply")
     check.perf.append(
-        Perf("time", took, "Seconds until the answer", "s", response_warn or 0, response_critical or 0, False)
+        Perf("time", took, "Reply time in seconds", "s", response_warn or 0, response_critical or 0, False)
     )
     return check.done()
 
@@ -186,26 +205,28 @@ async def check_request(
     records="",
     wire=lambda context: request_lines("$SYS.REQ.SERVER.PING.VARZ", {"server_name": context.values["name"]}),
 )
-@flag("--name", required=True, help="this server")
-@flag("--cpu-warn", type=NUMBER, help="warn at so many percent of a processor")
-@flag("--cpu-critical", type=NUMBER, help="critical")
-@flag("--mem-warn", type=NUMBER, help="warn at so many bytes of memory")
-@flag("--mem-critical", type=NUMBER, help="critical")
-@flag("--conn-warn", type=NUMBER, help="warn at so many connections; below, when critical is less")
-@flag("--conn-critical", type=NUMBER, help="critical")
-@flag("--subs-warn", type=NUMBER, help="warn at so many subscriptions; below, when critical is less")
-@flag("--subs-critical", type=NUMBER, help="critical")
-@flag("--uptime-warn", type=DURATION, help="warn when it began less than so long ago")
-@flag("--uptime-critical", type=DURATION, help="critical")
-@switch("--auth-required", help="it must ask clients who they are")
-@switch("--tls-required", help="it must ask for TLS")
-@switch("--js-required", help="JetStream must be on")
-@flag("--tls-cert-warn", type=DURATION, help="warn when its certificate expires so soon")
-@flag("--tls-cert-crit", type=DURATION, help="critical")
+@flag("--name", required=True, help="name of the server to check")
+@flag("--cpu-warn", type=NUMBER, help="warn at this CPU usage, in percent")
+@flag("--cpu-critical", type=NUMBER, help="like --cpu-warn, but report critical")
+@flag("--mem-warn", type=NUMBER, help="warn at this memory usage, in bytes")
+@flag("--mem-critical", type=NUMBER, help="like --mem-warn, but report critical")
+@flag("--conn-warn", type=NUMBER, help="warn at this many connections; a minimum if --conn-critical is lower")
+@flag("--conn-critical", type=NUMBER, help="like --conn-warn, but report critical")
+@flag(
+    "--subs-warn", type=NUMBER, help="warn at this many subscriptions; a minimum if --subs-critical is lower"
+)
+@flag("--subs-critical", type=NUMBER, help="like --subs-warn, but report critical")
+@flag("--uptime-warn", type=DURATION, help="warn if the uptime is less than this")
+@flag("--uptime-critical", type=DURATION, help="like --uptime-warn, but report critical")
+@switch("--auth-required", help="check that the server requires authentication")
+@switch("--tls-required", help="check that the server requires TLS")
+@switch("--js-required", help="check that JetStream is enabled")
+@flag("--tls-cert-warn", type=DURATION, help="warn if the server's certificate expires within this time")
+@flag("--tls-cert-crit", type=DURATION, help="like --tls-cert-warn, but report critical")
 async def check_server(
     context: Context, name: str, auth_required: bool, tls_required: bool, js_required: bool, **options: Any
 ) -> Check:
-    """Look at one server."""
+    """Check the health of one server."""
     check = Check(name, "server", options)
     try:
         replies = await Servers(context, host=name).request("VARZ")
@@ -214,7 +235,7 @@ async def check_server(
         return check.done()
     reply = next((a for a in replies if a.name == name), None)
     if reply is None:
-        check.say("critical", f"another server answered: {replies[0].name}")
+        check.say("critical", f"a different server replied: {replies[0].name}")
         return check.done()
     varz = reply.facts
     for required, enabled, feature in (
@@ -257,13 +278,23 @@ async def check_server(
     records="",
     wire=lambda _: request_lines("$SYS.REQ.SERVER.PING.JSZ"),
 )
-@flag("--expect", type=NUMBER, required=True, help="so many servers")
-@flag("--lag-critical", type=NUMBER, required=True, help="critical when one lags by more operations")
-@flag("--seen-critical", type=DURATION, required=True, help="critical when one was not heard of for so long")
+@flag("--expect", type=NUMBER, required=True, help="expected number of servers")
+@flag(
+    "--lag-critical",
+    type=NUMBER,
+    required=True,
+    help="report critical if a peer lags by more than this many operations",
+)
+@flag(
+    "--seen-critical",
+    type=DURATION,
+    required=True,
+    help="report critical if a peer has not been seen for this long",
+)
 async def check_meta(
     context: Context, expect: int, lag_critical: int, seen_critical: float, **flags: Any
 ) -> Check:
-    """Look at the meta group of JetStream, as its leader tells it."""
+    """Check the health of the JetStream meta group, as reported by its leader."""
     check = Check("JetStream Meta Cluster", "meta", flags)
     replies = await Servers(context).request("JSZ")
     group: dict[str, Any] = next(
@@ -271,7 +302,7 @@ async def check_meta(
     )
     if not group:
         clustered = any(a.facts.get("meta_cluster") for a in replies)
-        check.say("critical", "nobody leads it" if clustered else "there is none: the server is alone")
+        check.say("critical", "no meta leader" if clustered else "no meta group: the server is not clustered")
         return check.done()
     peers = group.get("replicas") or []
     check.perf.append(Perf("peers", len(peers) + 1, "Configured RAFT peers", "", expect, expect))
@@ -280,9 +311,9 @@ async def check_meta(
     for key, label, failing in (
         ("offline", "offline", [p for p in peers if p.get("offline")]),
         ("not_current", "not current", [p for p in peers if not p.get("current")]),
-        ("inactive", f"not heard of for {format_seconds(seen_critical)}",
+        ("inactive", f"not seen for {format_seconds(seen_critical)}",
          [p for p in peers if int(p.get("active") or 0) > seen_critical * 1e9]),
-        ("lagged", f"lag by more than {lag_critical}",
+        ("lagged", f"lagging by more than {lag_critical}",
          [p for p in peers if int(p.get("lag") or 0) > lag_critical]),
     ):  # fmt: skip
         check.perf.append(Perf(f"peer_{key}", len(failing), f"RAFT peers {label}"))
@@ -303,7 +334,7 @@ def _check_certificate(check: Check, varz: dict[str, Any], warn: float | None, c
         return
     stamp = str(varz.get("tls_cert_not_after") or "")
     if not stamp or stamp.startswith("0001-"):
-        check.say("critical", "it has no TLS certificate")
+        check.say("critical", "the server has no TLS certificate")
         return
     remaining = parse_time(stamp).timestamp() - time.time()
     if remaining < 0:
@@ -319,15 +350,15 @@ def _check_certificate(check: Check, varz: dict[str, Any], warn: float | None, c
 @CHECK.verb(
     "credential", example="%nats server check credential --credential u.creds", records="", wire=lambda _: []
 )
-@flag("--credential", type=FILE, required=True, help="this credentials file")
-@flag("--validity-warn", type=DURATION, help="warn when it expires so soon")
-@flag("--validity-critical", type=DURATION, help="critical")
-@switch("--require-expiry", default=True, help="it must expire some day")
+@flag("--credential", type=FILE, required=True, help="credentials file to check")
+@flag("--validity-warn", type=DURATION, help="warn if the credentials expire within this time")
+@flag("--validity-critical", type=DURATION, help="like --validity-warn, but report critical")
+@switch("--require-expiry", default=True, help="require the credentials to have an expiry time")
 async def check_credential(
     context: Context, credential: Path, validity_warn: float | None, validity_critical: float | None,
     require_expiry: bool, **flags: Any,
 ) -> Check:  # fmt: skip
-    """Look at a credentials file: until when it is valid. Nothing is sent."""
+    """Check when a credentials file expires, without connecting to a server."""
     check = Check("Credential", "credential", flags)
     try:
         token = await asyncio.to_thread(login_files.read_jwt, credential)
@@ -339,14 +370,14 @@ async def check_credential(
     except (ValueError, binascii.Error, IndexError):
         claims = {}
     if not claims:
-        check.say("critical", f"{credential} holds no user JWT")
+        check.say("critical", f"{credential} does not contain a user JWT")
         return check.done()
     expires = int(claims.get("exp") or 0)
     if not expires:
         check.say("critical" if require_expiry else "ok", "never expires")
         return check.done()
     remaining = expires - time.time()
-    check.perf.append(Perf("expiry", expires, "Unix time of its end", "s", steady=False))
+    check.perf.append(Perf("expiry", expires, "Expiry time as a Unix timestamp", "s", steady=False))
     if remaining <= 0:
         check.say("critical", "expired")
     elif validity_critical and remaining <= validity_critical:

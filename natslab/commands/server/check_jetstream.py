@@ -31,26 +31,33 @@ _NO_MESSAGE = 10037
     records="",
     wire=lambda context: api_request_lines(f"STREAM.INFO.{format_argument(context, 'stream')}"),
 )
-@flag("--stream", required=True, help="this stream")
-@flag("--lag-critical", type=NUMBER, help="critical when a source or mirror lags by so many messages")
-@flag("--seen-critical", type=DURATION, help="critical when one was not heard of for so long")
-@flag("--min-sources", type=NUMBER, help="at least so many sources")
-@flag("--max-sources", type=NUMBER, help="at most so many sources")
-@flag("--peer-expect", type=NUMBER, help="so many replicas")
-@flag("--peer-lag-critical", type=NUMBER, help="critical when a replica lags by so many operations")
-@flag("--peer-seen-critical", type=DURATION, help="critical when one was not heard of for so long")
-@flag("--msgs-warn", type=NUMBER, help="warn when it holds no more messages than this")
-@flag("--msgs-critical", type=NUMBER, help="critical")
+@flag("--stream", required=True, help="stream to check")
+@flag("--lag-critical", type=NUMBER, help="report critical if a source or mirror lags by this many messages")
+@flag(
+    "--seen-critical",
+    type=DURATION,
+    help="report critical if a source or mirror has not been seen for this long",
+)
+@flag("--min-sources", type=NUMBER, help="minimum number of sources")
+@flag("--max-sources", type=NUMBER, help="maximum number of sources")
+@flag("--peer-expect", type=NUMBER, help="expected number of replicas")
+@flag("--peer-lag-critical", type=NUMBER, help="report critical if a replica lags by this many operations")
+@flag(
+    "--peer-seen-critical", type=DURATION, help="report critical if a replica has not been seen for this long"
+)
+@flag("--msgs-warn", type=NUMBER, help="warn if the stream holds this many messages or fewer")
+@flag("--msgs-critical", type=NUMBER, help="like --msgs-warn, but report critical")
 @flag(
     "--subjects-warn",
     type=_THRESHOLD,
-    help="warn at so many subjects; no more than these, when critical is less",
+    help="warn at this many subjects; a minimum if --subjects-critical is lower",
 )
-@flag("--subjects-critical", type=_THRESHOLD, help="critical")
+@flag("--subjects-critical", type=_THRESHOLD, help="like --subjects-warn, but report critical")
 async def check_stream(context: Context, stream: str, **flags: Any) -> Check:
-    """Look at a stream: replicas, messages, subjects, and how far it is behind what it copies.
+    """Check a stream's replicas, message and subject counts, and mirror or source lag.
 
-    Metadata of the stream says it too: io.nats.monitor.lag-critical and so on, for what the line leaves out.
+    Thresholds that are not given as flags are read from the stream's metadata, such as
+    io.nats.monitor.lag-critical.
     """
     check = Check(check_name(stream, "stream"), "stream", flags)
     async with context.jetstream() as api:
@@ -112,7 +119,7 @@ def _check_replicas(check: Check, cluster: Mapping[str, Any], flags: Mapping[str
     expect = flags["peer_expect"]
     if not cluster.get("name"):
         if expect and expect > 1:
-            check.say("critical", "it is not in a cluster")
+            check.say("critical", "the stream is not clustered")
         return
     if not cluster.get("leader"):
         check.say("critical", "no leader")
@@ -128,13 +135,14 @@ def _check_replicas(check: Check, cluster: Mapping[str, Any], flags: Mapping[str
     _report_failures(check, [p for p in peers if p.get("offline")], "replicas offline", "")
     if lag:
         _report_failures(
-            check, [p for p in peers if int(p.get("lag") or 0) >= lag], "replicas lag", "replicas are current"
+            check,
+            [p for p in peers if int(p.get("lag") or 0) >= lag],
+            "replicas lagging",
+            "replicas are current",
         )
     if seen:
         late = [p for p in peers if int(p.get("active") or 0) >= seen * 1e9]
-        _report_failures(
-            check, late, f"replicas not heard of for {format_seconds(seen)}", "replicas are active"
-        )
+        _report_failures(check, late, f"replicas not seen for {format_seconds(seen)}", "replicas are active")
 
 
 def _report_failures(check: Check, failing: Sequence[Any], bad: str, good: str) -> None:
@@ -164,17 +172,17 @@ def _check_sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, An
             continue
         if lag:
             behind = [o for o in origins if int(o.get("lag") or 0) >= lag]
-            check.perf.append(_make_perf(f"{kind}_lagged", len(behind), f"Of the {kind}, how many lag"))
-            _report_failures(check, behind, f"of the {kind} lag by {lag} or more", f"{kind} current")
+            check.perf.append(
+                _make_perf(f"{kind}_lagged", len(behind), f"Number of lagging {kind.removesuffix('s')}s")
+            )
+            _report_failures(check, behind, f"{kind} lagging by {lag} or more", f"{kind} current")
         if seen:
             # An `active` of -1 means never seen.
             late = [o for o in origins if not 0 <= int(o.get("active") or 0) < seen * 1e9]
             check.perf.append(
-                _make_perf(f"{kind}_inactive", len(late), f"Of the {kind}, how many are silent")
+                _make_perf(f"{kind}_inactive", len(late), f"Number of inactive {kind.removesuffix('s')}s")
             )
-            _report_failures(
-                check, late, f"of the {kind} not heard of for {format_seconds(seen)}", f"{kind} active"
-            )
+            _report_failures(check, late, f"{kind} not seen for {format_seconds(seen)}", f"{kind} active")
 
 
 @CHECK.verb(
@@ -184,31 +192,49 @@ def _check_sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, An
         f"CONSUMER.INFO.{format_argument(context, 'stream')}.{format_argument(context, 'consumer')}"
     ),
 )  # fmt: skip
-@flag("--stream", required=True, help="of this stream")
-@flag("--consumer", required=True, help="this consumer")
+@flag("--stream", required=True, help="stream that the consumer belongs to")
+@flag("--consumer", required=True, help="consumer to check")
 @flag(
     "--outstanding-ack-critical",
     type=_THRESHOLD,
     default=-1,
-    help="critical at so many messages without an ack",
+    help="report critical at this many messages awaiting an ack",
 )
-@flag("--waiting-critical", type=_THRESHOLD, default=-1, help="critical at so many waiting pulls")
 @flag(
-    "--unprocessed-critical", type=_THRESHOLD, default=-1, help="critical at so many messages not handed out"
+    "--waiting-critical",
+    type=_THRESHOLD,
+    default=-1,
+    help="report critical at this many waiting pull requests",
+)
+@flag(
+    "--unprocessed-critical",
+    type=_THRESHOLD,
+    default=-1,
+    help="report critical at this many undelivered messages",
 )
 @flag(
     "--last-delivery-critical",
     type=DURATION,
     default="0s",
-    help="critical when nothing was handed out for so long",
+    help="report critical if nothing has been delivered for this long",
 )
-@flag("--last-ack-critical", type=DURATION, default="0s", help="critical when no ack came for so long")
-@flag("--redelivery-critical", type=_THRESHOLD, default=-1, help="critical at so many redelivered messages")
-@switch("--pinned", help="each priority group must be pinned to a client")
+@flag(
+    "--last-ack-critical",
+    type=DURATION,
+    default="0s",
+    help="report critical if no ack has arrived for this long",
+)
+@flag(
+    "--redelivery-critical",
+    type=_THRESHOLD,
+    default=-1,
+    help="report critical at this many redelivered messages",
+)
+@switch("--pinned", help="check that every priority group is pinned to a client")
 async def check_consumer(context: Context, stream: str, consumer: str, pinned: bool, **flags: Any) -> Check:
-    """Look at a consumer: how much waits, and since when nothing moves.
+    """Check a consumer's backlog and the time since its last delivery and last ack.
 
-    Metadata of the consumer says it too: io.nats.monitor.waiting-critical and so on.
+    Thresholds can also be set in the consumer's metadata, such as io.nats.monitor.waiting-critical.
     """
     check = Check(f"{check_name(stream, 'stream')}_{check_name(consumer, 'consumer')}", "consumer", flags)
     async with context.jetstream() as api:
@@ -219,7 +245,7 @@ async def check_consumer(context: Context, stream: str, consumer: str, pinned: b
             return check.done()
     evaluate_consumer(check, info, flags, pinned)
     if check.ok and not check.oks:
-        check.say("ok", "it is there")
+        check.say("ok", "the consumer exists")
     return check.done()
 
 
@@ -262,7 +288,9 @@ def evaluate_consumer(
         groups = info.get("priority_groups") or []
         unpinned = [g["group"] for g in groups if not g.get("pinned_client_id")]
         if not groups or unpinned:
-            check.say("critical", f"not pinned: {', '.join(unpinned)}" if unpinned else "it pins nobody")
+            check.say(
+                "critical", f"not pinned: {', '.join(unpinned)}" if unpinned else "no pinned priority groups"
+            )
         else:
             check.say("ok", f"{len(groups)} pinned")
 
@@ -275,18 +303,18 @@ def evaluate_consumer(
         f"STREAM.MSG.GET.{format_argument(context, 'stream')}", {"last_by_subj": context.values["subject"]}
     ),
 )
-@flag("--stream", required=True, help="in this stream")
-@flag("--subject", default=">", show_default=True, help="the last message to this subject")
-@flag("--age-warn", type=DURATION, help="warn when it is so old")
-@flag("--age-critical", type=DURATION, help="critical")
-@flag("--content", default=".", show_default=True, help="its payload must match this expression")
-@switch("--body-timestamp", help="its payload is a unix time, which is its age")
+@flag("--stream", required=True, help="stream to check")
+@flag("--subject", default=">", show_default=True, help="check the last message on this subject")
+@flag("--age-warn", type=DURATION, help="warn if the message is older than this")
+@flag("--age-critical", type=DURATION, help="like --age-warn, but report critical")
+@flag("--content", default=".", show_default=True, help="regular expression that the payload must match")
+@switch("--body-timestamp", help="calculate the age from a Unix timestamp in the payload")
 async def check_message(
     context: Context, stream: str, subject: str, age_warn: float | None, age_critical: float | None,
     content: str,
     body_timestamp: bool, **flags: Any,
 ) -> Check:  # fmt: skip
-    """Look at the last message of a subject: how old it is, and what is in it."""
+    """Check the age and content of the last message on a subject."""
     check = Check("Stream Message", "message", flags)
     pattern = compile_regex(content, "--content")
     async with context.jetstream() as api:
@@ -303,7 +331,7 @@ async def check_message(
         try:
             at = float(int(data.strip()))
         except ValueError:
-            check.say("critical", "the payload is no unix time")
+            check.say("critical", "the payload is not a Unix timestamp")
             return check.done()
     age = time.time() - at
     check.perf += [
@@ -330,45 +358,67 @@ async def check_message(
     records="",
     wire=lambda _: [*api_request_lines("INFO"), *api_request_lines("STREAM.LIST", {"offset": 0})],
 )
-@flag("--mem-warn", type=_THRESHOLD, default=75, show_default=True, help="warn at so many percent of memory")
-@flag("--mem-critical", type=_THRESHOLD, default=90, show_default=True, help="critical")
 @flag(
-    "--store-warn", type=_THRESHOLD, default=75, show_default=True, help="warn at so many percent of storage"
+    "--mem-warn",
+    type=_THRESHOLD,
+    default=75,
+    show_default=True,
+    help="warn at this percentage of the memory limit",
 )
-@flag("--store-critical", type=_THRESHOLD, default=90, show_default=True, help="critical")
+@flag(
+    "--mem-critical",
+    type=_THRESHOLD,
+    default=90,
+    show_default=True,
+    help="like --mem-warn, but report critical",
+)
+@flag(
+    "--store-warn",
+    type=_THRESHOLD,
+    default=75,
+    show_default=True,
+    help="warn at this percentage of the storage limit",
+)
+@flag(
+    "--store-critical",
+    type=_THRESHOLD,
+    default=90,
+    show_default=True,
+    help="like --store-warn, but report critical",
+)
 @flag(
     "--streams-warn",
     type=_THRESHOLD,
     default=-1,
-    help="warn at so many percent of the streams that are allowed",
+    help="warn at this percentage of the stream limit",
 )
-@flag("--streams-critical", type=_THRESHOLD, default=-1, help="critical")
+@flag("--streams-critical", type=_THRESHOLD, default=-1, help="like --streams-warn, but report critical")
 @flag(
     "--consumers-warn",
     type=_THRESHOLD,
     default=-1,
-    help="warn at so many percent of the consumers that are allowed",
+    help="warn at this percentage of the consumer limit",
 )
-@flag("--consumers-critical", type=_THRESHOLD, default=-1, help="critical")
-@switch("--replicas", default=True, help="look at the replicas of all streams too")
+@flag("--consumers-critical", type=_THRESHOLD, default=-1, help="like --consumers-warn, but report critical")
+@switch("--replicas", default=True, help="also check the replicas of all streams")
 @flag(
     "--replica-seen-critical",
     type=DURATION,
     default="5s",
     show_default=True,
-    help="critical when one was not heard of",
+    help="report critical if a replica has not been seen for this long",
 )
 @flag(
     "--replica-lag-critical",
     type=NUMBER,
     default=200,
     show_default=True,
-    help="critical when one lags by more",
+    help="report critical if a replica lags by more than this many operations",
 )
 async def check_jetstream(
     context: Context, replicas: bool, replica_seen_critical: float, replica_lag_critical: int, **options: Any
 ) -> Check:
-    """Look at what the account uses of JetStream, and whether the replicas of its streams are well."""
+    """Check the account's JetStream usage and the health of its streams' replicas."""
     check = Check("JetStream", "jetstream", options)
     async with context.jetstream() as api:
         try:
@@ -445,7 +495,7 @@ def _check_replica_health(
         elif any(int(p.get("lag") or 0) > lag for p in peers):
             failing["lagged"].append(name)
     bad = sorted({n for names in failing.values() for n in names})
-    check.perf.append(Perf("replicas_ok", len(streams) - len(bad), "Streams whose replicas are well"))
+    check.perf.append(Perf("replicas_ok", len(streams) - len(bad), "Streams with healthy replicas"))
     for key, names in failing.items():
         check.perf.append(
             Perf(f"replicas_{key}", len(names), f"Streams with replicas: {key.replace('_', ' ')}")
@@ -460,19 +510,19 @@ def _check_replica_health(
     records="",
     wire=lambda context: api_request_lines(f"STREAM.INFO.KV_{format_argument(context, 'bucket')}"),
 )
-@flag("--bucket", required=True, help="this bucket")
+@flag("--bucket", required=True, help="bucket to check")
 @flag(
     "--values-critical",
     type=_THRESHOLD,
     default=-1,
-    help="critical at so many values; no more than these, when it is less than warn",
+    help="report critical at this many values; a minimum if --values-warn is higher",
 )
-@flag("--values-warn", type=_THRESHOLD, default=-1, help="warn")
-@flag("--key", help="this key must have a value")
+@flag("--values-warn", type=_THRESHOLD, default=-1, help="warning threshold for the number of values")
+@flag("--key", help="key that must have a value")
 async def check_kv(
     context: Context, bucket: str, values_critical: int, values_warn: int, key: str | None, **flags: Any
 ) -> Check:
-    """Look at a bucket: how many values it holds, and whether a key has one."""
+    """Check how many values a bucket holds, and whether a given key has a value."""
     check = Check(check_bucket(bucket), "kv", flags)
     if key is not None:
         check_key(key)

@@ -133,7 +133,7 @@ class Check(Result):
         """
         if self._outfile is not None:
             write(self._outfile, self.text() + "\n")
-            self.notes.append(f"it was written to {self._outfile}.")
+            self.notes.append(f"the result was written to {self._outfile}.")
         return self
 
     def _format_nagios(self) -> str:
@@ -202,8 +202,13 @@ format_flags = combine_flags(
         type=click.Choice(["nagios", "json", "prometheus", "text"]),
         default="nagios",
         show_default=True,
-        help="show it like this",
+        help="output format",
     ),
-    flag("--namespace", default="nats_server_check", show_default=True, help="of Prometheus"),
-    flag("--outfile", type=FILE, help="write it to this file too"),
+    flag(
+        "--namespace",
+        default="nats_server_check",
+        show_default=True,
+        help="namespace of the Prometheus metrics",
+    ),
+    flag("--outfile", type=FILE, help="also write the result to this file"),
 )

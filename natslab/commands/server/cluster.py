@@ -31,15 +31,15 @@ from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, Timeout
 
 CLUSTER = SERVER.group(
-    "cluster", "r", "raft", help="The meta group of JetStream, and connections in a cluster."
+    "cluster", "r", "raft", help="Manage the JetStream meta group, and balance connections across a cluster."
 )
 
 _ELECTION_TIMEOUT = 12.0  # seconds to wait for a new meta leader
 
 
 _META_EXPLANATION = (
-    "In a cluster a RAFT group of all servers, the meta group, decides which server holds which stream. "
-    "Its leader is asked, in the system account"
+    "In a cluster, a RAFT group of all servers, the meta group, decides which servers hold each "
+    "stream. This request, sent in the system account, asks its leader"
 )
 
 
@@ -70,7 +70,7 @@ async def _find_meta_leader(servers: Servers) -> tuple[Leadership, dict[str, Any
 def _standalone_error() -> CommandError:
     """Return the error saying that a standalone server has no meta group."""
     return CommandError(
-        "There is no meta group: a server alone decides alone.", "In a cluster: %natslab up --servers 3"
+        "A standalone server has no meta group.", "To start a cluster, run: %natslab up --servers 3"
     )
 
 
@@ -90,19 +90,19 @@ def _step_down_body(
 
 @CLUSTER.verb(
     "step-down", "stepdown", "sd", "elect", "down", "d", example="%nats server raft step-down --host n2",
-    why=f"{_META_EXPLANATION}, to let another lead; the others vote at once.",
+    why=f"{_META_EXPLANATION} to step down. The other servers immediately elect a new leader.",
     wire=lambda context: [*explain_poll("RAFTZ"),
     *api_request_lines("META.LEADER.STEPDOWN", _step_down_body(**context.values))],
 )  # fmt: skip
-@flag("--cluster", help="the next leader should be in this cluster")
-@multi_flag("--tags", help="… on a server with this tag")
-@flag("--host", help="… on this server")
+@flag("--cluster", help="prefer a new leader in this cluster")
+@multi_flag("--tags", help="prefer a new leader with this tag")
+@flag("--host", help="prefer this server as the new leader")
 @JSON
 @FORCE
 async def step_down(
     context: Context, cluster: str | None, tags: tuple[str, ...], host: str | None, force: bool
 ) -> Led:
-    """Let another server lead the meta group, and wait until it does."""
+    """Make the meta leader step down, and wait for a new leader."""
     servers = Servers(context)
 
     async def fetch_lead(_: float) -> Leadership:
@@ -119,8 +119,8 @@ async def step_down(
     )
     if not before.leader:
         raise Timeout(
-            "Nobody leads the meta group, so nobody can step down.",
-            "%natslab status shows the servers.",
+            "The meta group has no leader to step down.",
+            "Check the servers with %natslab status.",
             "META.LEADER.STEPDOWN",
         )
     if host is not None and host not in before.peers:
@@ -137,13 +137,13 @@ async def step_down(
     )
     if after is None:
         raise Timeout(
-            f"{before.leader} stepped down, and nobody leads the meta group since.",
-            "An election takes up to 10 s; %nats server report jetstream shows who leads.",
+            f"{before.leader} stepped down, but the meta group has not elected a new leader yet.",
+            "An election can take up to 10 s. Check the leader with %nats server report jetstream.",
             "META.LEADER.STEPDOWN",
         )
     result = Led("the meta group", before.leader, after.leader, time.monotonic() - started)
     if host and after.leader != host:
-        result.notes.append(f"{host} was preferred, and the servers elected {after.leader}.")
+        result.notes.append(f"{host} was preferred, but the servers elected {after.leader}.")
     return result
 
 
@@ -154,8 +154,8 @@ async def step_down(
     example="%nats server raft peer-remove n3 -f",
     records="fault",
     why=(
-        f"{_META_EXPLANATION}, to forget a server for good. Replicas that were there are made on "
-        "other servers; what had its only replica there is lost."
+        f"{_META_EXPLANATION} to remove a server permanently. Its replicas are recreated on other servers, "
+        "but anything whose only replica was on that server is lost."
     ),
     wire=lambda _: [*explain_poll("RAFTZ"), *api_request_lines("SERVER.REMOVE", {"peer": "…"})],
 )
@@ -163,10 +163,10 @@ async def step_down(
 @FORCE
 @JSON
 async def peer_remove(context: Context, name: str, force: bool) -> Text:
-    """Take a server that will not come back out of the meta group; its replicas go to others.
+    """Permanently remove a server from the meta group, and move its replicas to other servers.
 
-    What has its only replica there is lost. A server that is up when it is removed has no JetStream from
-    then on.
+    Anything whose only replica is on that server is lost. If the server is still running, its JetStream is
+    disabled.
     """
     servers = Servers(context)
     lead, group = await _find_meta_leader(servers)
@@ -174,22 +174,23 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
         raise _standalone_error()
     if not lead.leader:
         raise Timeout(
-            "Nobody leads the meta group, so nobody can be removed.",
-            "%natslab status shows the servers.",
+            "The meta group has no leader, so no server can be removed.",
+            "Check the servers with %natslab status.",
             "SERVER.REMOVE",
         )
     ids = {str(p.get("name", "")): id for id, p in (group.get("peers") or {}).items()}
     peer = name if name in ids else next((n for n, id in ids.items() if id == name), None)
     if name == lead.leader or name == group.get("id"):
         raise CommandError(
-            f"{lead.leader} leads the meta group, and its leader cannot be removed.",
-            "Let another lead first: %nats server raft step-down",
+            f"{lead.leader} is the meta leader, so it cannot be removed.",
+            "Make it step down first: %nats server raft step-down",
         )
     if peer is None:
         raise CommandError(f"{one_line(name, 40)} is not in the meta group.", available_hint(lead.peers))
     require_force(
         force,
-        f"peer-remove would take {peer} out of JetStream; what has its only replica there is lost.",
+        f"This would remove {peer} from JetStream. Anything whose only replica is on that server would be "
+        "lost.",
         f"%nats server raft peer-remove {quoted(peer)} -f",
     )
     async with context.system() as system:
@@ -207,7 +208,9 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     )
     if after is not None:
         n = len(after.peers)
-        result.notes.append(f"{n} server{'s' if n != 1 else ''} decide now, and {n // 2 + 1} must agree.")
+        result.notes.append(
+            f"the meta group now has {n} server{'s' if n != 1 else ''}, with a quorum of {n // 2 + 1}."
+        )
     return result
 
 
@@ -216,35 +219,44 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     example="%nats server cluster balance 5s -f",
     records="fault",
     why=(
-        "Every server is asked for its connections. Of the servers that have more than their share some are "
-        "disconnected, one after the other; the clients connect again, to another server."
+        "Requests the connections of every server, then disconnects clients one at a time from the "
+        "servers that have more than their share. Those clients reconnect to another server."
     ),
     wire=lambda _: [
         *explain_poll("CONNZ"),
-        "(for each connection too many)",
+        "(for each excess connection)",
         *request_lines("$SYS.REQ.SERVER.….KICK", {"cid": "…"}),
     ],
 )
 @click.argument("duration", required=False, type=DURATION, default="2m")
-@flag("--server-name", help="only connections to this server")
-@flag("--cluster", help="only connections to servers of this cluster")
-@flag("--idle", type=DURATION, help="only those that have been idle for so long")
-@flag("--account", help="only those of this account")
-@flag("--subject", help="only those that subscribe to what matches this subject; needs --account")
-@multi_flag("--kind", type=click.Choice(["Client", "Leafnode"]), default=("Client",), help="only this kind")
+@flag("--server-name", help="move only connections to this server")
+@flag("--cluster", help="move only connections to servers in this cluster")
+@flag("--idle", type=DURATION, help="move only connections that have been idle for this long")
+@flag("--account", help="move only connections in this account")
+@flag(
+    "--subject", help="move only connections with a subscription that matches this subject; needs --account"
+)
+@multi_flag(
+    "--kind",
+    type=click.Choice(["Client", "Leafnode"]),
+    default=("Client",),
+    help="move only this kind of connection",
+)
 @FORCE
 async def balance(
     context: Context, duration: float, server_name: str | None, cluster: str | None, idle: float | None,
     account: str | None, subject: str | None, kind: tuple[str, ...], force: bool,
 ) -> Text:  # fmt: skip
-    """Disconnect clients of the servers that have most, spread over `duration`; they connect elsewhere.
+    """Balance connections by disconnecting clients from the busiest servers over `duration`.
 
-    natslab's own connections, which record what happens, stay.
+    The clients reconnect to other servers. The connections that natslab uses to record events are not moved.
     """
     if subject and not account:
-        raise CommandError("--subject needs the account too.", "Add --account A, the learner's.")
+        raise CommandError(
+            "--subject also needs --account.", "Add --account. The lab's default account is A."
+        )
     require_force(
-        force, "balance would disconnect clients, whatever they are doing.", "%nats server cluster balance -f"
+        force, "This would disconnect clients, even if they are active.", "%nats server cluster balance -f"
     )
     servers = Servers(context, host=server_name, cluster=cluster)
     body = {"auth": True, "acc": account, "filter_subject": subject, "limit": 16_384}
@@ -267,7 +279,7 @@ async def balance(
     n = len(moved)
     verb = "was" if n == 1 else "were"
     summary = (
-        f"{n} of {total} connections {verb} sent away, so that no server has more than {quota}"
+        f"{n} of {total} connections {verb} disconnected, so that no server has more than {quota}"
         if n
         else f"{total} connections are spread evenly: no server has more than {quota}"
     )

@@ -19,7 +19,7 @@ from natslab.commands.server.polling import ServerReply, Servers, explain_poll
 from natslab.commands.server.request import send_admin_request
 from natslab.errors import CommandError, ServerError
 
-CONFIG = SERVER.group("config", help="The configuration of servers.")
+CONFIG = SERVER.group("config", help="Manage server configuration.")
 
 
 async def request_server(context: Context, servers: Servers, name: str, endpoint: str) -> ServerReply:
@@ -30,7 +30,7 @@ async def request_server(context: Context, servers: Servers, name: str, endpoint
     state = lab_server_states(context).get(name, "")
     if state in ("down", "frozen"):
         remedy = "restart" if state == "down" else "thaw"
-        raise ServerError(f"{name} is {state}.", f"%natslab {remedy} {name}")
+        raise ServerError(f"{name} is {state}.", f"Bring it back with: %natslab {remedy} {name}")
     replies = await servers.request(endpoint)
     for reply in replies:
         if name in (reply.name, reply.id):
@@ -44,18 +44,18 @@ async def request_server(context: Context, servers: Servers, name: str, endpoint
     "reload",
     example="%nats server config reload n1 -f",
     records="fault",
-    why="The server reads its file again and changes all of what it says, or nothing.",
+    why="The server rereads its configuration file and applies either all of the changes or none.",
     wire=lambda _: [*explain_poll("STATSZ"), *request_lines("$SYS.REQ.SERVER.….RELOAD")],
 )
 @click.argument("id")
 @FORCE
 async def reload(context: Context, id: str, force: bool) -> Text:
-    """Let a server read its configuration again; %natslab reload gives it a new one."""
+    """Make a server reload its configuration. To supply a new one, use %natslab reload."""
     servers = Servers(context)
     server = await request_server(context, servers, id, "STATSZ")
     require_force(
         force,
-        f"reload would let {server.name} read its configuration again.",
+        f"This would make {server.name} reload its configuration.",
         f"%nats server config reload {quoted(server.name)} -f",
     )
     await send_admin_request(context, server.id, "RELOAD", {}, server.name)
@@ -66,13 +66,13 @@ async def reload(context: Context, id: str, force: bool) -> Text:
     "graph",
     example="%nats server graph n1",
     records="",
-    why="A request to the servers in the system account; the bars are drawn here.",
+    why="Requests the server's statistics through the system account and draws the bars locally.",
     wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("server")
-@switch("--jetstream", "-j", help="what JetStream uses")
+@switch("--jetstream", "-j", help="show JetStream resource usage")
 async def graph(context: Context, server: str, jetstream: bool) -> Facts:
-    """Show as bars what a server uses at this moment; it differs from run to run."""
+    """Show a server's current resource usage as bars. The values vary between runs."""
     servers = Servers(context)
     reply = await request_server(context, servers, server, "VARZ")
     varz = reply.facts

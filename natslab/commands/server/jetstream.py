@@ -154,17 +154,17 @@ _SORTS = [
     wire=lambda _: explain_poll("JSZ"),
 )
 @LIMIT
-@flag("--account", help="only this account")
-@flag("--sort", type=click.Choice(_SORTS), default="cluster", show_default=True, help="sort by this")
-@switch("--compact", default=True, help="accepted; names are short here")
-@switch("--leaders", "-l", help="how many streams and consumers each server leads")
+@flag("--account", help="show only this account")
+@flag("--sort", type=click.Choice(_SORTS), default="cluster", show_default=True, help="field to sort by")
+@switch("--compact", default=True, help="ignored: names are not shortened")
+@switch("--leaders", "-l", help="show how many streams and consumers each server leads")
 @server_flags
 @full_flag
 async def report_jetstream(
     context: Context, limit: int | None, account: str | None, sort: str, compact: bool, leaders: bool,
     reverse: bool, full: bool, **flags: Any,
 ) -> Report:  # fmt: skip
-    """Show what each server stores, and the meta group that decides where; its leader is starred."""
+    """Show each server's JetStream usage and the meta group. An asterisk marks the meta leader."""
     servers = select_servers(context, limit, flags)
     body: dict[str, Any] = {"limit": _MAX_ACCOUNTS} if account or leaders else {}
     if account:
@@ -189,7 +189,8 @@ async def report_jetstream(
     if sizes and not servers.filter and not any(s.is_leader for s in usages):
         size, quorum = max(sizes), max(sizes) // 2 + 1
         report.warn(
-            f"nobody leads the meta group: {len(replies)} of its {size} servers answered; it needs {quorum}."
+            f"the meta group has no leader: {len(replies)} of its {size} servers replied, and a quorum is "
+            f"{quorum}."
         )
     return report
 
@@ -272,15 +273,15 @@ def _leader_tables(replies: Sequence[ServerReply]) -> list[ReportTable]:
     "downgrade",
     example="%nats server report downgrade 1",
     records="",
-    why=f"{POLL_EXPLANATION} The API level that each stream needs is in its metadata.",
+    why=f"{POLL_EXPLANATION} Each stream's metadata contains the API level that it needs.",
     wire=lambda _: explain_poll("JSZ"),
 )
 @click.argument("api", type=NUMBER)
-@switch("--json", help="show the facts as JSON")
-@switch("--all", help="also what would go on working")
+@switch("--json", help="show the result as JSON")
+@switch("--all", help="also list the streams and consumers that would keep working")
 @ARCHIVE
 async def downgrade(context: Context, api: int, all: bool, archive: Path | None, reverse: bool) -> Report:
-    """Find the streams and consumers that need a newer API level than `api`, and so a newer server."""
+    """Find the streams and consumers that need a higher API level than `api`, and so a newer server."""
     servers = Servers(context)
     replies = await servers.request(
         "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MAX_ACCOUNTS}

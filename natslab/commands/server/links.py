@@ -83,14 +83,14 @@ _ROUTE_COLUMNS = [
 @LIMIT
 @flag(
     "--sort", type=click.Choice(["server", "cluster", "name", "account", "subs", "in-bytes", "out-bytes"]),
-    help="sort by this",
+    help="field to sort by",
 )  # fmt: skip
 @server_flags
 @full_flag
 async def report_routes(
     context: Context, limit: int | None, sort: str | None, reverse: bool, full: bool, **flags: Any
 ) -> Report:
-    """Show which server is connected with which inside a cluster; each pair is there from both ends."""
+    """Show the routes between the servers in a cluster. Each route is listed from both ends."""
     servers = select_servers(context, limit, flags)
     replies = await servers.request("ROUTEZ")
     links = [
@@ -141,10 +141,10 @@ _GATEWAY_COLUMNS = [
     wire=lambda _: explain_poll("GATEWAYZ"),
 )
 @LIMIT
-@flag("--filter-name", help="only gateways to this cluster")
+@flag("--filter-name", help="show only gateways to this cluster")
 @flag(
     "--sort", type=click.Choice(["server", "cluster"]), default="cluster", show_default=True,
-    help="sort by this",
+    help="field to sort by",
 )  # fmt: skip
 @server_flags
 @full_flag
@@ -157,7 +157,7 @@ async def report_gateways(
     full: bool,
     **flags: Any,
 ) -> Report:
-    """Show the connections between clusters: each server has one out to every other cluster."""
+    """Show the gateways between clusters. Each server has one outbound connection to every other cluster."""
     servers = select_servers(context, limit, flags)
     body = {"name": filter_name, "accounts": True}
     replies = await servers.request("GATEWAYZ", {k: v for k, v in body.items() if v})
@@ -221,11 +221,11 @@ _LEAF_COLUMNS = [
     wire=lambda _: explain_poll("LEAFZ"),
 )
 @LIMIT
-@flag("--account", help="only this account")
+@flag("--account", help="show only this account")
 @flag(
     "--sort",
     type=click.Choice(["server", "name", "account", "subs", "in-bytes", "out-bytes", "in-msgs", "out-msgs"]),
-    help="sort by this",
+    help="field to sort by",
 )
 @server_flags
 @full_flag
@@ -233,7 +233,7 @@ async def report_leafnodes(
     context: Context, limit: int | None, account: str | None, sort: str | None, reverse: bool, full: bool,
     **flags: Any,
 ) -> Report:  # fmt: skip
-    """Show the leafnodes of each server, and, seen from a leafnode, its hub."""
+    """Show each server's leafnode connections. For a leafnode, this is the connection to its hub."""
     servers = select_servers(context, limit, flags)
     replies = await servers.request("LEAFZ", {"account": account} if account else None)
     names = {a.id: a.name for a in replies}

@@ -19,7 +19,7 @@ from natslab.commands.server.mapping import Mapping
 from natslab.commands.server.polling import ARCHIVE, POLL_EXPLANATION, Servers, explain_poll
 from natslab.errors import CommandError, ServerError
 
-SERVER = NATS.group("server", "srv", "sys", "system", help="What the servers say about themselves.")
+SERVER = NATS.group("server", "srv", "sys", "system", help="Monitor and manage servers.")
 
 _SORTS = [
     "name", "cluster", "conns", "conn", "subs", "sub", "routes", "route", "gw", "mem", "cpu", "slow",
@@ -84,15 +84,15 @@ async def _server_records(context: Context, expect: int = 0) -> list[dict[str, A
     wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("expect", type=NUMBER, required=False)
-@switch("--json", "-j", help="show everything as JSON")
-@flag("--sort", type=click.Choice(_SORTS), default="name", show_default=True, help="sort by this")
-@switch("--reverse", "-R", help="the other way round")
-@switch("--compact", default=True, help="accepted; names are short here")
+@switch("--json", "-j", help="show all details as JSON")
+@flag("--sort", type=click.Choice(_SORTS), default="name", show_default=True, help="field to sort by")
+@switch("--reverse", "-R", help="reverse the sort order")
+@switch("--compact", default=True, help="ignored: names are not shortened")
 @ARCHIVE
 async def list_servers(
     context: Context, expect: int | None, sort: str, reverse: bool, compact: bool, archive: Path | None
 ) -> Rows:
-    """List the servers; --json has connections, memory and so on too."""
+    """List the servers. Use --json for more details, such as connections and memory usage."""
     records = await _server_records(context, expect or 0)
     key = _SORT_FIELDS.get(sort, sort)
     records.sort(key=lambda r: (_sort_key(r.get(key)), str(r["name"])), reverse=reverse)
@@ -154,10 +154,10 @@ def _sort_key(value: Any) -> tuple[int, float, str]:
     "ping", example="%nats server ping", records="", why=POLL_EXPLANATION, wire=lambda _: explain_poll("VARZ")
 )
 @click.argument("expect", type=NUMBER, required=False)
-@switch("--graph", help="accepted; there is no graph in a notebook")
-@switch("--id", help="show the servers' ids")
+@switch("--graph", help="ignored: no graph is drawn")
+@switch("--id", help="show the server IDs")
 async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> Rows:
-    """Ask every server for a sign of life; the times are in the result."""
+    """Ping all servers. The returned result holds the round-trip times."""
     records = await _server_records(context, expect or 0)
     columns = ["Name", "Answer", *(["Id"] if id else [])]
     rows = [
@@ -171,9 +171,7 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
     timed = [[*row, _format_rtt(record)] for row, record in zip(rows, records, strict=True)]
     result.at_length = [*columns, "RTT"], timed
     if graph:
-        result.notes.append(
-            "a graph in a terminal makes no sense here; the times are in the result (.json())."
-        )
+        result.notes.append("no graph is drawn here; the round-trip times are in the result's .json().")
     if expect and len(records) < expect:
         result.notes.append(f"{expect} servers were expected, {len(records)} answered.")
     return result
@@ -184,13 +182,13 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
     "i",
     example="%nats server info n1",
     records="",
-    why="A request to the servers in the system account; the answer of the one named is shown.",
+    why="Sends a request to the servers in the system account, and shows the reply from the named server.",
     wire=lambda _: explain_poll("VARZ"),
 )
 @click.argument("server", required=False)
 @ARCHIVE
 async def info(context: Context, server: str | None, archive: Path | None) -> Facts:
-    """Show what one server says about itself; --json has everything."""
+    """Show information about one server. Use --json for all details."""
     states = lab_server_states(context)
     if states:
         if server and server not in states and len(server) < 40:
@@ -198,7 +196,7 @@ async def info(context: Context, server: str | None, archive: Path | None) -> Fa
         for name, state in states.items():
             if state in ("down", "frozen") and (server == name or (not server and len(states) == 1)):
                 verb = "restart" if state == "down" else "thaw"
-                raise ServerError(f"{name} is {state}.", f"%natslab {verb} {name}")
+                raise ServerError(f"{name} is {state}.", f"Bring it back with: %natslab {verb} {name}")
     if server in states:
         # ask it directly, so that a cut link does not matter
         context.common = {**context.common, "on": server}
@@ -249,14 +247,14 @@ def _yes_no(value: Any) -> str:
     "mapping",
     records="",
     example='%nats server mapping "ord.*.*" "shop.{{wildcard(2)}}.{{wildcard(1)}}" ord.1.2',
-    why="Nothing is sent: the mapping is worked out here, by the server's rules.",
+    why="Nothing is sent. The mapping is applied locally, using the same rules as the server.",
     wire=lambda _: [],
 )
 @click.argument("source", required=False)
 @click.argument("dest", required=False)
 @click.argument("subject", required=False)
 def try_mapping(context: Context, source: str | None, dest: str | None, subject: str | None) -> Text:
-    """Try a subject mapping, here: no server is asked and nothing is changed."""
+    """Test a subject mapping locally, without contacting or changing any server."""
     if not source or not dest:
         raise CommandError(
             "mappings needs a source and a destination.",
@@ -272,9 +270,12 @@ def try_mapping(context: Context, source: str | None, dest: str | None, subject:
     mapped = mapping.apply(subject)
     if mapped is None:
         raise CommandError(
-            f"{subject} does not match {source}.", "The mapping would leave this subject alone."
+            f"{subject} does not match {source}.", "The mapping would leave this subject unchanged."
         )
     result = Text(mapped, source=source, dest=dest, subject=subject, to=mapped)
     if "" in mapped.split("."):
-        result.notes.append("That has an empty token: a stream stores it, and no subscription can name it.")
+        result.notes.append(
+            "The result has an empty token. A stream can store it, but it is not a valid subject to "
+            "subscribe to."
+        )
     return result

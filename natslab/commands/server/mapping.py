@@ -48,9 +48,13 @@ class Mapping:
         tokens = dest.split(".")
         _check_pattern(".".join("x" if _is_call(token) else token for token in tokens))
         if tokens[-1] == ">" and not self._has_tail:
-            raise CommandError(f"{dest} ends in > and {source} does not.", "Both end in >, or none.")
+            raise CommandError(
+                f"{dest} ends in >, but {source} does not.", "Either both subjects or neither must end in >."
+            )
         if self._has_tail and tokens[-1] != ">":
-            raise CommandError(f"{source} ends in > and {dest} does not.", "Both end in >, or none.")
+            raise CommandError(
+                f"{source} ends in >, but {dest} does not.", "Either both subjects or neither must end in >."
+            )
         self._makers = [self._compile_token(token) for token in tokens if token != ">"]
 
     def apply(self, subject: str) -> str | None:
@@ -72,8 +76,8 @@ class Mapping:
         """
         if token == "*":
             raise CommandError(
-                f"{self.dest} holds a *, which a destination cannot.",
-                "Say which of the source's: {{wildcard(1)}}",
+                f"{self.dest} contains a *, which is not allowed in a destination.",
+                "Refer to a wildcard in the source by its number, as in {{wildcard(1)}}",
             )
         if token[0] == "$" and _INTEGER.fullmatch(token[1:]) and abs(int(token[1:])) < 2**63:
             return self._compile_call("wildcard", [token[1:]])
@@ -83,9 +87,9 @@ class Mapping:
             if call := pattern.search(token):
                 return self._compile_call(name, re.split(r",\s*", call[1], flags=re.ASCII))
         raise CommandError(
-            f"{token} is no mapping function.",
-            "There are wildcard, partition, random, split, splitFromLeft, splitFromRight, sliceFromLeft, "
-            "sliceFromRight, left and right.",
+            f"{token} is not a valid mapping function.",
+            "The functions are wildcard, partition, random, split, splitFromLeft, splitFromRight, "
+            "sliceFromLeft, sliceFromRight, left and right.",
         )
 
     def _compile_call(self, name: str, arguments: list[str]) -> TokenMaker:
@@ -105,7 +109,8 @@ class Mapping:
             separator = arguments[1]
             if " " in separator:
                 raise CommandError(
-                    f"split cannot split at {separator!r}.", "Use a separator that is neither space nor dot."
+                    f"split cannot use {separator!r} as a separator.",
+                    "Use a separator without spaces or dots.",
                 )
             return lambda tokens: _split(tokens[index], separator)
         size = _parse_int(name, arguments[1], -_INT32, _INT32)
@@ -138,8 +143,8 @@ class Mapping:
         """
         if number > len(self._wildcards) or not (self._wildcards or self._has_tail):
             raise CommandError(
-                f"{self.dest} uses the wildcard number {number}, and the source has {len(self._wildcards)}.",
-                "Wildcards are counted from 1; only * counts.",
+                f"{self.dest} refers to wildcard {number}, but the source has {len(self._wildcards)}.",
+                "Wildcards are numbered from 1, and only * wildcards are counted.",
             )
         return self._wildcards[number - 1] if number > 0 else 0
 
@@ -158,7 +163,7 @@ def _parse_int(function: str, text: str, start: int = -(2**63), end: int = 2**63
     """Parse an integer argument of `function`. Raises CommandError unless it is in range(start, end)."""
     digits = text.strip(" ")
     if not _INTEGER.fullmatch(digits) or not start <= int(digits) < end:
-        raise CommandError(f"{function}: {text[:40]!r} is not a number that it takes.", _HINT)
+        raise CommandError(f"{function}: {text[:40]!r} is not a valid number for this function.", _HINT)
     return int(digits)
 
 

@@ -33,7 +33,9 @@ _EXPECTED_GAP = 1.5  # used instead while expected replies are missing: a server
 
 
 #: The --explain text of most `nats server` commands.
-POLL_EXPLANATION = "A request to all servers at once, in the system account; each answers for itself."
+POLL_EXPLANATION = (
+    "Sends one request to all servers through the system account, and each server replies with its own data."
+)
 
 
 def explain_poll(endpoint: str) -> list[str]:
@@ -76,7 +78,7 @@ class ServerReply:
         return JsonObject(self.facts)
 
     def __repr__(self) -> str:
-        return f"<answer of {self.name}>"
+        return f"<reply from {self.name}>"
 
     def json(self) -> dict[str, Any]:
         """Return a dict with "server" and either "data" or, if the request failed, "error"."""
@@ -108,10 +110,11 @@ async def request_all(
         )
     if not replies:
         raise Timeout(
-            f"No server answered {subject}.",
-            "Only users of the system account may ask; without --user the lab's own is used."
+            f"No server replied to {subject}.",
+            "Only users of the system account can send this request. In a lab, omit --user to use its "
+            "system user."
             if context.is_external or context.lab_user
-            else "%natslab status shows the servers.",
+            else "Check the servers with %natslab status.",
         )
     return sorted(replies, key=lambda a: (a.name, a.id))
 
@@ -209,13 +212,13 @@ async def _collect_replies(
 
 
 LIMIT = click.argument("limit", required=False, type=NUMBER)
-ARCHIVE = flag("--archive", type=FILE, help="ask nobody: read what an audit archive holds")
+ARCHIVE = flag("--archive", type=FILE, help="read from this audit archive instead of querying the servers")
 
 _SERVER_FLAGS = combine_flags(
-    flag("--host", help="only the server of this name"),
-    flag("--cluster", help="only servers of this cluster"),
-    multi_flag("--tags", help="only servers with this tag"),
-    flag("--watch", type=Number(1, 3600), help="go on, and look again every so many seconds"),
+    flag("--host", help="query only the server with this name"),
+    flag("--cluster", help="query only the servers in this cluster"),
+    multi_flag("--tags", help="query only the servers with this tag"),
+    flag("--watch", type=Number(1, 3600), help="keep refreshing the report at this interval, in seconds"),
     ARCHIVE,
 )
 
@@ -301,7 +304,7 @@ class Servers:
         archived = capture.replies("VARZ" if endpoint == "STATSZ" else endpoint, account)
         self.context.problems += capture.problems
         if capture.problems and not archived:
-            raise CommandError(capture.problems[0], "Make the archive again: %nats audit gather")
+            raise CommandError(capture.problems[0], "Create the archive again: %nats audit gather")
         replies = sorted((ServerReply(entry, 0.0) for entry in archived), key=lambda a: (a.name, a.id))
         wanted = {"name" if k == "server_name" else k: v for k, v in self.filter.items()}
         tags = set(wanted.pop("tags", ()))
@@ -323,7 +326,7 @@ class Servers:
             for k, v in self.filter.items()
         )
         return CommandError(
-            f"No server with the {criteria} answers.", available_hint(lab_server_states(self.context))
+            f"No server with the {criteria} replied.", available_hint(lab_server_states(self.context))
         )
 
     @staticmethod
@@ -332,7 +335,7 @@ class Servers:
         successful = [a for a in replies if not a.error]
         if replies and not successful:
             names = join_names(sorted({a.name for a in replies}))
-            raise ClientError(f"{names} refused: {replies[0].error}.", "Look at the flags.")
+            raise ClientError(f"{names} rejected the request: {replies[0].error}.", "Check the flags.")
         return successful
 
     def missing_notes(self, replies: Iterable[ServerReply]) -> list[str]:
@@ -348,7 +351,7 @@ class Servers:
         for name in lab_server_states(self.context):
             if name not in names:
                 reason = f": it is {unreachable[name]}" if name in unreachable else ""
-                hint = f". --on {name} asks it" if unreachable.get(name) == SEPARATE_SYSTEM else ""
+                hint = f". Use --on {name} to query it" if unreachable.get(name) == SEPARATE_SYSTEM else ""
                 notes.append(f"{name} did not answer{reason}{hint}.")
         return notes
 

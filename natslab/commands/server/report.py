@@ -37,13 +37,15 @@ from natslab.errors import CommandError
 REPORT = SERVER.group(
     "report",
     "rep",
-    help="Reports about all servers, side by side.",
+    help="Show reports that compare all servers.",
     why=POLL_EXPLANATION,
-    group_flags=switch("--reverse", "-R", help="the other way round"),
+    group_flags=switch("--reverse", "-R", help="reverse the sort order"),
 )
 
-_TOP = flag("--top", type=NUMBER, default=1000, show_default=True, help="only the so many largest")
-_ALL = switch("--all", "-a", help="also natslab's own connections, which record what happens")
+_TOP = flag(
+    "--top", type=NUMBER, default=1000, show_default=True, help="show only this many of the top entries"
+)
+_ALL = switch("--all", "-a", help="include the connections that natslab uses to record events")
 _MAX_CONNECTIONS = 16_384  # connections per reply
 INTERNAL_PREFIX = "natslab "  # starts the name of each of natslab's own connections
 
@@ -60,18 +62,18 @@ def select_servers(context: Context, limit: int | None, flags: dict[str, Any]) -
     "health", example="%nats server report health", records="", wire=lambda _: explain_poll("HEALTHZ")
 )
 @LIMIT
-@switch("--js-enabled", "-J", help="JetStream must be on")
-@switch("--server-only", "-S", help="leave out streams and consumers")
-@flag("--account", help="only this account")
-@flag("--stream", help="only this stream")
-@flag("--consumer", help="only this consumer")
+@switch("--js-enabled", "-J", help="check that JetStream is enabled")
+@switch("--server-only", "-S", help="check only the server, not its streams and consumers")
+@flag("--account", help="check only this account")
+@flag("--stream", help="check only this stream")
+@flag("--consumer", help="check only this consumer")
 @server_flags
 async def report_health(
     context: Context, limit: int | None, reverse: bool, js_enabled: bool, server_only: bool,
     account: str | None,
     stream: str | None, consumer: str | None, **flags: Any,
 ) -> Report:  # fmt: skip
-    """Ask every server whether it is well, and what is not."""
+    """Show each server's health status and any errors."""
     servers = select_servers(context, limit, flags)
     account = account or await default_account(servers, stream)
     replies = await servers.request_raw(
@@ -113,7 +115,7 @@ def health_body(
     Raises CommandError for a consumer without a stream.
     """
     if consumer and not stream:
-        raise CommandError("--consumer needs the stream too.", "Add --stream NAME")
+        raise CommandError("--consumer also needs --stream.", "Add --stream NAME")
     body = {
         "js-enabled-only": js_enabled,
         "js-server-only": server_only,
@@ -217,17 +219,20 @@ SORTS = ["in-bytes", "out-bytes", "in-msgs", "out-msgs", "uptime", "cid", "subs"
     wire=lambda _: explain_poll("CONNZ"),
 )
 @LIMIT
-@flag("--account", help="only this account")
-@flag("--sort", type=click.Choice(SORTS), default="subs", show_default=True, help="sort by this")
+@flag("--account", help="show only this account")
+@flag("--sort", type=click.Choice(SORTS), default="subs", show_default=True, help="field to sort by")
 @_TOP
-@flag("--subject", help="only those that subscribe to what matches this subject")
-@flag("--username", help="only this user")
+@flag("--subject", help="show only connections with a subscription that matches this subject")
+@flag("--username", help="show only this user's connections")
 @flag(
     "--state", type=click.Choice(["open", "closed", "all"]), default="open", show_default=True,
-    help="open ones, or those that were",
+    help="show open connections, closed connections or both",
 )  # fmt: skip
-@flag("--closed-reason", help="only those that were closed for a reason that matches this expression")
-@flag("--filter", help="only those for which this is so: 'conn.in_msgs > 10 && server.name == \"n1\"'")
+@flag("--closed-reason", help="show only connections whose close reason matches this regular expression")
+@flag(
+    "--filter",
+    help="show only connections that meet a condition, such as 'conn.in_msgs > 10 && server.name == \"n1\"'",
+)
 @server_flags
 @full_flag
 @_ALL
@@ -236,10 +241,11 @@ async def report_connections(
     context: Context, limit: int | None, sort: str, top: int, state: str, closed_reason: str | None,
     filter: str | None, reverse: bool, full: bool, all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
-    """Show the connections of all servers; which is on which server."""
+    """Show the client connections on all servers."""
     if filter and closed_reason:
         raise CommandError(
-            "--filter and --closed-reason exclude each other.", "In a filter: conn.reason matches 'kicked'"
+            "--filter and --closed-reason cannot be used together.",
+            "Test the reason in the filter instead: conn.reason matches 'kicked'",
         )
     predicate = (
         compile_condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None
@@ -279,7 +285,8 @@ async def fetch_connections(
             pattern = re.compile(reason, re.IGNORECASE)
         except (re.error, OverflowError, RecursionError) as e:
             raise CommandError(
-                f"--closed-reason is no regular expression: {e}.", "For example: --closed-reason kicked"
+                f"--closed-reason is not a valid regular expression: {e}.",
+                "For example: --closed-reason kicked",
             ) from None
         conns = [c for c in conns if pattern.search(str(c.details.get("reason", "")))]
     if all or servers.context.is_external:
@@ -391,7 +398,7 @@ _ACCOUNT_COLUMNS = [
 @LIMIT
 @flag(
     "--sort", type=click.Choice(["in-bytes", "out-bytes", "in-msgs", "out-msgs", "conns", "subs"]),
-    default="subs", show_default=True, help="sort by this",
+    default="subs", show_default=True, help="field to sort by",
 )  # fmt: skip
 @_TOP
 @server_flags
@@ -402,15 +409,15 @@ async def report_accounts(
     context: Context, account: str | None, limit: int | None, sort: str, top: int, reverse: bool, full: bool,
     all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
-    """Show what the connections of each account do; of one account each connection."""
+    """Show connection statistics for each account, or for each connection in one account."""
     servers = select_servers(context, limit, flags)
     replies, conns, notes = await fetch_connections(servers, {"account": account}, all)
     sort_given = "sort" in context.explicit
     if account is not None:
         if not conns:
             raise CommandError(
-                f"The account {one_line(account, 40)} has no connection.",
-                "Which there are: %nats server report accounts",
+                f"The account {one_line(account, 40)} has no connections.",
+                "To list the accounts that have connections, run: %nats server report accounts",
             )
         report = connection_report(conns, sort, top, reverse, full, False, sort_given)
         report.notes += [*notes, *servers.missing_notes(replies)]
@@ -471,7 +478,7 @@ async def _usage_report(
 @server_flags
 @JSON
 async def report_cpu(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
-    """Show how much of a processor each server uses; it differs from run to run."""
+    """Show each server's CPU usage. The values vary between runs."""
     report: Usage = await _usage_report(context, limit, flags, "cpu", reverse)
     return report
 
@@ -481,6 +488,6 @@ async def report_cpu(context: Context, limit: int | None, reverse: bool, **flags
 @server_flags
 @JSON
 async def report_memory(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
-    """Show how much memory each server uses; it differs from run to run."""
+    """Show each server's memory usage. The values vary between runs."""
     report: Usage = await _usage_report(context, limit, flags, "mem", reverse)
     return report

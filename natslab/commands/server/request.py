@@ -29,18 +29,18 @@ _CID = Number(1)
 _WAIT = click.argument("wait", required=False, type=NUMBER)
 #: The flags of all `server request` commands.
 _group_flags = combine_flags(
-    flag("--limit", type=NUMBER, default=2048, show_default=True, help="at most so many entries"),
-    flag("--offset", type=NUMBER, default=0, show_default=True, help="leave out the first so many"),
-    flag("--name", help="only the server of this name"),
-    flag("--host", help="only servers on this host"),
-    flag("--cluster", help="only servers of this cluster"),
-    multi_flag("--tags", help="only servers with this tag"),
+    flag("--limit", type=NUMBER, default=2048, show_default=True, help="maximum number of entries"),
+    flag("--offset", type=NUMBER, default=0, show_default=True, help="number of entries to skip"),
+    flag("--name", help="query only the server with this name"),
+    flag("--host", help="query only the servers on this host"),
+    flag("--cluster", help="query only the servers in this cluster"),
+    multi_flag("--tags", help="query only the servers with this tag"),
 )
 
 REQUEST = SERVER.group(
     "request",
     "req",
-    help="What servers say on their monitoring, in their own JSON; --json shows it.",
+    help="Request raw monitoring data from the servers. Use --json to see it.",
     why=POLL_EXPLANATION,
     group_flags=_group_flags,
 )
@@ -123,10 +123,10 @@ async def _request_endpoint(
     wire=lambda _: explain_poll("ACCOUNTZ"),
 )
 @_WAIT
-@flag("--account", help="everything about this account")
+@flag("--account", help="request the details of this account")
 @ARCHIVE
 async def request_accounts(context: Context, wait: int | None, account: str | None, **flags: Any) -> Answers:
-    """Ask which accounts there are, or about one."""
+    """Request the list of accounts, or the details of one account."""
     return await _request_endpoint(context, "ACCOUNTZ", {"account": account}, flags, wait)
 
 
@@ -144,18 +144,21 @@ _CONNECTION_SORTS = [
 @_WAIT
 @flag(
     "--sort", type=click.Choice(_CONNECTION_SORTS), default="cid", show_default=True, metavar="FIELD",
-    help=f"in this order: {', '.join(_CONNECTION_SORTS)}",
+    help=f"field to sort by: {', '.join(_CONNECTION_SORTS)}",
 )  # fmt: skip
-@switch("--subscriptions", help="with their subscriptions")
-@flag("--filter-cid", type=_CID, help="only the one with this id")
+@switch("--subscriptions", help="include each connection's subscriptions")
+@flag("--filter-cid", type=_CID, help="return only the connection with this ID")
 @flag(
     "--filter-state", type=click.Choice(["open", "closed", "all"]), default="open", show_default=True,
-    help="open ones, or those that were",
+    help="return open connections, closed connections or both",
 )  # fmt: skip
-@flag("--filter-user", help="only this user")
-@flag("--filter-account", help="only this account")
-@flag("--filter-subject", help="only those that subscribe to what matches this subject; needs the account")
-@switch("--filter-empty", help="only servers that have some")
+@flag("--filter-user", help="return only this user's connections")
+@flag("--filter-account", help="return only this account's connections")
+@flag(
+    "--filter-subject",
+    help="return only connections with a subscription that matches this subject; needs --filter-account",
+)
+@switch("--filter-empty", help="omit servers that have no matching connections")
 @ARCHIVE
 async def request_connections(
     context: Context, wait: int | None, sort: str, subscriptions: bool, filter_cid: int | None,
@@ -163,7 +166,7 @@ async def request_connections(
     filter_user: str | None, filter_account: str | None, filter_subject: str | None, filter_empty: bool,
     **flags: Any,
 ) -> Answers:  # fmt: skip
-    """Ask for the connections."""
+    """Request information about client connections."""
     body = {
         "sort": sort,
         "auth": True,
@@ -194,15 +197,15 @@ async def request_connections(
 )
 @_WAIT
 @click.argument("filter-name", required=False)
-@flag("--filter-account", help="only this account; implies --accounts")
-@switch("--accounts", help="with what each account has there")
-@switch("--subscriptions", default=True, help="with subscriptions, where accounts are shown")
+@flag("--filter-account", help="include only this account; implies --accounts")
+@switch("--accounts", help="include details for each account")
+@switch("--subscriptions", default=True, help="include subscriptions in the account details")
 @ARCHIVE
 async def request_gateways(
     context: Context, wait: int | None, filter_name: str | None, filter_account: str | None, accounts: bool,
     subscriptions: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
-    """Ask for the connections to other clusters."""
+    """Request information about gateway connections to other clusters."""
     detail = accounts or filter_account is not None
     body = {
         "name": filter_name,
@@ -222,11 +225,11 @@ async def request_gateways(
     records="",
     wire=lambda _: explain_poll("IPQUEUESZ"),
 )
-@switch("--all", default=True, help="also queues in which nothing waits")
-@flag("--filter", help="only queues with this in their name")
+@switch("--all", default=True, help="include empty queues")
+@flag("--filter", help="return only queues whose name contains this text")
 @ARCHIVE
 async def request_ipqueue(context: Context, all: bool, filter: str | None, **flags: Any) -> Answers:
-    """Ask for the queues inside the server."""
+    """Request information about the servers' internal queues."""
     return await _request_endpoint(context, "IPQUEUESZ", {"all": all, "filter": filter}, flags, None)
 
 
@@ -238,18 +241,18 @@ async def request_ipqueue(context: Context, all: bool, filter: str | None, **fla
     wire=lambda _: explain_poll("HEALTHZ"),
 )
 @_WAIT
-@switch("--js-enabled", "-J", help="JetStream must be on")
-@switch("--server-only", "-S", help="leave out streams and consumers")
-@flag("--account", help="only this account")
-@flag("--stream", help="only this stream")
-@flag("--consumer", help="only this consumer")
-@switch("--details", default=True, help="with everything that is wrong")
+@switch("--js-enabled", "-J", help="check that JetStream is enabled")
+@switch("--server-only", "-S", help="check only the server, not its streams and consumers")
+@flag("--account", help="check only this account")
+@flag("--stream", help="check only this stream")
+@flag("--consumer", help="check only this consumer")
+@switch("--details", default=True, help="include the details of every error")
 @ARCHIVE
 async def request_health(
     context: Context, wait: int | None, js_enabled: bool, server_only: bool, account: str | None,
     stream: str | None, consumer: str | None, details: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
-    """Ask whether the servers are well."""
+    """Request the health status of the servers."""
     servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
     account = account or await default_account(servers, stream)
     body = health_body(js_enabled, server_only, account, stream, consumer, details)
@@ -265,21 +268,21 @@ async def request_health(
     wire=lambda _: explain_poll("JSZ"),
 )
 @_WAIT
-@flag("--account", help="only this account")
-@switch("--accounts", help="with accounts")
-@switch("--streams", help="with streams")
-@switch("--consumer", help="with consumers")
-@switch("--config", help="with configurations")
-@switch("--raft", help="with the names of RAFT groups")
-@switch("--leader", help="only from the server that leads the meta group")
-@switch("--stream-leader", help="each stream only from the server that leads it")
-@switch("--all", help="accounts, streams, consumers and configurations")
+@flag("--account", help="include only this account")
+@switch("--accounts", help="include accounts")
+@switch("--streams", help="include streams")
+@switch("--consumer", help="include consumers")
+@switch("--config", help="include configurations")
+@switch("--raft", help="include the names of RAFT groups")
+@switch("--leader", help="request a reply only from the meta leader")
+@switch("--stream-leader", help="have each server report only the streams that it leads")
+@switch("--all", help="include accounts, streams, consumers and configurations")
 @ARCHIVE
 async def request_jetstream(
     context: Context, wait: int | None, account: str | None, accounts: bool, streams: bool, consumer: bool,
     config: bool, raft: bool, leader: bool, stream_leader: bool, all: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
-    """Ask what JetStream has."""
+    """Request JetStream usage and state."""
     body = {
         "account": account,
         "accounts": accounts or all,
@@ -298,8 +301,8 @@ async def request_jetstream(
         if not leader:
             raise
         raise Timeout(
-            "Nobody leads the meta group, so nobody answers.",
-            "Its servers elect a leader, which takes up to 10 s after a failure.",
+            "No server replied because the meta group has no leader.",
+            "An election takes up to 10 s after a failure.",
             "META.LEADER",  # marks a JetStream timeout, so that unreachable servers get named
         ) from None
 
@@ -308,7 +311,7 @@ async def request_jetstream(
     "kick",
     example="%nats server request kick 12 n1",
     records="fault",
-    why="The server ends the connection with that id; the client may connect again.",
+    why="The server closes the connection with that ID. The client may reconnect.",
     wire=lambda context: [
         *explain_poll("CONNZ"),
         *request_lines("$SYS.REQ.SERVER.….KICK", {"cid": context.values["client"]}),
@@ -317,13 +320,13 @@ async def request_jetstream(
 @click.argument("client", type=_CID)
 @click.argument("server")
 async def kick(context: Context, client: int, server: str, **flags: Any) -> Text:
-    """Let a server disconnect a client, by the id that connections shows; most clients come back."""
+    """Disconnect a client by its connection ID (CID). Most clients reconnect automatically."""
     servers = Servers(context)
     replies = await servers.request("CONNZ", {"cid": client, "auth": True})
     reply = next((a for a in replies if server in (a.name, a.id)), None)
     if reply is None:
         raise CommandError(
-            f"No server {one_line(server, 40)} answers.", available_hint([a.name for a in replies])
+            f"No server named {one_line(server, 40)} replied.", available_hint([a.name for a in replies])
         )
     conn = next(iter(reply.facts.get("connections") or []), None)
     name = str((conn or {}).get("name") or "")
@@ -351,14 +354,14 @@ async def send_admin_request(
             reply = await system.request(subject, data, timeout=context.timeout)
         except nats.errors.NoRespondersError:
             raise ClientError(
-                f"{name} does not answer.", "%nats server list shows which servers do."
+                f"{name} is not responding.", "To see which servers are, run: %nats server list"
             ) from None
         if context.tracing:
             context.trace.append(f"<<< {one_line(reply.data)}")
     response: dict[str, Any] = load_json(reply.data)
     if error := response.get("error"):
         reason = str(error.get("description", "no reason given")).rstrip(".")
-        raise ClientError(f"{name} refused: {reason}.", "Nothing was changed.")
+        raise ClientError(f"{name} rejected the request: {reason}.", "Nothing was changed.")
     return response
 
 
@@ -371,10 +374,10 @@ async def send_admin_request(
     wire=lambda _: explain_poll("LEAFZ"),
 )
 @_WAIT
-@switch("--subscriptions", help="with subscriptions")
+@switch("--subscriptions", help="include subscriptions")
 @ARCHIVE
 async def request_leafnodes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
-    """Ask for the leafnodes."""
+    """Request information about leafnode connections."""
     return await _request_endpoint(context, "LEAFZ", {"subscriptions": subscriptions}, flags, wait)
 
 
@@ -389,12 +392,12 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block", "c
 )
 @click.argument("profile")
 @click.argument("dir", required=False, type=FILE, default=".")
-@flag("--level", type=NUMBER, help="how much detail, for the servers' own profiler")
+@flag("--level", type=NUMBER, help="level of detail (the profiler's debug level)")
 @ARCHIVE
 async def request_profile(context: Context, profile: str, dir: Path, level: int | None, **flags: Any) -> Text:
-    """Write what the servers' own profiler says to a folder, one file for each server.
+    """Save a runtime profile from each server to a folder, one file per server.
 
-    There are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
+    The available profiles are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
     """
     if profile not in _PROFILES:
         raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available_hint(_PROFILES))
@@ -404,7 +407,7 @@ async def request_profile(context: Context, profile: str, dir: Path, level: int 
     for reply in replies:
         if error := reply.facts.get("error"):
             raise ClientError(
-                f"{reply.name} refused: {error}.", "Leave out --level, or take another profile."
+                f"{reply.name} rejected the request: {error}.", "Omit --level, or choose another profile."
             )
         path = dir / f"{profile}-{stamp}-{reply.name}"
         write(path, base64.b64decode(reply.facts.get("profile") or ""))
@@ -425,11 +428,11 @@ async def request_profile(context: Context, profile: str, dir: Path, level: int 
     records="",
     wire=lambda _: explain_poll("RAFTZ"),
 )
-@flag("--account", help="groups of this account; otherwise the meta group")
-@flag("--group", help="only this group")
+@flag("--account", help="return this account's groups instead of the meta group")
+@flag("--group", help="return only this group")
 @ARCHIVE
 async def request_raft(context: Context, account: str | None, group: str | None, **flags: Any) -> Answers:
-    """Ask each server how it sees its RAFT groups: state, term, leader, log."""
+    """Request each server's view of its RAFT groups: state, term, leader and log."""
     return await _request_endpoint(context, "RAFTZ", {"account": account, "group": group}, flags, None)
 
 
@@ -442,10 +445,10 @@ async def request_raft(context: Context, account: str | None, group: str | None,
     wire=lambda _: explain_poll("ROUTEZ"),
 )
 @_WAIT
-@switch("--subscriptions", help="with subscriptions")
+@switch("--subscriptions", help="include subscriptions")
 @ARCHIVE
 async def request_routes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
-    """Ask for the connections inside the cluster."""
+    """Request information about the routes within the cluster."""
     body = {"subscriptions": subscriptions, "subscriptions_detail": subscriptions}
     return await _request_endpoint(context, "ROUTEZ", body, flags, wait)
 
@@ -459,15 +462,15 @@ async def request_routes(context: Context, wait: int | None, subscriptions: bool
     wire=lambda _: explain_poll("SUBSZ"),
 )
 @_WAIT
-@switch("--detail", help="with each subscription")
-@flag("--filter-account", help="only this account")
-@flag("--filter-subject", help="only those that match this subject; implies --detail")
+@switch("--detail", help="include the details of each subscription")
+@flag("--filter-account", help="return only this account's subscriptions")
+@flag("--filter-subject", help="return only subscriptions that match this subject; implies --detail")
 @ARCHIVE
 async def request_subscriptions(
     context: Context, wait: int | None, detail: bool, filter_account: str | None, filter_subject: str | None,
     **flags: Any,
 ) -> Answers:  # fmt: skip
-    """Ask for the subscriptions."""
+    """Request information about subscriptions."""
     body = {
         "offset": flags["offset"],
         "limit": flags["limit"],
@@ -489,5 +492,5 @@ async def request_subscriptions(
 @_WAIT
 @ARCHIVE
 async def request_variables(context: Context, wait: int | None, **flags: Any) -> Answers:
-    """Ask each server how it is configured and what it has done so far."""
+    """Request each server's configuration and runtime statistics."""
     return await _request_endpoint(context, "VARZ", {}, flags, wait)

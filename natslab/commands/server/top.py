@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from natslab._util.escaping import csv_cell, escape_controls
-from natslab._util.text import format_size, join_names
+from natslab._util.text import format_size
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, Number, flag, switch
 from natslab.commands.common.registry import NATS
@@ -110,26 +110,44 @@ class _ServerMonitor:
     "top",
     example="%nats top n1",
     records="",
-    why="The server is asked every second for its load and its connections, over the system account.",
+    why="Requests the server's load and connections every second, through the system account.",
     wire=lambda _: [*explain_poll("VARZ"), *explain_poll("CONNZ")],
 )
 @click.argument("name")
-@flag("--conns", "-n", type=Number(1), default="1024", show_default=True, help="only so many connections")
-@flag("--interval", "-d", type=Number(1, 3600), default="1", show_default=True, help="seconds between looks")
 @flag(
-    "--sort", type=click.Choice(_SORTS), default="cid", metavar="FIELD", help=f"sort by {join_names(_SORTS)}"
+    "--conns",
+    "-n",
+    type=Number(1),
+    default="1024",
+    show_default=True,
+    help="maximum number of connections to show",
 )
-@switch("--lookup", help="accepted: addresses are not looked up")
-@flag("--output", "-o", type=FILE, help="write the first look to this file, and end")
-@flag("--delimiter", help="with --output: between two cells, as in CSV")
-@switch("--raw", "-b", help="bytes as plain numbers")
-@flag("--max-refresh", "-r", type=Number(-1), default="-1", help="end after so many looks")
-@switch("--subs", help="with the subscriptions of each")
+@flag(
+    "--interval",
+    "-d",
+    type=Number(1, 3600),
+    default="1",
+    show_default=True,
+    help="refresh interval in seconds",
+)
+@flag(
+    "--sort",
+    type=click.Choice(_SORTS),
+    default="cid",
+    metavar="FIELD",
+    help=f"field to sort by: {', '.join(_SORTS)}",
+)
+@switch("--lookup", help="ignored: addresses are not resolved")
+@flag("--output", "-o", type=FILE, help="write one snapshot to this file and stop")
+@flag("--delimiter", help="with --output: write CSV with this delimiter")
+@switch("--raw", "-b", help="show byte counts as plain numbers")
+@flag("--max-refresh", "-r", type=Number(-1), default="-1", help="stop after this many refreshes")
+@switch("--subs", help="show each connection's subscriptions")
 async def top(
     context: Context, name: str, interval: int, output: Path | None, delimiter: str | None, max_refresh: int,
     **flags: Any,
 ) -> Watching | Rows:  # fmt: skip
-    """Watch the connections of a server, and its load."""
+    """Monitor a server's load and connections."""
     poll: Callable[[], Any] = _ServerMonitor(context, name, flags).poll
     if output is None:
         return await Watching(context, "top", poll, interval, max(0, max_refresh)).go()
@@ -138,7 +156,8 @@ async def top(
     if delimiter is not None:
         if len(delimiter) != 1:
             raise CommandError(
-                f"--delimiter is one character, not {one_line(delimiter, 20)!r}.", "For example: ','"
+                f"--delimiter must be a single character, not {one_line(delimiter, 20)!r}.",
+                "For example: ','",
             )
         table = io.StringIO()
         csv.writer(table, delimiter=delimiter).writerows(

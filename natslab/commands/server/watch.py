@@ -27,8 +27,8 @@ _MAX_TIMESTAMPS = 10_000  # arrival times kept per kind of request
 
 WATCH = SERVER.group(
     "watch",
-    help="What the servers do, looked at every second.",
-    why="The servers are asked again every second, over the system account.",
+    help="Monitor server activity, refreshed every second.",
+    why="Polls the servers every second through the system account.",
 )
 
 #: A column's heading, the dotted path of its field in the server's report, and its --sort value.
@@ -68,13 +68,15 @@ _ACCOUNTS: Sequence[_Column] = (
 )
 _BYTE_COLUMNS = ("Memory", "File", "Sent Bytes", "Received Bytes")
 
-_NUMBER = flag("--number", "-n", type=NUMBER, default="0", help="only so many; 0 is all")
+_NUMBER = flag("--number", "-n", type=NUMBER, default="0", help="maximum number of rows (0 for all)")
 
 
 def _sort_flag(columns: Sequence[_Column], default: str, *extra: str) -> Callable[[Any], Any]:
     """Return a --sort option decorator that accepts the columns' sort names and those in `extra`."""
     names = sorted([*(name for _, _, name in columns if name), *extra])
-    return flag("--sort", type=click.Choice(names), default=default, show_default=True, help="sort by this")
+    return flag(
+        "--sort", type=click.Choice(names), default=default, show_default=True, help="field to sort by"
+    )
 
 
 @WATCH.verb(
@@ -88,7 +90,7 @@ def _sort_flag(columns: Sequence[_Column], default: str, *extra: str) -> Callabl
 @_sort_flag(_JETSTREAM, "assets")
 @_NUMBER
 async def watch_jetstream(context: Context, sort: str, number: int) -> Watching:
-    """Watch what JetStream holds and does on each server."""
+    """Monitor JetStream usage and activity on each server."""
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of the servers that have JetStream."""
@@ -110,7 +112,7 @@ async def watch_jetstream(context: Context, sort: str, number: int) -> Watching:
 @_sort_flag(_SERVERS, "conns", "name")
 @_NUMBER
 async def watch_servers(context: Context, sort: str, number: int) -> Watching:
-    """Watch the connections, the traffic and the load of each server."""
+    """Monitor each server's connections, traffic and load."""
 
     async def poll() -> Rows:
         """Request STATSZ and return a table of each server's connections, load and traffic."""
@@ -132,7 +134,7 @@ async def watch_servers(context: Context, sort: str, number: int) -> Watching:
 @_sort_flag(_ACCOUNTS, "conns")
 @_NUMBER
 async def watch_accounts(context: Context, sort: str, number: int) -> Watching:
-    """Watch what each account does on all servers together."""
+    """Monitor each account's activity, summed over all servers."""
 
     async def poll() -> Rows:
         """Request STATZ and return a table of each account's statistics, summed over all servers."""
@@ -203,7 +205,7 @@ def _format_cell(title: str, value: float) -> str:
     )
 
 
-API = WATCH.group("api", help="Requests to the JetStream API.")
+API = WATCH.group("api", help="Monitor the JetStream API.")
 
 
 class _ApiRequestWatch(Watching):
@@ -280,21 +282,25 @@ _THREE_TOKEN_TYPES = ("MSG", "DURABLE", "LEADER", "PEER")
     "req",
     example="%nats server watch api requests",
     records="",
-    why="Requests to JetStream pass the system account with a header that says who asks; this listens there.",
+    why="JetStream API requests pass through the system account, with a header that identifies the "
+    "requester. This command subscribes to them there.",
     wire=lambda _: ["SUB $JS.API.> 1"],
 )
-@flag("--account", help="only accounts whose name matches this expression")
-@flag("--top", "-n", type=NUMBER, default="10", show_default=True, help="only so many")
-@flag("--rate", type=DURATION, default="1m", show_default=True, help="count those of this time apart")
-@switch("--record-consumer", default=True, help="tell consumers apart")
-@switch("--compact", default=True, help="accepted; names are short here")
-@switch("--reverse", "-R", help="the other way round")
+@flag("--account", help="show only accounts whose name matches this regular expression")
+@flag("--top", "-n", type=NUMBER, default="10", show_default=True, help="maximum number of rows")
+@flag(
+    "--rate", type=DURATION, default="1m", show_default=True, help="time window for counting recent requests"
+)
+@switch("--record-consumer", default=True, help="count requests separately for each consumer")
+@switch("--compact", default=True, help="ignored: names are not shortened")
+@switch("--reverse", "-R", help="reverse the sort order")
 async def watch_requests(context: Context, account: str | None, **flags: Any) -> _ApiRequestWatch:
-    """Watch which requests the JetStream API gets."""
+    """Monitor the requests that the JetStream API receives."""
     try:
         pattern = re.compile(account or "")
     except re.error as e:
         raise CommandError(
-            f"--account is no regular expression: {e}.", "A name matches itself: --account A"
+            f"--account is not a valid regular expression: {e}.",
+            "A plain account name also works: --account A",
         ) from None
     return await _ApiRequestWatch(context, flags, pattern).listen()
