@@ -5,5 +5,5 @@ from __future__ import annotations
 from natslab.commands.common.registry import NATS
 
 SERVICE = NATS.group(
-    "service", "micro", help="Services: programs that answer requests and say of themselves what they do."
+    "service", "micro", help="Discover, call and run services that use the NATS service API."
 )

@@ -21,7 +21,8 @@ from natslab.errors import CommandError
     "req",
     example="%nats service request calc add '[1,2]'",
     takes_body=True,
-    why="The service says on which subject its endpoint listens; then it is a request as any other.",
+    why="Looks up the endpoint's subject in the service's info, then sends an ordinary request to that "
+    "subject.",
     wire=lambda context: discovery.explain_discovery("INFO", context),
 )
 @click.argument("service")
@@ -29,16 +30,22 @@ from natslab.errors import CommandError
 @click.argument("payload", required=False)
 @HEADER
 @switch("--raw", "-r", help="show only the payloads")
-@flag("--count", type=COUNT, default=1, show_default=True, help="so many requests, one after the other")
-@flag("--translate", help="run each answer through this program first")
-@switch("--templates", default=True, help="fill in {{Count}}, {{Time}}, {{ID}}, {{Random 1 9}} and so on")
-@switch("--force-stdin", help="take the payload from the cell body")
+@flag(
+    "--count", type=COUNT, default=1, show_default=True, help="number of requests to send, one after another"
+)
+@flag("--translate", help="pipe each reply through this program before showing it")
+@switch(
+    "--templates",
+    default=True,
+    help="expand templates such as {{Count}}, {{Time}}, {{ID}} and {{Random 1 9}}",
+)
+@switch("--force-stdin", help="read the payload from the cell body")
 @flag(
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,
-    help="newline: each line of the cell body is a request",
+    help="with newline, send each line of the cell body as a separate request",
 )  # fmt: skip
 async def call(context: Context, service: str, endpoint: str, payload: str | None, **flags: Any) -> Reply:
-    """Ask an endpoint of a service, and show the answer."""
+    """Send a request to a service endpoint and show the reply."""
     info = (await discovery.discover(context, "INFO", service, most=1))[0]
     subjects = {str(e.get("name")): str(e.get("subject")) for e in info.get("endpoints") or []}
     if endpoint not in subjects:

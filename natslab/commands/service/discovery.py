@@ -21,9 +21,9 @@ _COUNTERS = ("subject", "queue_group", "num_requests", "num_errors", "processing
 _GAP = 0.3  # seconds of silence after a response that end the wait
 
 EXPLANATION = (
-    "Each instance of a service subscribes to $SRV.PING, $SRV.INFO and $SRV.STATS, to the same with its "
-    "name, and to the same with its name and id. These are ordinary requests: the server knows nothing of "
-    "services."
+    "Each service instance subscribes to $SRV.PING, $SRV.INFO and $SRV.STATS, and to the same "
+    "subjects followed by its name, and by its name and ID. Discovery uses ordinary requests; the "
+    "server has no special support for services."
 )
 
 
@@ -105,7 +105,9 @@ def _not_found_error(name: str, id: str) -> CommandError:
     if id:
         return CommandError(
             f"The service {one_line(name, 60)} has no instance {one_line(id, 60)}.",
-            f"See its instances: {command('%nats service ls', name)}",
+            f"To list its instances, run: {command('%nats service ls', name)}",
         )
-    problem = f"No service {one_line(name, 60)} is there." if name else "No service is there."
-    return CommandError(problem, f"Start one to try: {command('%nats service serve', name or 'demo')}")
+    problem = f"No service named {one_line(name, 60)} was found." if name else "No services were found."
+    return CommandError(
+        problem, f"To start a test service, run: {command('%nats service serve', name or 'demo')}"
+    )

@@ -45,7 +45,7 @@ class Report(Rows):
 @click.argument("service", required=False)
 @JSON
 async def list_services(context: Context, service: str | None) -> Report:
-    """List the services, or the instances of one."""
+    """List the services, or the instances of one service."""
     instances = await discovery.discover(context, "INFO", service or "")
     counts: dict[tuple[str, str, str], int] = {}
     for instance in instances:
@@ -78,10 +78,10 @@ async def list_services(context: Context, service: str | None) -> Report:
 )
 @_NAME
 @_ID
-@flag("--endpoint", "-e", help="only endpoints whose name matches this regular expression")
+@flag("--endpoint", "-e", help="show only endpoints whose name matches this regular expression")
 @JSON
 async def info(context: Context, service: str, id: str | None, endpoint: str | None) -> Facts:
-    """Show what a service is, its endpoints, and what they have done."""
+    """Show a service's details, endpoints and statistics."""
     name_matches = _compile_search(endpoint)
     instances = _without_rtt(await discovery.discover(context, "INFO", service, id or ""))
     first = instances[0]
@@ -114,7 +114,8 @@ async def info(context: Context, service: str, id: str | None, endpoint: str | N
     result = _ServiceInfo(sections, {"info": first, "stats": stats})
     if len(instances) > 1:
         result.notes.append(
-            f"one of {len(instances)} instances; all together: {command('%nats service stats', service)}"
+            f"this is one of {len(instances)} instances. For the totals, run: "
+            f"{command('%nats service stats', service)}"
         )
     return result
 
@@ -146,7 +147,7 @@ class _ServiceInfo(Facts):
 @_ID
 @JSON
 async def stats(context: Context, service: str, id: str | None) -> Report:
-    """Count requests and errors of each endpoint; in a terminal by instance, with the time they took."""
+    """Show request and error counts per endpoint. A terminal also shows each instance and its timings."""
     instances = await discovery.discover(context, "STATS", service, id or "")
     sums: dict[tuple[str, str], list[int]] = {}
     full, total = [], [0, 0, 0]
@@ -192,7 +193,7 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
 )
 @click.argument("service", required=False)
 async def ping(context: Context, service: str | None) -> Report:
-    """Ask the services whether they are there; in a terminal with the round trip of each."""
+    """Ping the services. A terminal also shows the round-trip time of each instance."""
     instances = await discovery.discover(context, "PING", service or "")
     counts: dict[str, int] = {}
     for instance in instances:
@@ -215,7 +216,7 @@ def _compile_search(pattern: str | None) -> Callable[[str], object]:
         return re.compile(pattern or "").search
     except re.error as e:
         raise CommandError(
-            f"{one_line(pattern or '', 60)!r} is no regular expression: {e}.",
+            f"{one_line(pattern or '', 60)!r} is not a valid regular expression: {e}.",
             "For example: --endpoint 'add|sub'",
         ) from None
 

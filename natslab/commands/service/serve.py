@@ -44,19 +44,20 @@ _NAME = re.compile(r"[A-Za-z0-9_-]{1,100}")
     "--endpoint",
     default="echo",
     show_default=True,
-    help="name of its endpoint; the subject is SERVICE.ENDPOINT",
+    help="name of the endpoint, whose subject is SERVICE.ENDPOINT",
 )
 @HEADER
 async def serve(context: Context, name: str, endpoint: str, header: tuple[str, ...]) -> Replies:
-    """Be a service, and go on: the requests gather in the handle.
+    """Run a service with one endpoint, which echoes each request by default.
 
-    It answers with what was asked, or with what the Python of the cell body returns:
-    %%nats service serve calc --endpoint add with def handle(msg): return sum(msg.json()).
+    In a notebook, the service runs in the background and returns a handle that collects the requests. It can
+    also reply with the return value of a Python function: use %%nats service serve calc --endpoint add
+    followed by def handle(msg): return sum(msg.json()).
     """
     for part in (name, endpoint):
         if not _NAME.fullmatch(part):
             raise CommandError(
-                f"{one_line(part, 60)!r} cannot be the name of a service or endpoint.",
+                f"{one_line(part, 60)!r} is not a valid service or endpoint name.",
                 "Use letters, digits, - and _.",
             )
     headers = dict(map(parse_header, header))
