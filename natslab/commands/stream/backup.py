@@ -88,23 +88,24 @@ def _explain_backup(context: Context) -> list[str]:
     example="%js stream backup ORDERS ./orders",
     records="",
     why=(
-        "The server sends the stream with its consumers as one compressed file, in chunks to an inbox; each "
-        "chunk is answered, so that it sends no faster than we write."
+        "The server sends the stream and its consumers to an inbox, as one compressed file split into "
+        "chunks. The client acknowledges each chunk, so the server never sends faster than the client can "
+        "write."
     ),
     wire=_explain_backup,
 )
 @click.argument("stream")
 @click.argument("target", type=FILE)
-@switch("--progress", default=True, help="accepted: nothing moves in a cell")
-@switch("--check", help="let the server check the stream first")
-@switch("--consumers", default=True, help="with the consumers")
-@flag("--chunk-size", type=SIZE, help="bytes the server sends at once")
-@flag("--window-size", type=SIZE, help="bytes the server sends ahead")
+@switch("--progress", default=True, help="ignored: no progress bar is shown")
+@switch("--check", help="have the server check the stream's health first")
+@switch("--consumers", default=True, help="include the consumers")
+@flag("--chunk-size", type=SIZE, help="size of each chunk that the server sends")
+@flag("--window-size", type=SIZE, help="how much data the server may send before it waits for an ack")
 async def backup(
     context: Context, stream: str, target: Path, progress: bool, check: bool, consumers: bool,
     chunk_size: int | None, window_size: int | None,
 ) -> Backup:  # fmt: skip
-    """Write a stream with its messages and consumers into a folder, in place of an older backup of it."""
+    """Back up a stream, with its messages and consumers, to a folder. An older backup of it is replaced."""
     body = {
         "no_consumers": not consumers,
         "jsck": check,
@@ -166,9 +167,10 @@ def _check_target(target: Path, stream: str) -> None:
     except OSError as e:
         raise write_error(target, e.errno or errno.EIO) from None
     if occupied and existing != stream:
-        problem = f"holds a backup of stream {existing}" if existing else "is there already"
+        problem = f"contains a backup of stream {existing}" if existing else "already exists"
         raise CommandError(
-            f"{target} {problem}, and is not written over.", "Name a new folder, or remove that one."
+            f"{target} {problem} and will not be overwritten.",
+            "Specify a new folder, or remove the existing one.",
         )
 
 
@@ -196,7 +198,8 @@ async def _receive_snapshot(
                 except TimeoutError:
                     raise Timeout(
                         f"The backup of {stream} stopped: the server sent nothing for {api.timeout:g} s.",
-                        "Nothing was written. %natslab status shows the server; --timeout waits longer.",
+                        "Nothing was written. Check the server with %natslab status, or wait longer with "
+                        "--timeout.",
                     ) from None
                 if not chunk.data:
                     _check_final_status(stream, chunk)
@@ -216,7 +219,7 @@ def _check_final_status(stream: str, last: Msg) -> None:
     if status not in ("", "200", "204"):
         raise ClientError(
             f"The backup of {stream} stopped: {headers.get('Description', status)}.",
-            "Nothing was written. Do it again.",
+            "Nothing was written. Try again.",
         )
 
 
@@ -224,26 +227,27 @@ def _check_final_status(stream: str, last: Msg) -> None:
     "restore",
     example="%js stream restore ./orders --replicas 1",
     why=(
-        "The server names a subject; the chunks of the backup go there as requests, one after the other, and "
-        "an empty one ends it. Then the stream is there as it was."
+        "The server replies with a subject. The client sends the backup there in chunks, one request at a "
+        "time, and finishes with an empty message. The server then recreates the stream as it was at the "
+        "time of the backup."
     ),
     wire=lambda _: [
         *api_request_lines("STREAM.RESTORE.…", {"config": "…", "state": "…"}),
-        "(for each chunk) PUB <the subject in the answer> _INBOX.… <bytes>",
+        "(for each chunk) PUB <the subject in the reply> _INBOX.… <bytes>",
     ],
 )
 @click.argument("file", type=FILE)
-@switch("--progress", default=True, help="accepted: nothing moves in a cell")
-@flag("--config", type=FILE, help="restore with this configuration, a YAML or JSON file")
-@flag("--cluster", help="in this cluster")
-@multi_flag("--tag", help="on servers with this tag")
-@flag("--replicas", type=NUMBER, help="with so many replicas")
+@switch("--progress", default=True, help="ignored: no progress bar is shown")
+@flag("--config", type=FILE, help="restore with the configuration in this YAML or JSON file")
+@flag("--cluster", help="place the stream in this cluster")
+@multi_flag("--tag", help="place the stream on servers with this tag")
+@flag("--replicas", type=NUMBER, help="number of replicas")
 async def restore(
     context: Context, file: Path, progress: bool, config: Path | None, cluster: str | None,
     tag: tuple[str, ...],
     replicas: int | None,
 ) -> Result:  # fmt: skip
-    """Make a stream out of a backup, with the messages and consumers in it."""
+    """Restore a stream, with its messages and consumers, from a backup."""
     changes = read_config_file(config, FIELDS, "stream") if config else {}
     if replicas:
         changes["num_replicas"] = replicas
@@ -266,8 +270,8 @@ async def restore_stream(
     name = check_name(str(config.get("name", "")), "stream")
     if await find_stream(api, name) is not None:
         raise CommandError(
-            f"Stream {name} is there already, and a backup is restored only where none is.",
-            f"Remove it first: %js stream rm {quoted(name)} -f. The backup stays as it is.",
+            f"Stream {name} already exists, and a backup cannot be restored over an existing stream.",
+            f"Remove the stream first with %js stream rm {quoted(name)} -f. This does not affect the backup.",
         )
     try:
         response = await _upload_snapshot(api, name, {"config": config, "state": meta["state"]}, file / DATA)
@@ -283,29 +287,29 @@ async def restore_stream(
     result.heading = f"Stream {name} was restored from {file}"
     missing = int(meta["state"].get("messages", 0)) - result.state.messages
     if missing > 0:
-        result.notes.append(f"{missing:,} messages of the backup are not in it: the limits removed them.")
+        result.notes.append(f"the stream's limits removed {missing:,} of the messages in the backup.")
     return result
 
 
 def read_backup_meta(path: Path) -> dict[str, Any]:
     """Return the parsed `backup.json` of a backup folder. Raises CommandError if the backup is broken."""
-    hint = "A backup is a folder that %js stream backup wrote."
+    hint = "Specify a folder created by %js stream backup."
     try:
         if not path.is_dir():
-            raise CommandError(f"There is no folder {path}.", hint)
+            raise CommandError(f"The folder {path} does not exist.", hint)
         meta = read_json(path / META)
         if not (path / DATA).is_file() or not (path / DATA).stat().st_size:
-            raise CommandError(f"{path} is not a whole backup: {DATA} is missing or empty.", hint)
+            raise CommandError(f"{path} is an incomplete backup: {DATA} is missing or empty.", hint)
     except FileNotFoundError:
-        raise CommandError(f"{path} is no backup: there is no {META} in it.", hint) from None
+        raise CommandError(f"{path} is not a backup: it does not contain {META}.", hint) from None
     except LimitError as e:
-        raise CommandError(f"{path} is a broken backup: {META} cannot be read: {e}.", hint) from None
+        raise CommandError(f"{path} is a damaged backup: {META} cannot be read: {e}.", hint) from None
     except (ValueError, OSError):
-        raise CommandError(f"{path} is a broken backup: {META} cannot be read.", hint) from None
+        raise CommandError(f"{path} is a damaged backup: {META} cannot be read.", hint) from None
     if not isinstance(meta, dict) or not all(isinstance(meta.get(k), dict) for k in ("config", "state")):
-        raise CommandError(f"{path} is a broken backup: {META} has no config and state.", hint)
+        raise CommandError(f"{path} is a damaged backup: {META} must contain config and state.", hint)
     if not isinstance(meta["state"].get("messages", 0), int):
-        raise CommandError(f"{path} is a broken backup: the message count in {META} is not a number.", hint)
+        raise CommandError(f"{path} is a damaged backup: the message count in {META} is not a number.", hint)
     return meta
 
 

@@ -29,9 +29,9 @@ from natslab.commands.stream.manage import STREAM, fetch_stream_info, stream_arg
 from natslab.commands.stream.report import filter_flags, find_streams
 from natslab.errors import CommandError
 
-CLUSTER = STREAM.group("cluster", "c", help="Who leads a stream, and on which servers its replicas are.")
+CLUSTER = STREAM.group("cluster", "c", help="Manage a stream's leader and the placement of its replicas.")
 
-_RAFT_EXPLANATION = "The stream's replicas agree by RAFT, and one of them leads"
+_RAFT_EXPLANATION = "A stream's replicas form a RAFT group with one leader"
 _NO_REMAP = 10075  # "peer remap failed"
 _CATCH_UP_TIMEOUT = 15.0  # seconds for a new replica to catch up with a stream in a lab
 
@@ -40,8 +40,9 @@ _CATCH_UP_TIMEOUT = 15.0  # seconds for a new replica to catch up with a stream 
     "step-down", "stepdown", "sd", "elect", "down", "d",
     example="%js stream cluster step-down ORDERS --preferred n2",
     why=(
-        f"{_RAFT_EXPLANATION}: it takes the messages and gives them their numbers. The request "
-        "asks it to let another lead; the others vote, and what is stored stays."
+        f"{_RAFT_EXPLANATION}, which accepts messages and assigns their sequence numbers. This request "
+"asks the leader to step down. The other replicas elect a new leader, and no stored messages are "
+"lost."
     ),
     wire=lambda context: [
         *api_request_lines(
@@ -51,10 +52,10 @@ _CATCH_UP_TIMEOUT = 15.0  # seconds for a new replica to catch up with a stream 
     ],
 )  # fmt: skip
 @click.argument("stream", required=False)
-@flag("--preferred", help="let this server lead")
+@flag("--preferred", help="server that should become the next leader")
 @FORCE
 async def step_down(context: Context, stream: str | None, preferred: str | None, force: bool) -> Led:
-    """Let another server lead a stream, and wait until it does."""
+    """Make a stream's leader step down, and wait for a new leader."""
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
         info = await api.call(f"STREAM.INFO.{name}")
@@ -64,7 +65,7 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
             make_probe(api, f"STREAM.INFO.{name}"),
             f"stream {name}",
             preferred,
-            f"More replicas: {command('%js stream edit', name, flags='--replicas 3')}",
+            f"To add replicas, run: {command('%js stream edit', name, flags='--replicas 3')}",
             is_clustered(info),
             context.election_timeout,
         )
@@ -74,24 +75,25 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
     "balance",
     example="%js stream cluster balance",
     why=(
-        f"{_RAFT_EXPLANATION}. Who leads which is asked, and leaders of servers that lead more "
-        "than others are asked to let a named server lead."
+        f"{_RAFT_EXPLANATION}. This command looks up each stream's leader. Where a server leads more "
+        "streams than the others, it asks some of those leaders to step down in favour of a specific "
+        "server."
     ),
     wire=lambda _: [
         *api_request_lines("STREAM.LIST", {"offset": 0}),
-        "(for each that is to be led by another)",
+        "(for each stream whose leader should move)",
         *api_request_lines("STREAM.LEADER.STEPDOWN.…", step_down_body("…")),
     ],
 )
 @filter_flags
-@switch("--invert", help="the others")
-@flag("--expression", help="for which this is so: 'state.messages > 10'")
+@switch("--invert", help="select the streams that do not match")
+@flag("--expression", help="match a condition, such as 'state.messages > 10'")
 async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
-    """Spread the leaders of streams over the servers that have their replicas."""
+    """Balance the leaders of streams across the servers that hold their replicas."""
     async with context.jetstream() as api:
         streams, _ = await find_streams(api, flags, invert)
         if not streams:
-            raise CommandError("No stream matches.", "Which there are: %js stream report")
+            raise CommandError("No stream matches.", "To list the streams, run: %js stream report")
         names = [s["config"]["name"] for s in streams]
 
         async def move(name: str, target: str) -> None:
@@ -107,8 +109,8 @@ async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
     "pr",
     example="%js stream cluster peer-remove ORDERS n3",
     why=(
-        f"{_RAFT_EXPLANATION}. The meta group is asked to take one of them away and to choose "
-        "another server, whose replica then gets all messages from the leader."
+        f"{_RAFT_EXPLANATION}. This request asks the meta group to remove one replica and choose another "
+        "server. The new replica then copies all messages from the leader."
     ),
     wire=lambda context: api_request_lines(
         f"STREAM.PEER.REMOVE.{stream_argument(context)}", {"peer": context.values["peer"] or "…"}
@@ -118,9 +120,9 @@ async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
 @click.argument("peer", required=False)
 @FORCE
 async def peer_remove(context: Context, stream: str | None, peer: str | None, force: bool) -> Text:
-    """Take the replica of a stream from a server; another server gets one, and catches up.
+    """Move a stream's replica off a server. A new replica is created on another server and catches up.
 
-    A stream with one replica loses its messages: that needs -f.
+    A stream with only one replica loses its messages, so that case needs -f.
     """
     async with context.jetstream() as api:
         before = await fetch_stream_info(api, stream, context.all)
@@ -155,7 +157,7 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
         summary, stream=name, removed=peer, peers=list(latest.peers), took=time.monotonic() - started
     )
     if after is None:
-        result.notes.append("its servers are not all up to date yet; %js stream info shows how far they are.")
+        result.notes.append("not all replicas have caught up yet; %js stream info shows their progress.")
     return result
 
 
@@ -166,9 +168,9 @@ def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) 
     n = len(lead.peers)
     fewer = command("%js stream edit", name, flags=f"--replicas {max(1, n - 2)}")
     return JetStreamError(
-        f"No server can take over the replica of stream {name} from {peer}: its {n} are on "
-        f"{join_names(lead.peers)}, and no other server is there (error {error.code}).",
-        f"Add a server: %natslab add; or keep fewer: {fewer}",
+        f"No server can take over the replica of stream {name} from {peer}: the stream already has "
+        f"replicas on {join_names(lead.peers)}, and no other server is available (error {error.code}).",
+        f"Add a server with %natslab add, or reduce the number of replicas: {fewer}",
         error.code,
         error.status,
         error.description,
@@ -181,7 +183,7 @@ def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int,
     `force` permits the last case.
     """
     if peer is None:
-        raise CommandError("From which server?", available_hint(lead.peers))
+        raise CommandError("Specify the server to remove the replica from.", available_hint(lead.peers))
     if peer not in lead.peers:
         raise CommandError(
             f"{one_line(peer, 40)} has no replica of stream {name}.", available_hint(lead.peers)
@@ -190,8 +192,9 @@ def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int,
         contents = f"its {messages:,} message{'s' if messages != 1 else ''}"
         scale_up = command("%js stream edit", name, flags="--replicas 3")
         raise CommandError(
-            f"{peer} has the only replica of stream {name}: removing it would lose {contents} for good.",
-            f"Nothing was done. Make more replicas first: {scale_up}; or add -f",
+            f"{peer} has the only replica of stream {name}, so removing it would permanently delete "
+            f"{contents}.",
+            f"Nothing was done. Add replicas first with {scale_up}, or add -f to proceed anyway.",
         )
 
 

@@ -49,60 +49,104 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     (
         "ae",
         multi_flag(
-            "--subjects", help="subjects to take; several flags, or with commas or blanks between them"
+            "--subjects", help="subjects to capture; repeat the flag, or separate them with commas or spaces"
         ),
     ),
-    ("ae", flag("--description", help="what it is for")),
-    ("a", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="where messages are kept")),
-    ("ae", flag("--compression", type=click.Choice(["none", "s2"]), help="of the files")),
-    ("ae", flag("--replicas", type=NUMBER, help="copies on so many servers")),
-    ("ae", multi_flag("--tag", help="on servers with this tag")),
+    ("ae", flag("--description", help="description of the stream")),
+    ("a", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="storage type")),
+    (
+        "ae",
+        flag(
+            "--compression", type=click.Choice(["none", "s2"]), help="compression algorithm for file storage"
+        ),
+    ),
+    ("ae", flag("--replicas", type=NUMBER, help="number of replicas")),
+    ("ae", multi_flag("--tag", help="place the stream on servers with this tag")),
     ("ae", multi_flag("--tags", hidden=True, help="the same as --tag")),
-    ("ae", flag("--cluster", help="in this cluster")),
-    ("ae", _tristate("--ack", help="answer who publishes")),
+    ("ae", flag("--cluster", help="place the stream in this cluster")),
+    ("ae", _tristate("--ack", help="acknowledge published messages")),
     (
         "ae",
         flag(
             "--retention",
             type=click.Choice(["limits", "interest", "workq", "work"]),
-            help="until when messages are kept",
+            help="retention policy, which determines when messages are removed",
         ),
     ),
-    ("ae", flag("--discard", type=click.Choice(["new", "old"]), help="what goes when a limit is reached")),
-    ("ae", _tristate("--discard-per-subject", help="refuse new ones for each subject by itself")),
-    ("a", flag("--first-sequence", type=NUMBER, help="number of the first message")),
-    ("ae", flag("--max-age", type=NANOS, help="remove messages that are so old")),
-    ("ae", flag("--max-bytes", type=SIZE, help="keep so many bytes")),
-    ("ae", flag("--max-consumers", type=_LIMIT, help="allow so many consumers")),
-    ("ae", flag("--max-msg-size", type=MESSAGE_SIZE, help="take messages up to this size")),
-    ("ae", flag("--max-msgs", type=_LIMIT, help="keep so many messages")),
-    ("ae", flag("--max-msgs-per-subject", type=_LIMIT, help="keep so many of each subject")),
-    ("ae", flag("--dupe-window", type=NANOS, help="so long a Nats-Msg-Id is remembered")),
-    ("ae", flag("--mirror", help="be a copy of this stream")),
-    ("e", switch("--no-mirror", help="be a copy no longer")),
-    ("ae", multi_flag("--source", "origins", help="copy from this stream too")),
-    ("ae", _tristate("--allow-batch", help="take atomic batches")),
-    ("ae", _tristate("--allow-fast", help="take fast batches")),
-    ("ae", _tristate("--allow-counter", help="be a counter")),
-    ("ae", _tristate("--allow-rollup", help="take messages that replace all before them")),
-    ("ae", _tristate("--deny-delete", help="let nobody remove a message")),
-    ("ae", _tristate("--deny-purge", help="let nobody purge")),
-    ("ae", _tristate("--allow-direct", help="let any replica answer gets")),
-    ("ae", _tristate("--allow-mirror-direct", help="let a mirror answer gets")),
-    ("ae", _tristate("--allow-msg-ttl", help="let a message say how long it is kept")),
-    ("ae", _tristate("--allow-schedules", help="take messages that are to be sent later")),
-    ("ae", flag("--subject-del-markers-ttl", type=NANOS, help="so long a marker tells what went by age")),
-    ("ae", flag("--transform-source", help="of these subjects")),
-    ("ae", flag("--transform-destination", help="change the subject to this")),
-    ("e", switch("--no-transform", help="change no subject")),
-    ("ae", multi_flag("--metadata", help="a note, as key:value")),
-    ("ae", flag("--republish-source", help="publish again what comes to this subject")),
-    ("ae", flag("--republish-destination", help="to this subject")),
-    ("ae", _tristate("--republish-headers", help="without the payload")),
-    ("e", switch("--no-republish", help="publish nothing again")),
-    ("a", flag("--limit-consumer-inactive", type=NANOS, help="consumers go when unused for so long")),
-    ("a", flag("--limit-consumer-max-pending", type=_LIMIT, help="unacknowledged messages of a consumer")),
-    ("a", flag("--persist-mode", type=click.Choice(["default", "async"]), help="when files are written")),
+    (
+        "ae",
+        flag(
+            "--discard",
+            type=click.Choice(["new", "old"]),
+            help="whether to discard old or new messages when a limit is reached",
+        ),
+    ),
+    (
+        "ae",
+        _tristate("--discard-per-subject", help="reject new messages when the per-subject limit is reached"),
+    ),
+    ("a", flag("--first-sequence", type=NUMBER, help="sequence number of the first message")),
+    ("ae", flag("--max-age", type=NANOS, help="remove messages older than this")),
+    ("ae", flag("--max-bytes", type=SIZE, help="maximum total size of the messages")),
+    ("ae", flag("--max-consumers", type=_LIMIT, help="maximum number of consumers")),
+    ("ae", flag("--max-msg-size", type=MESSAGE_SIZE, help="maximum size of a message")),
+    ("ae", flag("--max-msgs", type=_LIMIT, help="maximum number of messages")),
+    ("ae", flag("--max-msgs-per-subject", type=_LIMIT, help="maximum number of messages per subject")),
+    (
+        "ae",
+        flag("--dupe-window", type=NANOS, help="deduplication window: how long a Nats-Msg-Id is remembered"),
+    ),
+    ("ae", flag("--mirror", help="mirror this stream")),
+    ("e", switch("--no-mirror", help="stop mirroring")),
+    ("ae", multi_flag("--source", "origins", help="also copy messages from this stream")),
+    ("ae", _tristate("--allow-batch", help="allow atomic batch publishing")),
+    ("ae", _tristate("--allow-fast", help="allow fast batch publishing")),
+    ("ae", _tristate("--allow-counter", help="use the stream for counters")),
+    ("ae", _tristate("--allow-rollup", help="allow rollup messages, which replace all earlier messages")),
+    ("ae", _tristate("--deny-delete", help="prevent individual messages from being deleted")),
+    ("ae", _tristate("--deny-purge", help="prevent the stream from being purged")),
+    ("ae", _tristate("--allow-direct", help="allow direct gets, which any replica can serve")),
+    ("ae", _tristate("--allow-mirror-direct", help="allow a mirror to serve direct gets")),
+    ("ae", _tristate("--allow-msg-ttl", help="allow messages to set their own TTL")),
+    ("ae", _tristate("--allow-schedules", help="allow messages to be scheduled for later")),
+    (
+        "ae",
+        flag(
+            "--subject-del-markers-ttl",
+            type=NANOS,
+            help="how long to keep the marker left when a subject's messages expire",
+        ),
+    ),
+    ("ae", flag("--transform-source", help="subjects to transform")),
+    ("ae", flag("--transform-destination", help="subject to transform them to")),
+    ("e", switch("--no-transform", help="remove the subject transform")),
+    ("ae", multi_flag("--metadata", help="metadata entry, as key:value")),
+    ("ae", flag("--republish-source", help="republish messages that match this subject")),
+    ("ae", flag("--republish-destination", help="subject to republish messages to")),
+    ("ae", _tristate("--republish-headers", help="republish only the headers, without the payload")),
+    ("e", switch("--no-republish", help="stop republishing")),
+    (
+        "a",
+        flag(
+            "--limit-consumer-inactive", type=NANOS, help="delete consumers that are inactive for this long"
+        ),
+    ),
+    (
+        "a",
+        flag(
+            "--limit-consumer-max-pending",
+            type=_LIMIT,
+            help="maximum number of messages awaiting an ack, per consumer",
+        ),
+    ),
+    (
+        "a",
+        flag(
+            "--persist-mode",
+            type=click.Choice(["default", "async"]),
+            help="whether messages are written to disk before they are acknowledged, or asynchronously",
+        ),
+    ),
 ]
 
 
@@ -161,7 +205,7 @@ def apply_flags(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, 
         # the CLI splits at spaces too
         subjects = [text.replace(",", " ").split() for text in flags["subjects"]]
         if not all(subjects):
-            raise CommandError("--subjects names no subject.", "For example: --subjects 'orders.>'")
+            raise CommandError("--subjects is empty.", "For example: --subjects 'orders.>'")
         config["subjects"] = [subject for group in subjects for subject in group]
     if flags.get("storage"):
         config["storage"] = {"f": "file", "m": "memory"}.get(flags["storage"], flags["storage"])
@@ -211,9 +255,11 @@ def drop_replaced_metadata(config: Mapping[str, Any], flags: Mapping[str, Any]) 
 def _apply_sources(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
     """Set or remove the mirror and set the sources in `config` from the flags. Raises CommandError."""
     if flags.get("mirror") and flags.get("origins"):
-        raise CommandError("A stream is a mirror or has sources, not both.", "Use --mirror or --source.")
+        raise CommandError(
+            "A stream cannot be a mirror and also have sources.", "Use either --mirror or --source."
+        )
     if flags.get("mirror") and flags.get("no_mirror"):
-        raise CommandError("--mirror and --no-mirror contradict each other.", "Use one of them.")
+        raise CommandError("--mirror and --no-mirror cannot be used together.", "Use only one of them.")
     if flags.get("mirror"):
         [config["mirror"]] = parse_sources([flags["mirror"]])
     if flags.get("no_mirror"):
@@ -232,7 +278,9 @@ def parse_sources(texts: Iterable[str]) -> list[dict[str, Any]]:
         if text.lstrip().startswith("{"):
             sources.append(parse_config(text, SOURCE, "source"))
             if not sources[-1].get("name"):
-                raise CommandError("The JSON of a source names no stream.", 'Write {"name": "ORDERS", …}')
+                raise CommandError(
+                    "The JSON for a source must include a stream name.", 'For example: {"name": "ORDERS", …}'
+                )
         else:
             sources += [{"name": name} for name in split_commas([text])]
     return sources
@@ -248,19 +296,22 @@ def _apply_transforms(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
         if flags.get(f"no_{kind}"):
             if source or dest:
                 raise CommandError(
-                    f"--no-{kind} and --{kind}-source contradict each other.", "Use one of them."
+                    f"--no-{kind} and --{kind}-source cannot be used together.", "Use only one of them."
                 )
             config.pop(field, None)
             continue
         if bool(source) != bool(dest):
             missing = "destination" if source else "source"
-            raise CommandError(f"A {kind} has a source and a destination.", f"Add --{kind}-{missing} SUBJECT")
+            raise CommandError(
+                f"--{kind}-source and --{kind}-destination must be used together.",
+                f"Add --{kind}-{missing} SUBJECT",
+            )
         if source:
             config[field] = {"src": source, "dest": dest}
     if flags.get("republish_headers") is not None:
         if "republish" not in config:
             raise CommandError(
-                "--republish-headers says how to republish, and nothing is.",
+                "--republish-headers applies only to a stream that republishes messages.",
                 "Add --republish-source and --republish-destination.",
             )
         config["republish"] = {**config["republish"], "headers_only": flags["republish_headers"]}
@@ -273,7 +324,7 @@ def parse_metadata(texts: tuple[str, ...]) -> dict[str, str]:
         separator = ":" if ":" in text and ("=" not in text or text.index(":") < text.index("=")) else "="
         key, matched, value = text.partition(separator)
         if not matched or not key:
-            raise CommandError(f"{text[:60]!r} is no metadata.", "Write key:value")
+            raise CommandError(f"{text[:60]!r} is not a valid metadata entry.", "Use the format key:value.")
         metadata[key.strip()] = value.strip()
     return metadata
 
@@ -285,7 +336,7 @@ def read_given_config(body: str | None, config: Path | None) -> dict[str, Any]:
     """
     if body is not None and config is not None:
         raise CommandError(
-            "There is a configuration in the cell body and one in --config.", "Use one of them."
+            "A configuration was given both in the cell body and with --config.", "Use only one of them."
         )
     if body is not None:
         return parse_config(body, STREAM, "stream")
@@ -304,8 +355,8 @@ def build_config(stream: str | None, body: str | None, flags: Mapping[str, Any])
         check_no_conflict(base, config, STREAM)
     if stream is not None and config.get("name", stream) != stream:
         raise CommandError(
-            f"The line names the stream {stream} and the configuration {config['name']}.",
-            "Leave out one of the two.",
+            f"The command names the stream {stream}, but the configuration names {config['name']}.",
+            "Remove one of the two names.",
         )
     if stream is None and not config.get("name"):
         raise CommandError(
@@ -330,7 +381,7 @@ def check_config(config: Mapping[str, Any]) -> None:
     if config.get("discard_new_per_subject"):
         if config.get("discard") != "new":
             raise CommandError(
-                "Discarding new messages per subject needs the policy new, and it is old.",
+                "Discarding new messages per subject requires the discard policy to be new, but it is old.",
                 "Add --discard new",
             )
         if int(config.get("max_msgs_per_subject") or -1) < 1:
@@ -341,8 +392,8 @@ def check_config(config: Mapping[str, Any]) -> None:
     age, window = int(config.get("max_age") or 0), int(config.get("duplicate_window") or 0)
     if 0 < age < window:
         raise CommandError(
-            "The duplicate window is longer than messages are kept (max_age).",
-            "Make it shorter, or leave it out: then it fits.",
+            "The duplicate window is longer than the maximum message age (max_age).",
+            "Shorten the window, or omit it to have it adjusted automatically.",
         )
 
 
@@ -351,11 +402,13 @@ def limit_warnings(config: Mapping[str, Any]) -> list[str]:
     notes = []
     msg_size, max_bytes = int(config.get("max_msg_size") or -1), int(config.get("max_bytes") or -1)
     if 0 < max_bytes < msg_size:
-        notes.append(f"max_msg_size is {msg_size:,} bytes, and max_bytes ends at {max_bytes:,}.")
+        notes.append(
+            f"max_msg_size is {msg_size:,} bytes, but max_bytes limits the whole stream to {max_bytes:,}."
+        )
     per_subject, total = int(config.get("max_msgs_per_subject") or -1), int(config.get("max_msgs") or -1)
     if 0 < total < per_subject:
         notes.append(
-            f"max_msgs_per_subject is {per_subject:,}, and max_msgs ends all subjects together at {total:,}."
+            f"max_msgs_per_subject is {per_subject:,}, but max_msgs limits the whole stream to {total:,}."
         )
     return notes
 
@@ -363,5 +416,5 @@ def limit_warnings(config: Mapping[str, Any]) -> list[str]:
 CONFIG_FILE = flag(
     "--config",
     type=FILE,
-    help="take the configuration from this YAML or JSON file, or from what info --json said",
+    help="read the configuration from this YAML or JSON file, such as the output of info --json",
 )

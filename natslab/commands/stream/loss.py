@@ -46,8 +46,8 @@ async def describe_loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str
             losses.append(f"{stored - max_msgs:,} of {pluralize(stored, 'message')} (max_msgs {max_msgs})")
         if 0 < max_bytes < state["bytes"]:
             losses.append(
-                f"the oldest messages until at most {format_size(max_bytes)} of "
-                f"{format_size(state['bytes'])} are left"
+                f"the oldest messages (to go from {format_size(state['bytes'])} to at most "
+                f"{format_size(max_bytes)})"
             )
     per_subject, old = (int(c.get("max_msgs_per_subject") or -1) for c in (wanted, config))
     if per_subject > 0 and (old <= 0 or per_subject < old):

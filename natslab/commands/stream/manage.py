@@ -53,15 +53,19 @@ from natslab.errors import CommandError, Timeout
 from natslab.servers.process.disk import write
 
 STREAM = NATS.group(
-    "stream", "str", "st", "ms", "s", help="Streams: what JetStream stores.", shared=all_streams_flag
+    "stream",
+    "str",
+    "st",
+    "ms",
+    "s",
+    help="Manage streams, which store messages in JetStream.",
+    shared=all_streams_flag,
 )
 
-ALL = switch("--all", "-a", help="also the streams of buckets")
-DRY_RUN = switch("--dry-run", help="show the request and do nothing")
+ALL = switch("--all", "-a", help="include the streams that back buckets")
+DRY_RUN = switch("--dry-run", help="show the request without sending it")
 
-_INFO_EXPLANATION = (
-    "The server that leads the stream tells how it is configured and what it holds, in one answer."
-)
+_INFO_EXPLANATION = "The stream's leader returns the stream's configuration and state in one reply."
 
 
 class Request(Result):
@@ -130,39 +134,42 @@ def _explain_add(context: Context) -> list[str]:
     example="%js stream add ORDERS --subjects 'orders.>'",
     takes_body=True,
     why=(
-        "A stream is a store: the server keeps a copy of every message published to its subjects, whoever "
-        "published it, and gives each a sequence. The request names the configuration; a stream of that name "
-        "that is configured in another way is refused, and a cell body updates it, all or nothing."
+        "A stream stores a copy of every message published to its subjects, by any client, and gives each "
+        "one a sequence number. The request contains the configuration. It is rejected if a stream of "
+        "that name exists with a different configuration, unless the configuration comes from the cell "
+        "body, in which case the stream is updated atomically."
     ),
     wire=_explain_add,
 )
 @click.argument("stream", required=False)
 @CONFIG_FILE
-@switch("--validate", help="only check the configuration")
-@flag("--output", type=FILE, help="write the configuration to this file and do nothing else")
+@switch("--validate", help="only validate the configuration")
+@flag("--output", type=FILE, help="write the configuration to this file instead of creating the stream")
 @config_options("a")
 @JSON
-@switch("--defaults", help="accepted: what is not said is as the CLI's default")
-@switch("--force", "-f", help="change a stream that is there, also when messages go by it")
+@switch("--defaults", help="ignored: unspecified settings always use the nats CLI's defaults")
+@switch("--force", "-f", help="update an existing stream, even if that removes messages")
 @DRY_RUN
 async def add(
     context: Context, stream: str | None, validate: bool, output: Path | None, defaults: bool, force: bool,
     dry_run: bool, **flags: Any,
 ) -> Result:  # fmt: skip
-    """Make a stream.
+    """Create a stream.
 
-    A name that is taken is refused, unless that stream is exactly so. %%js stream add NAME takes the
-    configuration from the cell body and changes a stream that is there to be exactly like this: what changed
-    is shown; a field that cannot change refuses all of it, and so does one by which messages go, without -f.
+    If a stream of that name exists, the command fails unless the configuration is identical.
+
+    %%js stream add NAME reads the configuration from the cell body. If the stream exists, this form updates
+    it to match and shows what changed. The whole update is rejected if it changes an immutable field, or if
+    it would remove messages and -f is not given.
     """
     config = build_config(stream, context.body, flags)
     name = check_name(config["name"], "stream")
     check_config(config)
     if context.body is None and flags["config"] is None and not _has_input(config):
         raise CommandError(
-            f"stream add {name} does not say which messages it takes.",
-            f"Name subjects: --subjects {quoted(name.lower() + '.>')}; "
-            "or what it copies: --mirror or --source",
+            f"stream add {name} does not specify which messages to store.",
+            f"Specify subjects, as in --subjects {quoted(name.lower() + '.>')}, or copy from another "
+            "stream with --mirror or --source.",
         )
     if validate:
         return Text(f"The configuration of stream {name} can be read", valid=True, config=config)
@@ -198,12 +205,15 @@ async def _add_creation_notes(api: Api, result: StreamInfo, has_subjects: bool) 
     result.warn(*limit_warnings(result.facts["config"]))
     if config.subjects == [result.name] and not has_subjects:
         result.notes.append(
-            f"it takes messages to the subject {one_line(result.name)} only; --subjects says others."
+            f"the stream captures only the subject {one_line(result.name)}; use --subjects to specify others."
         )
     sources = [config.mirror] if config.get("mirror") else config.sources
     for source in sources:
         if not source.get("external") and await find_stream(api, source.name) is None:
-            result.warn(f"there is no stream {one_line(source.name)} yet; nothing comes until there is.")
+            result.warn(
+                f"the stream {one_line(source.name)} does not exist yet, so nothing is copied until it is "
+                "created."
+            )
 
 
 async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any], force: bool) -> Change:
@@ -219,8 +229,8 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
     if not force and (lost := await describe_loss(api, before, wanted)):
         raise CommandError(
-            f"This would remove {lost} from stream {name} for good.",
-            "Nothing was done. To do it, write the line again with -f",
+            f"This would permanently remove {lost} from stream {name}.",
+            "Nothing was done. To proceed, repeat the command with -f.",
         )
     try:
         after = await api.call(f"STREAM.UPDATE.{name}", wanted)
@@ -229,8 +239,14 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
             raise
         fields = "; ".join(text.strip() for text in format_diff(requested, FIELDS))
         reason = e.description.removeprefix("stream configuration update ").rstrip(".")
-        e.what = f"Stream {name} stays as it is, because the server refuses: {reason} (error {e.code})."
-        e.hint = f"Asked for: {fields}. Leave out what cannot change, or remove the stream and make it anew."
+        e.what = (
+            f"Stream {name} was not updated because the server rejected the change: {reason} (error "
+            f"{e.code})."
+        )
+        e.hint = (
+            f"Requested changes: {fields}. Omit the fields that cannot be changed, or remove the "
+            "stream and create it again."
+        )
         e.args = (e.what, e.hint)
         raise
     diff = diff_configs(before["config"], after["config"], FIELDS)
@@ -263,11 +279,11 @@ def _with_server_defaults(before: Mapping[str, Any], wanted: Mapping[str, Any]) 
     "l",
     example="%js stream ls",
     records="",
-    why="One request, answered in pages with the info of every stream.",
+    why="Requests the info of every stream, which the server returns in pages.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
-@flag("--subject", help="only those that take messages to this subject")
-@switch("--names", "-n", help="only the names")
+@flag("--subject", help="list only streams that capture this subject")
+@switch("--names", "-n", help="show only the names")
 @ALL
 @JSON
 async def ls(context: Context, subject: str | None, names: bool, all: bool) -> Listing:
@@ -323,7 +339,7 @@ def leaderless_notes(names: list[str]) -> list[str]:
     """Return a list with one note that names the streams without a leader; [] if there are none."""
     if not names:
         return []
-    predicate = "has no leader: what it holds" if len(names) == 1 else "have no leader: what they hold"
+    predicate = "has no leader, so its state" if len(names) == 1 else "have no leader, so their state"
     return [f"{join_names(sorted(names))} {predicate} is not known; %natslab status shows the servers."]
 
 
@@ -338,10 +354,10 @@ def leaderless_notes(names: list[str]) -> list[str]:
 )
 @click.argument("stream", required=False)
 @JSON
-@switch("--state", help="only the state")
-@switch("--no-select", help="accepted: nothing is ever asked")
+@switch("--state", help="show only the state")
+@switch("--no-select", help="ignored: natslab never prompts for input")
 async def info(context: Context, stream: str | None, state: bool, no_select: bool) -> Result:
-    """Show how a stream is configured and what it holds."""
+    """Show a stream's configuration and state."""
     async with context.jetstream() as api:
         result = await fetch_stream_info(api, stream, context.all)
     return StreamState(result) if state else result
@@ -356,9 +372,9 @@ async def info(context: Context, stream: str | None, state: bool, no_select: boo
 )
 @click.argument("stream", required=False)
 @JSON
-@switch("--no-select", help="accepted: nothing is ever asked")
+@switch("--no-select", help="ignored: natslab never prompts for input")
 async def state(context: Context, stream: str | None, no_select: bool) -> StreamState:
-    """Show what a stream holds."""
+    """Show a stream's state: its message count, size and sequence numbers."""
     async with context.jetstream() as api:
         result = await fetch_stream_info(api, stream, context.all)
     return StreamState(result)
@@ -377,7 +393,8 @@ class SubjectCounts(Listing):
     "subj",
     example="%js stream subjects ORDERS 'orders.eu.>'",
     records="",
-    why="With a filter in the request, the info says how many messages each subject has.",
+    why="When the request includes a subject filter, the stream info contains the number of messages on "
+    "each matching subject.",
     wire=lambda context: api_request_lines(
         f"STREAM.INFO.{stream_argument(context)}", {"subjects_filter": context.values["filter"] or ">"}
     ),
@@ -387,14 +404,14 @@ class SubjectCounts(Listing):
 @JSON
 @flag(
     "--sort", type=click.Choice(["name", "subjects", "messages", "count"]), default="messages",
-    show_default=True, help="in which order",
+    show_default=True, help="field to sort by",
 )  # fmt: skip
-@switch("--reverse", "-R", help="the other way round")
-@switch("--names", help="only the subjects")
+@switch("--reverse", "-R", help="reverse the sort order")
+@switch("--names", help="show only the subjects")
 async def subjects(
     context: Context, stream: str | None, filter: str, sort: str, reverse: bool, names: bool
 ) -> Listing:
-    """List the subjects of a stream's messages, and how many messages each has."""
+    """List the subjects in a stream, with the number of messages on each."""
     async with context.jetstream() as api:
         counts = await fetch_subject_counts(api, await pick_stream(api, stream, context.all), filter)
     rows = sorted(counts.items())
@@ -429,9 +446,9 @@ def _explain_update(context: Context, changed: Mapping[str, Any]) -> list[str]:
     example="%js stream edit ORDERS --max-msgs 100",
     takes_body=True,
     why=(
-        "The server is asked how the stream is, and then gets the whole configuration back with the fields "
-        "changed. Some fields cannot change while a stream lives: then nothing does. Smaller limits remove "
-        "messages at once."
+        "Reads the stream's configuration, applies the changes and sends the complete configuration back. "
+        "Some fields cannot be changed on an existing stream; including one rejects the whole update. "
+        "Lowering a limit removes messages immediately."
     ),
     wire=lambda context: _explain_update(
         context, apply_flags(read_given_config(context.body, context.values["config"]), context.values)
@@ -440,29 +457,32 @@ def _explain_update(context: Context, changed: Mapping[str, Any]) -> list[str]:
 @click.argument("stream", required=False)
 @CONFIG_FILE
 @FORCE
-@switch("--interactive", "-i", help="not possible: there is no editor behind the magic")
-@switch("--dry-run", help="show what would change and do nothing")
+@switch("--interactive", "-i", help="not possible: interactive editing is not supported")
+@switch("--dry-run", help="show the changes without applying them")
 @config_options("e")
 @JSON
 async def edit(
     context: Context, stream: str | None, config: Path | None, force: bool, interactive: bool, dry_run: bool,
     **flags: Any,
 ) -> Result:  # fmt: skip
-    """Change fields of a stream; the others stay."""
+    """Change the specified fields of a stream."""
     if interactive:
         refuse(
-            "There is no editor behind the magic.", "Say what is to change with flags, or in the cell body."
+            "Interactive editing is not supported.", "Specify the changes with flags, or in the cell body."
         )
     fields = read_given_config(context.body, config)
     async with context.jetstream() as api:
         name = await pick_stream(api, stream or fields.get("name"), context.all)
         before = await api.call(f"STREAM.INFO.{name}")
         if fields.get("name", name) != name:
-            raise CommandError(f"Stream {name} cannot be renamed to {fields['name']}.", "Leave out the name.")
+            raise CommandError(
+                f"Stream {name} cannot be renamed to {fields['name']}.",
+                "Remove the name from the configuration.",
+            )
         if fields.get("subjects") == [] and before["config"].get("subjects"):
             raise CommandError(
-                "The list of subjects is empty, and the server would take the stream's name instead.",
-                "Name one, or leave the field out: subjects: ['orders.>']",
+                "The list of subjects is empty, so the server would use the stream's name as its subject.",
+                "Omit the field, or list at least one subject: subjects: ['orders.>']",
             )
         wanted = apply_flags({**drop_replaced_metadata(before["config"], flags), **fields}, flags)
         if context.body is not None:
@@ -486,14 +506,14 @@ async def edit(
     "delete",
     "del",
     example="%js stream rm ORDERS -f",
-    why="The server forgets the stream with its messages and consumers. There is no way back.",
+    why="The server deletes the stream with all its messages and consumers. This cannot be undone.",
     wire=lambda context: api_request_lines(f"STREAM.DELETE.{stream_argument(context)}"),
 )
 @click.argument("stream", required=False)
 @FORCE
 @DRY_RUN
 async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -> Result:
-    """Remove a stream with its messages and consumers; with -f also one whose servers are lost."""
+    """Remove a stream with its messages and consumers. With -f, this works even if its servers are lost."""
     async with context.jetstream() as api:
         try:
             before = await fetch_stream_info(api, stream, context.all)
@@ -508,7 +528,7 @@ async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -
         contents = f"{pluralize(n, 'message')} and {pluralize(c, 'consumer')}"
         require_force(
             force,
-            f"rm would remove stream {name} with {contents} for good.",
+            f"This would permanently remove stream {name}, with {contents}.",
             command("%js stream rm", name, flags="-f"),
         )
         await api.call(f"STREAM.DELETE.{name}")
@@ -525,8 +545,8 @@ def _purge_body(subject: str | None, seq: int | None, keep: int | None, **_: Any
     "purge",
     example="%js stream purge ORDERS --subject orders.eu.new --keep 3 -f",
     why=(
-        "Messages are removed and the stream stays. Its sequence goes on where it was, so that a number is "
-        "never given twice."
+        "Removes messages but keeps the stream. Sequence numbers continue from where they were, so a "
+        "number is never reused."
     ),
     wire=lambda context: api_request_lines(
         f"STREAM.PURGE.{stream_argument(context)}", _purge_body(**context.values)
@@ -535,17 +555,17 @@ def _purge_body(subject: str | None, seq: int | None, keep: int | None, **_: Any
 @click.argument("stream", required=False)
 @JSON
 @FORCE
-@flag("--subject", help="only messages to this subject")
-@flag("--seq", type=NUMBER, help="only messages before this sequence")
-@flag("--keep", type=NUMBER, help="keep so many")
+@flag("--subject", help="purge only messages on this subject")
+@flag("--seq", type=NUMBER, help="purge only messages before this sequence number")
+@flag("--keep", type=NUMBER, help="keep this many of the newest messages")
 @DRY_RUN
 async def purge(
     context: Context, stream: str | None, force: bool, subject: str | None, seq: int | None, keep: int | None,
     dry_run: bool,
 ) -> Result:  # fmt: skip
-    """Remove messages and keep the stream; its sequence goes on."""
+    """Remove messages from a stream, keeping the stream itself. Sequence numbers are not reset."""
     if seq is not None and keep is not None:
-        raise CommandError("--seq and --keep are two ways to say what stays.", "Use one of them.")
+        raise CommandError("--seq and --keep cannot be used together.", "Use only one of them.")
     if subject is not None:
         check_subject(subject, wildcards=True)
     body = _purge_body(subject, seq, keep)
@@ -554,17 +574,17 @@ async def purge(
         name = before.name
         if dry_run:
             return Request(f"$JS.API.STREAM.PURGE.{name}", body)
-        target = f"messages to {subject}" if subject else "messages"
+        target = f"the messages on {subject}" if subject else "all messages"
         extent = "".join(
             [
-                f" before {seq}" if seq is not None else "",
-                f" but the last {keep}" if keep is not None else "",
-                f", {before.state.messages:,} in all," if not body else "",
+                f" before sequence {seq}" if seq is not None else "",
+                f" except the last {keep}" if keep is not None else "",
+                f" ({before.state.messages:,} in total)" if not body else "",
             ]
         )
         require_force(
             force,
-            f"purge would remove {target}{extent} of stream {name} for good.",
+            f"This would permanently remove {target}{extent} from stream {name}.",
             f"%js {_with_force_flag(context)}",
         )
         response = await api.call(f"STREAM.PURGE.{name}", body)
@@ -574,7 +594,7 @@ async def purge(
     verb = "was" if result.purged == 1 else "were"
     result.heading = f"{pluralize(result.purged, 'message')} of stream {name} {verb} removed"
     if subject and not result.purged:
-        result.notes.append(f"nothing was there on {one_line(subject)}.")
+        result.notes.append(f"there were no messages on {one_line(subject)}.")
     return result
 
 
@@ -587,7 +607,7 @@ def _with_force_flag(context: Context) -> str:
 @STREAM.verb(
     "rmm",
     example="%js stream rmm ORDERS 7 -f",
-    why="One message is removed. Its sequence stays empty: a gap.",
+    why="Removes one message, leaving a gap in the sequence numbers.",
     wire=lambda context: api_request_lines(
         f"STREAM.MSG.DELETE.{stream_argument(context)}", {"seq": context.values["id"]}
     ),
@@ -597,11 +617,13 @@ def _with_force_flag(context: Context) -> str:
 @FORCE
 @DRY_RUN
 async def rmm(context: Context, stream: str | None, id: int | None, force: bool, dry_run: bool) -> Result:
-    """Remove one message; its sequence stays empty."""
+    """Remove one message from a stream, leaving a gap in the sequence numbers."""
     if id is None and stream is not None and stream.isdecimal():
         id, stream = int(stream), None
     if id is None:
-        raise CommandError("rmm needs the sequence of a message.", "For example: %js stream rmm ORDERS 7 -f")
+        raise CommandError(
+            "rmm needs the sequence number of a message.", "For example: %js stream rmm ORDERS 7 -f"
+        )
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
         if dry_run:
@@ -619,7 +641,7 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
         subject = one_line(message["subject"], 60)
         require_force(
             force,
-            f"rmm would remove message {id} ({subject}) of stream {name} for good.",
+            f"This would permanently remove message {id} ({subject}) from stream {name}.",
             command("%js stream rmm", name, id, flags="-f"),
         )
         await api.call(f"STREAM.MSG.DELETE.{name}", {"seq": id})
@@ -640,7 +662,7 @@ def _explain_copy(context: Context) -> list[str]:
     "copy",
     "cp",
     example="%js stream copy ORDERS COPY --subjects 'c.>'",
-    why="The configuration of one stream makes another; messages are not copied.",
+    why="Creates a new stream with the configuration of an existing one. Messages are not copied.",
     wire=_explain_copy,
 )
 @click.argument("source")
@@ -649,7 +671,7 @@ def _explain_copy(context: Context) -> list[str]:
 @JSON
 @DRY_RUN
 async def copy(context: Context, source: str, destination: str, dry_run: bool, **flags: Any) -> Result:
-    """Make a stream with the configuration of another one; its messages are not copied."""
+    """Create a stream with the configuration of another one. Messages are not copied."""
     check_name(destination, "stream")
     async with context.jetstream() as api:
         config = (await fetch_stream_info(api, source)).facts["config"]
@@ -663,8 +685,9 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
             return Request(f"$JS.API.STREAM.CREATE.{destination}", wanted)
         if await find_stream(api, destination) is not None:
             raise CommandError(
-                f"Stream {destination} is there already.",
-                f"Take another name, or change it: %js stream edit {quoted(destination)}",
+                f"Stream {destination} already exists.",
+                "Choose a different name, or change the existing stream: %js stream edit "
+                f"{quoted(destination)}",
             )
         result = StreamInfo(await create_stream(api, wanted))
     result.heading = f"Stream {destination} was created"
@@ -674,14 +697,14 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
 @STREAM.verb(
     "seal",
     example="%js stream seal ORDERS -f",
-    why="An update that says sealed: from then on nothing is added, changed or removed.",
+    why="Updates the stream to mark it as sealed. After that, nothing can be added, changed or removed.",
     wire=lambda context: _explain_update(context, {"sealed": True}),
 )
 @click.argument("stream")
 @FORCE
 @DRY_RUN
 async def seal(context: Context, stream: str, force: bool, dry_run: bool) -> Result:
-    """Close a stream for ever: nothing is added, changed or removed any more."""
+    """Seal a stream permanently, so that nothing can be added, changed or removed."""
     async with context.jetstream() as api:
         before = (await fetch_stream_info(api, stream)).facts
         wanted = {**before["config"], "sealed": True}
@@ -689,7 +712,7 @@ async def seal(context: Context, stream: str, force: bool, dry_run: bool) -> Res
             return Request(f"$JS.API.STREAM.UPDATE.{stream}", wanted)
         require_force(
             force,
-            f"seal would close stream {stream} for ever.",
+            f"This would make stream {stream} read-only, which cannot be undone.",
             command("%js stream seal", stream, flags="-f"),
         )
         change = await update_stream(api, before, wanted, force)

@@ -156,32 +156,33 @@ def _explain_view(context: Context) -> list[str]:
     example="%js stream view ORDERS 10 --subject 'orders.eu.>'",
     records="",
     why=(
-        "Messages are read by their place, one request each, without a consumer: nobody's position changes "
-        "and nothing needs an ack. `next_by_subj` finds the next one that matches."
+        "Reads messages by sequence number, with one request each. No consumer is involved, so no "
+        "consumer's position changes and no acks are needed. `next_by_subj` finds the next matching "
+        "message."
     ),
     wire=_explain_view,
 )
 @click.argument("stream", required=False)
 @click.argument("size", required=False, type=COUNT, default="10")
-@flag("--id", type=NUMBER, help="begin with this sequence")
-@flag("--since", type=DURATION, help="only messages that are not older")
-@switch("--raw", help="only the payloads")
-@flag("--translate", metavar="COMMAND", help="show the payload as this program changes it")
-@flag("--subject", help="only messages to this subject")
-@flag("--match", help="only messages whose payload or a header matches this regular expression")
+@flag("--id", type=NUMBER, help="start at this sequence number")
+@flag("--since", type=DURATION, help="show only messages from this recent period, such as 10m")
+@switch("--raw", help="show only the payloads")
+@flag("--translate", metavar="COMMAND", help="pipe each payload through this program before showing it")
+@flag("--subject", help="show only messages on this subject")
+@flag("--match", help="show only messages whose payload or a header matches this regular expression")
 async def view(
     context: Context, stream: str | None, size: int, id: int | None, since: float | None, raw: bool,
     translate: str | None, subject: str | None, match: str | None,
 ) -> Stored:  # fmt: skip
-    """Show messages of a stream, from the first one on; nothing is consumed."""
+    """Show a stream's messages, oldest first, without consuming them."""
     if id is not None and since is not None:
-        raise CommandError("--id and --since are two ways to say where to begin.", "Use one of them.")
+        raise CommandError("--id and --since cannot be used together.", "Use only one of them.")
     if subject is not None:
         check_subject(subject, wildcards=True)
     if stream is not None and stream.isdecimal() and size == 10:
         size, stream = max(1, int(stream)), None
     if size > _MAX_MESSAGES:
-        raise CommandError(f"{size:,} messages are too many to show.", f"At most {_MAX_MESSAGES:,}.")
+        raise CommandError(f"{size:,} messages are too many to show.", f"The maximum is {_MAX_MESSAGES:,}.")
     body: dict[str, Any] = {"next_by_subj": subject or ">"}
     if since is not None:
         # `start_time` finds the first message; later ones are read by sequence.
@@ -204,7 +205,7 @@ async def view(
     await _translate_payloads(result, translate)
     result.more = len(messages) > size
     if result.more and not raw:
-        result.notes.append(f"there are more; go on with --id {messages[size].seq}")
+        result.notes.append(f"there are more messages; continue with --id {messages[size].seq}")
     return result
 
 
@@ -225,7 +226,9 @@ async def _iter_matching(
     try:
         regex = re.compile(pattern, re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
-        raise CommandError(f"--match is no regular expression: {e}.", "A word matches itself.") from None
+        raise CommandError(
+            f"--match is not a valid regular expression: {e}.", "Fix the expression, or use a plain word."
+        ) from None
     info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
     async for candidate in StreamReader(api, info["config"]).iter_messages(body["next_by_subj"], first=start):
@@ -260,29 +263,30 @@ def _explain_get(context: Context) -> list[str]:
     "get",
     example="%js stream get ORDERS 5",
     records="",
-    why="One message is read by its sequence, or as the newest of a subject. It needs no consumer.",
+    why="Reads one message, either by sequence number or as the last one on a subject. No consumer is "
+    "needed.",
     wire=_explain_get,
 )
 @click.argument("stream", required=False)
 @click.argument("id", required=False, type=NUMBER)
-@flag("--last-for", "-S", help="the newest message to this subject")
+@flag("--last-for", "-S", help="get the last message on this subject")
 @JSON
-@flag("--translate", metavar="COMMAND", help="show the payload as this program changes it")
+@flag("--translate", metavar="COMMAND", help="pipe the payload through this program before showing it")
 async def get(
     context: Context, stream: str | None, id: int | None, last_for: str | None, translate: str | None
 ) -> One:
-    """Show one message of a stream, by its sequence or as the newest of its subject."""
+    """Show one message from a stream, by sequence number or as the last one on a subject."""
     if stream is not None and stream.isdecimal() and id is None and last_for is None:
         id, stream = int(stream), None
     if (id is None) == (last_for is None):
         raise CommandError(
-            "get needs the sequence of a message or a subject, one of the two.",
+            "get needs either a sequence number or a subject, but not both.",
             "For example: %js stream get ORDERS 5, or --last-for orders.new",
         )
     if last_for is not None:
         check_subject(last_for, wildcards=True)
     if id == 0:
-        raise CommandError("No message has the sequence 0.", "The first one is 1.")
+        raise CommandError("There is no message with sequence number 0.", "Sequence numbers start at 1.")
     body = {"seq": id} if id is not None else {"last_by_subj": last_for}
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
@@ -307,13 +311,19 @@ async def _reword_not_found(
     state = (await api.call(f"STREAM.INFO.{stream}"))["state"]
     first, last = state["first_seq"], state["last_seq"]
     if subject is not None:
-        label, hint = f"to {one_line(subject)}", f"Its subjects: %js stream subjects {quoted(stream)}"
+        label, hint = (
+            f"on {one_line(subject)}",
+            f"To list its subjects, run: %js stream subjects {quoted(stream)}",
+        )
     elif id is not None and id > last:
-        label, hint = str(id), f"The last one is {last}." if last else "Nothing was stored yet."
+        label, hint = (
+            str(id),
+            f"The last sequence number is {last}." if last else "Nothing has been stored yet.",
+        )
     elif id is not None and id < first:
-        label, hint = str(id), f"It is gone: the first one is {first}."
+        label, hint = str(id), f"It has been removed; the first sequence number is now {first}."
     else:
-        label, hint = str(id), f"It was removed: %js stream gaps {quoted(stream)}"
+        label, hint = str(id), f"It has been removed. To list the gaps, run: %js stream gaps {quoted(stream)}"
     error.what = f"Stream {stream} has no message {label} (error {error.code})."
     error.hint = hint
     error.args = (error.what, hint)

@@ -159,24 +159,24 @@ _SORT_KEYS: dict[str, Callable[[dict[str, Any]], Any]] = {
     "report",
     example="%js stream report",
     records="",
-    why="One request, answered in pages with the info of every stream; the table is made here.",
+    why="Requests the info of every stream, which the server returns in pages, and builds the table locally.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
-@flag("--subject", help="only those that take messages to this subject")
-@flag("--cluster", help="only those in this cluster")
-@switch("--consumers", "-o", help="most consumers first")
-@switch("--messages", "-m", help="most messages first")
-@switch("--name", "-n", help="by name, as without any of these")
-@switch("--storage", "-t", help="by storage")
-@switch("--raw", "-r", help="plain numbers")
-@flag("--dot", type=FILE, help="write what is copied from where to this file, for graphviz")
-@switch("--leaders", "-l", help="how many streams each server leads")
+@flag("--subject", help="show only streams that capture this subject")
+@flag("--cluster", help="show only streams in this cluster")
+@switch("--consumers", "-o", help="sort by number of consumers, highest first")
+@switch("--messages", "-m", help="sort by number of messages, highest first")
+@switch("--name", "-n", help="sort by name (the default)")
+@switch("--storage", "-t", help="sort by storage type")
+@switch("--raw", "-r", help="show unformatted numbers")
+@flag("--dot", type=FILE, help="write a Graphviz graph of the mirrors and sources to this file")
+@switch("--leaders", "-l", help="show how many streams each server leads")
 @ALL
 async def report(
     context: Context, subject: str | None, cluster: str | None, raw: bool, dot: Path | None, leaders: bool,
     all: bool, name: bool, **sort_flags: bool,
 ) -> StreamReport:  # fmt: skip
-    """Show all streams with their numbers."""
+    """Show statistics for all streams."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         streams = await list_streams(api, subject, unavailable)
@@ -212,17 +212,17 @@ def _to_dot(result: StreamReport) -> str:
 
 #: The flags that select streams.
 filter_flags = combine_flags(
-    flag("--server-name", help="with a replica on this server"),
-    flag("--cluster", help="in this cluster"),
-    switch("--empty", help="without a message"),
-    flag("--idle", type=DURATION, help="without a new message or delivery for so long"),
-    flag("--created", type=DURATION, help="made so long ago or longer"),
-    flag("--consumers", type=Number(-1), default="-1", help="with at most so many consumers"),
-    flag("--subject", help="that take messages to this subject"),
-    flag("--replicas", type=NUMBER, help="with at most so many replicas"),
-    switch("--sourced", help="that copy from others"),
-    switch("--mirrored", help="that mirror another"),
-    flag("--leader", help="led by this server"),
+    flag("--server-name", help="match streams with a replica on this server"),
+    flag("--cluster", help="match streams in this cluster"),
+    switch("--empty", help="match streams that have no messages"),
+    flag("--idle", type=DURATION, help="match streams with no new message or delivery for this long"),
+    flag("--created", type=DURATION, help="match streams that are at least this old"),
+    flag("--consumers", type=Number(-1), default="-1", help="match streams with at most this many consumers"),
+    flag("--subject", help="match streams that capture this subject"),
+    flag("--replicas", type=NUMBER, help="match streams with at most this many replicas"),
+    switch("--sourced", help="match streams that have sources"),
+    switch("--mirrored", help="match streams that are mirrors"),
+    flag("--leader", help="match streams led by this server"),
 )
 
 
@@ -231,23 +231,23 @@ filter_flags = combine_flags(
     "query",
     example="%js stream find --subject orders.new",
     records="",
-    why="One request, answered in pages with the info of every stream; what is asked for is looked up here.",
+    why="Requests the info of every stream, which the server returns in pages, and filters it locally.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @filter_flags
-@switch("--names", "-n", help="only the names")
-@switch("--invert", help="the others")
+@switch("--names", "-n", help="show only the names")
+@switch("--invert", help="select the streams that do not match")
 @flag(
     "--expression",
-    help="for which this is so: 'state.messages > 10'; config, state and info are as --json has them",
+    help="match a condition on config, state and info (see --json), such as 'state.messages > 10'",
 )
-@flag("--api-level", type=NUMBER, help="that need at least this level of the API")
-@flag("--holds", help="that hold a message to this subject now")
+@flag("--api-level", type=NUMBER, help="match streams that need at least this API level")
+@flag("--holds", help="match streams that currently hold a message on this subject")
 async def find(
     context: Context, names: bool, invert: bool, expression: str | None, api_level: int | None,
     holds: str | None, **flags: Any
 ) -> Listing:  # fmt: skip
-    """List the streams for which everything that is asked is so."""
+    """Find the streams that match all of the flags."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         matches, filtered = await find_streams(
@@ -345,17 +345,18 @@ def _seconds_since(info: dict[str, Any], stamp: str | None) -> float:
     "gaps",
     example="%js stream gaps ORDERS",
     records="",
-    why="With deleted_details in the request, the info names the sequences that are empty.",
+    why="When the request includes deleted_details, the stream info lists the sequence numbers of deleted "
+    "messages.",
     wire=lambda context: api_request_lines(
         f"STREAM.INFO.{stream_argument(context)}", {"deleted_details": True}
     ),
 )
 @click.argument("stream", required=False)
-@switch("--force", "-f", help="accepted: nothing is ever asked")
-@switch("--progress", default=True, help="accepted: it is quick")
+@switch("--force", "-f", help="ignored: no confirmation is needed")
+@switch("--progress", default=True, help="ignored: no progress bar is shown")
 @JSON
 async def gaps(context: Context, stream: str | None, force: bool, progress: bool) -> Listing:
-    """List the sequences between the first and the last message that are empty."""
+    """List the gaps in a stream's sequence numbers, between its first and last message."""
     async with context.jetstream() as api:
         info = await fetch_stream_info(api, stream, context.all, deleted_details=True)
     ranges = list(consecutive_ranges(info.state.deleted))
@@ -368,7 +369,7 @@ async def gaps(context: Context, stream: str | None, force: bool, progress: bool
     )
     missing = info.state.num_deleted - sum(b - a + 1 for a, b in ranges)
     if missing > 0:
-        result.notes.append(f"{missing:,} more were removed; the server does not say which.")
+        result.notes.append(f"{missing:,} more were removed, but the server does not report which ones.")
     return result
 
 
@@ -433,14 +434,14 @@ class Bars(Info):
     "graph",
     example="%js stream graph ORDERS",
     records="",
-    why="The info of the stream with its subjects; the bars are drawn here.",
+    why="Requests the stream info, including its subjects, and draws the bars locally.",
     wire=lambda context: api_request_lines(
         f"STREAM.INFO.{stream_argument(context)}", {"subjects_filter": ">"}
     ),
 )
 @click.argument("stream", required=False)
 async def graph(context: Context, stream: str | None) -> Result:
-    """Show as bars how full a stream is and what its subjects hold; %natslab view stream is live."""
+    """Show a stream's usage and messages per subject as bars. For a live view, use %natslab view stream."""
     async with context.jetstream() as api:
         info = await fetch_stream_info(api, stream, context.all)
         subjects = (
