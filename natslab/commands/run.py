@@ -290,7 +290,9 @@ def parse(
     Published 5 bytes to orders.new
     """
     if not isinstance(line, str) or not (body is None or isinstance(body, str)):
-        raise CommandError("A line is text.", "parse('pub orders.new hello')")
+        raise CommandError(
+            "The command and its body must be strings.", "For example: parse('pub orders.new hello')"
+        )
     try:
         argv = shell_words.split(line)
         args = argv[1:] if argv and argv[0] == "nats" else argv
@@ -299,11 +301,13 @@ def parse(
         parsed = parse_command(line, names, python, body is not None)
         if body is not None and parsed.verb is not None and not parsed.verb.takes_body:
             raise CommandError(
-                f"{parsed.verb.name} takes no cell body.", f"Write it with one %: %{parsed.path} …"
+                f"{parsed.verb.name} does not accept a cell body.",
+                f"Use a line magic, with a single %: %{parsed.path} …",
             )
         if body == "" and parsed.verb is not None:
             raise CommandError(
-                "The cell body is empty.", f"Write it under the line, or send nothing: %{parsed.path} … ''"
+                "The cell body is empty.",
+                f"Write the content below the first line, or pass an empty argument: %{parsed.path} … ''",
             )
         if body and python and parsed.path != "natslab proves":  # its body is a complete cell
             parsed.notes += shell_words.body_expression_notes(
@@ -312,7 +316,7 @@ def parse(
     except NatslabError:
         raise
     except RecursionError:
-        raise CommandError("The line is too deeply nested.", "Make it simpler.") from None
+        raise CommandError("The command is nested too deeply.", "Simplify it.") from None
     return Command(line, parsed, body, names)
 
 
@@ -320,15 +324,14 @@ def _parse_script(args: list[str], body: str | None, variables: Mapping[str, Any
     """Return the Script in a cell body. Raises CommandError for extra arguments or no commands."""
     if len(args) > 1:
         raise CommandError(
-            f"script cannot use the words {' '.join(args[1:])!r}.", "Put the lines in the cell body."
+            f"Unexpected argument {' '.join(args[1:])!r} for script.", "Put the commands in the cell body."
         )
     if body is None:
         raise CommandError(
-            "script takes its lines from the cell body.", "Write %%nats script, and one line under the other."
+            "script reads its commands from the cell body.",
+            "Use %%nats script, followed by one command per line.",
         )
     lines = shell_words.split_script(body)
     if not lines:
-        raise CommandError(
-            "There is no line in the cell body.", "Write for example: nats pub orders.new hello"
-        )
+        raise CommandError("The cell body contains no commands.", "For example: nats pub orders.new hello")
     return Script(lines, variables)
