@@ -48,7 +48,6 @@ _TERMINAL_WORDING = [
         (r"the cell body", "a pipe"),
         (r"leave out --server to use the lab of this notebook", "name another one: --server"),
         (r"on the lab of this notebook", "in a terminal"),
-        (r"and go on:\s+the (\w+)\s+gather\s+in\s+the\s+handle", r"and print the \1 as they come"),
     )
 ]
 

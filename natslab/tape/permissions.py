@@ -114,6 +114,20 @@ class Permissions(Struct, frozen=True):
         """Return whether the server would accept `right`, other than as a reply under allow_responses."""
         return self.passes_allow_list(right) and not self.denials(right)
 
+    def _lists_all(self, right: Right) -> bool:
+        """Return whether the allow list permits every subject that `right` stands for.
+
+        The server takes a published `>` for one token, but here it stands for any number, as in ack subjects.
+        """
+        if right.operation == "publish" and right.subject.endswith(".>"):
+            longer = replace(right, subject=f"{right.subject[:-1]}*.>")
+            return self.passes_allow_list(right) and self.passes_allow_list(longer)
+        return self.passes_allow_list(right)
+
+    def covers(self, right: Right) -> bool:
+        """Return whether the server would accept every subject that the pattern of `right` stands for."""
+        return self._lists_all(right) and not self.denials(right)
+
     def rule(self, right: Right) -> str:
         """Return a clause that explains why `right` is refused; "" if it is allowed."""
         operation, allow = right.operation, self.rules(right.operation).allow
@@ -139,7 +153,7 @@ class Permissions(Struct, frozen=True):
         allow list becomes just this right.
         """
         rules, denials = self.rules(right.operation), self.denials(right)
-        allow = rules.allow if self.passes_allow_list(right) else (*rules.allow, right.entry)
+        allow = rules.allow if self._lists_all(right) else (*rules.allow, right.entry)
         if ">" in denials:  # everything was denied, so allow only this
             allow = (right.entry,)
         return self.with_rules(
@@ -211,8 +225,8 @@ class Violation(Struct, frozen=True, kw_only=True):
     def is_fixed_by(self, permissions: Permissions) -> bool:
         """Return whether a user with `permissions` would no longer cause this violation."""
         return (
-            permissions.allows(self.right)
-            or permissions.allows(self.wanted)
+            permissions.covers(self.right)
+            or permissions.covers(self.wanted)
             or (self.kind == "answer" and permissions.responses != 0)
         )
 

@@ -89,6 +89,17 @@ def test_expired_and_revoked_users_are_rejected(server: str, wait_for: Callable[
     assert _refused(f"rtt {server} --creds old.creds")
 
 
+def test_removed_user_can_be_revoked_by_its_public_key(server: str) -> None:
+    go("auth user add gone TEAM --credential gone.creds")
+    key = go("auth user info gone TEAM").json()["sub"]
+    go("auth user rm gone TEAM -f")
+    go(f"rtt {server} --creds gone.creds")
+    refused(f"auth user rm {key} TEAM --revoke", CommandError, key, "-f")
+    go(f"auth user rm {key} TEAM --revoke -f")
+    push_account(server)
+    assert _refused(f"rtt {server} --creds gone.creds")
+
+
 def _refused(line: str) -> bool:
     try:
         go(line)

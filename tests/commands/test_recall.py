@@ -10,9 +10,9 @@ import pytest
 
 from natslab.commands import parse
 from natslab.commands.learning import own_run
-from natslab.commands.learning.recall import RecallCard
+from natslab.commands.learning.recall import RecallCard, RecallQuestion
 from natslab.errors import CommandError
-from natslab.learning import progress
+from natslab.learning import editions, lessons, notebook_file, progress
 from natslab.learning.progress import Record
 from natslab.session import current_session
 from tests.kit.refusals import assert_message, raises
@@ -42,6 +42,17 @@ def test_recall_varies_the_question_and_records_progress(folder: Path, snapshot)
     assert text_of(card) == snapshot
     standing = {key[2]: how for key, (how, _) in progress.standings(progress.read_records(folder)).items()}
     assert standing == {"copies": "sure", "late": "shaky", "gone": "shaky"}
+
+
+@pytest.mark.parametrize("path", sorted(lessons.shipped().glob("*.ipynb")), ids=lambda path: path.stem)
+def test_result_recorded_with_other_wording_is_read_from_the_lesson(path: Path) -> None:
+    notebook = notebook_file.read(path)
+    for exercise in editions.find_exercises(notebook):
+        if exercise.kind == "bet":
+            question = RecallQuestion(Record(path.name[:2], "bet", exercise.id, False, values=["reworded"]))
+            options = question.original.bet.options
+            if options and not question.original.band and not all(map(str.isdecimal, options)):
+                assert set(question.note.values) <= set(options), exercise.id
 
 
 def test_each_recall_uses_different_numbers(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -260,6 +260,18 @@ def test_frozen_server_is_not_shown_as_meta_leader(hub: PanelSession, lab: Lab) 
     panel.wait("state", lambda m: m["servers"]["rows"][0]["meta"])
 
 
+def test_client_row_marks_counts_that_begin_at_a_reconnect(hub: PanelSession, lab: Lab) -> None:
+    panel = opened(hub)
+    parse("sub orders --as billing").run()
+
+    def billing(state):
+        return next((row for row in state["clients"]["rows"] if row["name"] == "billing"), {})
+
+    assert "reconnected" not in billing(panel.wait("state", billing))
+    lab.server("n1").restart()
+    panel.wait("state", lambda state: billing(state).get("reconnected"))
+
+
 def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> None:
     with natslab.Lab.leafnodes("hub", ("edge1",)) as lab:
         panel = opened(hub)

@@ -84,6 +84,7 @@ export interface ClientRow {
   in: number; // messages that the client sent to the server
   out: number;
   waiting: number; // bytes pending for the client
+  reconnected?: boolean; // then `in` and `out` count only since the last reconnect
 }
 
 export interface ViewRow {

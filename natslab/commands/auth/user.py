@@ -10,7 +10,7 @@ import click
 
 from natslab._util import notices
 from natslab._util.text import available_hint, command, quoted
-from natslab.auth import store
+from natslab.auth import keys, store
 from natslab.auth.store import Account, User
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import (
@@ -245,8 +245,17 @@ def list_users(context: Context, account: str | None, operator: str | None, name
 def rm(
     context: Context, name: str | None, account: str | None, operator: str | None, revoke: bool, force: bool
 ) -> Text:
-    """Remove a user's files. Its credentials keep working unless the user is revoked."""
+    """Remove a user's files. Its credentials keep working unless the user is revoked.
+
+    To revoke a user whose files are already gone, give its public key as the name, with --revoke.
+    """
     owner = find_account(operator, account)
+    if revoke and name and keys.is_public(name, "user") and all(u.subject != name for u in owner.users()):
+        retry = command(
+            "%nats auth user rm", name, owner.name, flags=f"--revoke {common.forced_flags(operator)}"
+        )
+        require_force(force, f"This revokes the user {name}.", retry)
+        return _revoke(owner, name, Text(f"The user {name} was revoked."))
     user = _find_user(owner, name)
     if (managed := common.lab_operator()) and user.subject in managed.users:
         raise CommandError(
@@ -256,15 +265,19 @@ def rm(
     flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
     retry = command("%nats auth user rm", user.name, owner.name, flags=flags)
     require_force(force, f"This removes the user {user.name} and its key.", retry)
-    if revoke:
-        owner.section("revocations", {})[user.subject] = int(time.time())
-        owner.save()
-    user.remove()
     result = Text(f"The user {user.name} was removed.")
     if revoke:
-        result.notes.append(
-            f"servers will reject the user after you run {command('%nats auth account push', owner.name)}"
-        )
+        _revoke(owner, user.subject, result)
+    user.remove()
+    return result
+
+
+def _revoke(account: Account, key: str, result: Text) -> Text:
+    """Revoke a user's public key in the account's JWT, and return `result` with a note about pushing it."""
+    account.section("revocations", {})[key] = int(time.time())
+    account.save()
+    push = command("%nats auth account push", account.name)
+    result.notes.append(f"servers will reject the user after you run {push}")
     return result
 
 

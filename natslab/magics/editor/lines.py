@@ -219,7 +219,7 @@ def _command_help(row: str, command: Group | Verb, path: list[Group], start: int
     It is a dict of from, to, title, says, usage and example.
     """
     full_name = " ".join([*(group.name or "" for group in path), command.name or ""])
-    usage, description = f"%{full_name} VERB …", command.help or ""
+    usage, description = f"%{full_name} COMMAND …", command.help or ""
     if isinstance(command, Verb):
         ctx = click.Context(command, info_name=full_name)
         usage = f"%{full_name} {' '.join([*command.collect_usage_pieces(ctx)[1:], '[FLAGS]'])}"

@@ -218,11 +218,12 @@ class LabPanel:
                     str(connection.get("name") or connection.get("mqtt_client", "")),
                 )
                 managed = registry.is_managed(server, cid)
-                rows.append(
-                    client_row(
-                        registry.get_label(server, cid, client_name), server, connection, managed=managed
-                    )
-                )
+                label = registry.get_label(server, cid, client_name)
+                row = client_row(label, server, connection, managed=managed)
+                # The server counts messages per connection, but the views count them per client.
+                if managed and getattr(registry.clients.get(label), "stats", {}).get("reconnects"):
+                    row["reconnected"] = True
+                rows.append(row)
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
         return limit_rows(rows, MAX_CLIENTS, len(rows))
 

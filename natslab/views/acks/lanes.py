@@ -214,7 +214,7 @@ class Lanes:
         """Return the mark with a consumer's name (in font class `size`), its clients and a tooltip."""
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
         title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
-        clients = list(consumer.clients)
+        clients = consumer.workers
         pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
         if clients:
             shared = len(clients) > 1
@@ -330,7 +330,8 @@ class Lanes:
             (format_int(consumer.delivered), "t12 w6 num"),
         )
         pen.label("floor", a - 9, y, [("ack floor ", "t12 ink3 end"), floor])
-        pen.label("delivered", b + 8, y, [("delivered ", "t12 ink3"), delivered])
+        # The label is above the undelivered messages, so its arrow points back at the line.
+        pen.label("delivered", b + 6, y, [("← delivered ", "t12 ink3"), delivered])
         if b - a >= 9:
             pen.add(*self.draw_bracket(consumer, a + 7, b - 6, y))
         return pen.marks
@@ -602,7 +603,7 @@ class Lanes:
 
         Labels that would hit one of `boxes` are dropped; the boxes of the others are appended to it.
         """
-        if len(consumer.clients) < 2:
+        if len(consumer.workers) < 2:
             return []
         runs: list[tuple[str, list[int]]] = []
         for seq in seqs:

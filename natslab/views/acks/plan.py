@@ -249,7 +249,7 @@ def floor_label_width(plan: Plan, consumer: Consumer) -> float:
 
 def delivered_label_width(consumer: Consumer) -> float:
     """Return the pixels needed by the label right of a consumer's delivered line."""
-    return text_width("delivered ", "t12") + text_width(format_int(consumer.delivered), "t12 w6") + 8
+    return text_width("← delivered ", "t12") + text_width(format_int(consumer.delivered), "t12 w6") + 8
 
 
 def _plan_mosaic(

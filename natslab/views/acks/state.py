@@ -129,6 +129,11 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     changed: float = -9.0  # tape seconds of the newest event about it
 
     @property
+    def workers(self) -> list[str]:
+        """The names of its clients, without the lab's second client for `--hold` if "you" is among them."""
+        return [name for name in self.clients if name != "hold" or "you" not in self.clients]
+
+    @property
     def key(self) -> str:
         """The consumer's key in `state.consumers`, e.g. "ORDERS/billing"."""
         return f"{self.stream}/{self.name}"

@@ -38,6 +38,7 @@ export function Clients({ state }: { state: Snapshot }) {
                   row.own ? trans.__('of this lab') : row.lang || trans.__('from outside'),
                   servers.total > 1 && trans.__('on %1', row.server),
                   trans._n('%1 subscription', '%1 subscriptions', row.subscriptions),
+                  !!row.reconnected && trans.__('counted since reconnect'),
                   row.waiting > 0 && trans.__('%1 wait for it', formatBytes(row.waiting))
                 ]}
               />
