@@ -33,9 +33,18 @@ class Attempt:
         """A message for the author if the check rejects the solution or accepts something else, or ""."""
         done = self.verdict.startswith(SIGNS["done"])
         if self.kind == "solution":
-            return "" if done else "The check refuses the solution. Did a wrong one leave something behind?"
+            return (
+                ""
+                if done
+                else (
+                    "The check rejects the solution. A wrong solution that ran earlier may have left "
+                    "state behind."
+                )
+            )
         if done:
-            return f"The check accepts the {self.kind}. Add an assert that tells it from the solution."
+            return (
+                f"The check accepts the {self.kind}. Add an assert that distinguishes it from the solution."
+            )
         return ""
 
 

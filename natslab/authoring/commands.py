@@ -13,11 +13,21 @@ from natslab.errors import CommandError
 
 @click.command()
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
-@click.option("--only", multiple=True, metavar="00,03", help="These lessons from now on; or all.")
-@click.option("--add", multiple=True, type=click.Path(path_type=Path), help="A lesson of your own.")
-@click.option("--reset", multiple=True, metavar="NAME", help="Put a lesson back; the work is kept beside it.")
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="00,03",
+    help="Select these lessons for the folder from now on, or `all`.",
+)
+@click.option("--add", multiple=True, type=click.Path(path_type=Path), help="Add a lesson that you wrote.")
+@click.option(
+    "--reset",
+    multiple=True,
+    metavar="NAME",
+    help="Restore a lesson to its original state; the learner's work is saved in a copy.",
+)
 def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: tuple[str, ...]) -> None:
-    """Write learners' copies of the lessons into a folder, never over somebody's work."""
+    """Write learners' copies of the lessons to a folder, without overwriting anyone's work."""
     from natslab.authoring.handout import hand_out
 
     numbers = [number.strip() for value in only for number in value.strip(", ").split(",")]
@@ -30,23 +40,25 @@ def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: t
 @click.command()
 @click.argument("name", type=click.Path(path_type=Path))
 def new(name: Path) -> None:
-    """Write the skeleton of a lesson of your own: natslab new 60-parking-garage."""
+    """Create a new lesson from a template, for example: natslab new 60-parking-garage."""
     from natslab.authoring import skeleton
     from natslab.learning.lessons import catalogue
 
     path = skeleton.write_skeleton(name.expanduser())
-    click.echo(f"Wrote {path}, with a bet and a task.")
+    click.echo(f"Wrote {path}, with a prediction and a task.")
     for lesson in catalogue():
         if lesson[:2] == path.name[:2]:
-            click.echo(f"{lesson} has this number too: where a folder has both, call yours {path.stem}.")
-    click.echo(f"Change it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
+            click.echo(f"{lesson} has the same number. In a folder with both, refer to yours as {path.stem}.")
+    click.echo(f"Edit it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
 
 
 @click.command()
 @click.argument("notebooks", nargs=-1, required=True, type=click.Path(path_type=Path))
-@click.option("--timeout", type=int, default=60, show_default=True, help="Seconds that a cell may take.")
+@click.option(
+    "--timeout", type=int, default=60, show_default=True, help="The time limit for each cell, in seconds."
+)
 def store(notebooks: tuple[Path, ...], timeout: int) -> None:
-    """Run lessons of your own and store their outputs, which `natslab test` compares."""
+    """Run your own lessons and store their outputs, which `natslab test` compares later."""
     from natslab.authoring import outputs
 
     problems: list[str] = []

@@ -50,28 +50,33 @@ def read_notebook(path: Path) -> Any:
     try:
         text = decode_text(read_bytes(path))
     except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Name a notebook.") from None
+        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Specify an existing notebook.") from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", "Clear its outputs and save it again.") from None
     except ValueError:
         raise CommandError(
-            f"{path} is no notebook: it is no text.", "Name a file that ends in .ipynb."
+            f"{path} is not a notebook, because it is not a text file.",
+            "Specify a file whose name ends in .ipynb.",
         ) from None
     if not text.strip():
-        raise CommandError(f"{path} is empty.", "Save the notebook again, or take it from a copy.")
+        raise CommandError(f"{path} is empty.", "Save the notebook again, or restore it from a backup.")
     if all(mark.search(text) for mark in _CONFLICT_MARKS):
         raise CommandError(
-            f"{path} has the marks of a merge conflict (<<<<<<<).", "Choose one side of each of them."
+            f"{path} contains merge conflict markers (<<<<<<<).", "Resolve the conflicts, then try again."
         )
     try:
         load_json(text)
     except ValueError as e:
-        raise CommandError(f"{path} is not a notebook: {e}.", "Name a file that ends in .ipynb.") from None
+        raise CommandError(
+            f"{path} is not a notebook: {e}.", "Specify a file whose name ends in .ipynb."
+        ) from None
     try:
         notebook = nbformat.reads(text, as_version=4)  # type: ignore[no-untyped-call]
         notebook_file.check_shape(notebook)
     except Exception:
-        raise CommandError(f"{path} is not a notebook.", "Name a file that ends in .ipynb.") from None
+        raise CommandError(
+            f"{path} is not a notebook.", "Specify a file whose name ends in .ipynb."
+        ) from None
     return notebook
 
 
@@ -99,10 +104,13 @@ def run_to_html(
             progress.run(_execute(notebook, path.parent, timeout, progress, scrub))
         except CellExecutionError as e:
             reason = " ".join(f"{e.ename}: {e.evalue}".split())
-            failed = CommandError(f"{path.name}: {progress} failed: {reason}", f"The page has it: {output}")
+            failed = CommandError(
+                f"{path.name}: {progress} failed: {reason}", f"The exported page shows the error: {output}"
+            )
         except CellTimeoutError:
             failed = CommandError(
-                f"{path.name}: {progress} took longer than {timeout} s.", "Give it more: --timeout 300"
+                f"{path.name}: {progress} took longer than {timeout} s.",
+                "Raise the time limit: --timeout 300",
             )
         except DeadKernelError:
             failed = CommandError(f"{path.name}: the kernel died.", "Run it in JupyterLab to see why.")
@@ -272,5 +280,5 @@ def _write(path: Path, text: str) -> None:
             out.write(text.encode(errors="replace"))
     except OSError as e:
         raise CommandError(
-            f"{path} cannot be written: {e.strerror}.", "Name another file: -o page.html"
+            f"{path} cannot be written: {e.strerror}.", "Choose another output file: -o page.html"
         ) from None

@@ -30,7 +30,9 @@ def hand_out(
     """
     problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():
-        raise CommandError(f"{folder} holds the authors' editions.", "Name another folder.")
+        raise CommandError(
+            f"{folder} contains the author's editions of the lessons.", "Choose another folder."
+        )
     custom = _read_added(folder, add)
     names = sorted({*lessons.catalogue(folder), *custom})
     damage: list[str] = []
@@ -53,24 +55,29 @@ def hand_out(
             kept_names = lessons.stage_copies(batch, lessons.shipped(), folder, chosen, added, skipped)
     except OSError as e:
         raise CommandError(
-            f"The lessons cannot be copied to {folder}: {e.strerror}.", "Name another folder."
+            f"The lessons cannot be copied to {folder}: {e.strerror}.", "Choose another folder."
         ) from None
     lines = []
     for path in to_reset:
         backup = lessons.reset_lesson(path)
-        lines.append(f"Reset: {path.name}" + (f"; what was written is in {backup.name}" if backup else ""))
+        lines.append(
+            f"Reset: {path.name}" + (f"; the learner's work was saved as {backup.name}" if backup else "")
+        )
     if to_reset:  # a lesson that was reset is no longer damaged or changed
         skipped = [problem for problem in skipped if lessons.MANIFEST in problem]
         kept_names = lessons.lay_out(lessons.shipped(), folder, skipped)
     problems += dict.fromkeys(skipped if only else damage + skipped)
-    lines += [f"Kept as it was left: {name}" for name in kept_names]
+    lines += [f"Kept because it was changed: {name}" for name in kept_names]
     lines += [f"{name}: {notice}" for name, notebook in custom.items() for notice in _notices(notebook)]
     if any(marks.is_marked(cell) for notebook in custom.values() for cell in notebook.cells):
         lines.append(
-            f"The copies have no solutions; yours are in {folder / course.ADDED_FOLDER}, readable by all."
+            f"The copies contain no solutions. Yours are in {folder / course.ADDED_FOLDER}, where anyone "
+            "can read them."
         )
     if removed := before - set(folder.glob("*.ipynb")):
-        lines.append(f"Took away {pluralize(len(removed), 'untouched lesson')}; --only all brings all back.")
+        lines.append(
+            f"Removed {pluralize(len(removed), 'unchanged lesson')}. Use --only all to restore every lesson."
+        )
     return [*lines, f"{folder} has {pluralize(len(lessons.lesson_names(folder)), 'lesson')}."]
 
 
@@ -80,11 +87,11 @@ def _notices(notebook: Any) -> Iterator[str]:
         if not {editions.WRONG, editions.AGAIN}.isdisjoint(editions.tags_of(cell)):
             continue
         if marks.is_whole_solution(cell):
-            yield f"all of cell {number} is a gap, because its nbgrader metadata calls it a solution."
+            yield f"all of cell {number} becomes a gap, because its nbgrader metadata marks it as a solution."
         elif marks.has_unknown_mark(cell):
             yield (
-                f"learners get what looks like a solution in cell {number}. "
-                f"To hide it, put it between {editions.BEGIN} and {editions.END}."
+                f"learners will see what looks like a solution in cell {number}. To hide it, put it "
+                f"between {editions.BEGIN} and {editions.END}."
             )
 
 
@@ -107,12 +114,13 @@ def _read_added(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
         rules.check_name(path.name)
         if path.resolve() == (folder / path.name).resolve():
             raise CommandError(
-                f"{path} lies where its learner's copy has to go.", "Hand out to another folder."
+                f"{path} would be overwritten by its learner's copy.", "Write the copies to another folder."
             )
         if "lesson" in notebooks[path.name].metadata.get("natslab", {}):
             raise CommandError(
                 f"{path} is a learner's copy.",
-                "Add the notebook that has the solutions; if this is it, run natslab store on it first.",
+                "Add the notebook that has the solutions. If this is that notebook, run natslab store on "
+                "it first.",
             )
         rules.check_distinct(path.name, notebooks[path.name], others)
         others[path.name] = path

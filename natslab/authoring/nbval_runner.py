@@ -38,14 +38,16 @@ def run_notebook_tests(
     source = shipped()
     chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
     if not chosen:
-        raise CommandError(f"There are no notebooks in {source}.", "Name one: natslab test my.ipynb")
+        raise CommandError(
+            f"There are no notebooks in {source}.", "Specify a notebook: natslab test my.ipynb"
+        )
     with tempfile.TemporaryDirectory(prefix="natslab-test-") as folder:
         notebooks_by_name: dict[str, Any] = {}
         unreadable = []
         for path in chosen:
             target = Path(folder) / path.name
             if target.exists():
-                raise CommandError(f"Two notebooks are called {path.name}.", "Test them one after the other.")
+                raise CommandError(f"Two notebooks are called {path.name}.", "Test them in separate runs.")
             try:
                 notebook = notebooks_by_name[path.name] = execute.read_notebook(path)
             except CommandError as e:
@@ -78,7 +80,7 @@ def run_notebook_tests(
             runs = [[*run[:-1], f"--junitxml=results-{i}.xml", run[-1]] for i, run in enumerate(runs)]
         codes = _run_parallel(runs, jobs, folder)
         if retry and (failed := [run for run, code in zip(runs, codes, strict=True) if code]):
-            click.echo("What failed runs once more, alone.")
+            click.echo("Rerunning the failed notebooks, one at a time.")
             codes = _run_parallel(failed, 1, folder)
         for name, notebook in notebooks_by_name.items():
             if not (source / name).exists() and any(map(marks.is_marked, notebook.cells)):
@@ -96,7 +98,7 @@ def _test_tasks(lesson: Path, timeout: int) -> int:
             for attempt in attempt_tasks(lesson, timeout)
         ]
     except CommandError as e:
-        results = [("tasks", "they cannot be tried", f"{e.what} {e.hint}")]
+        results = [("tasks", "they cannot be run", f"{e.what} {e.hint}")]
     return _report(lesson, results)
 
 
@@ -129,7 +131,9 @@ def _merge_junit(results: list[Path], junit: Path) -> None:
         with rewriting(junit) as out:
             ElementTree.ElementTree(root).write(out, encoding="utf-8", xml_declaration=True)
     except OSError as e:
-        raise CommandError(f"{junit} cannot be written: {e.strerror}.", "Name another file.") from None
+        raise CommandError(
+            f"{junit} cannot be written: {e.strerror}.", "Choose another output file."
+        ) from None
 
 
 def _run_parallel(runs: list[list[str]], jobs: int, folder: str) -> list[int]:

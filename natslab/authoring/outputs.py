@@ -39,7 +39,7 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
         ]
         location = f"{name}: the cell `{''.join(lines[:1])}`"
 
-    hint = "Run it in JupyterLab, from a restarted kernel, to see why."
+    hint = "To see why, restart the kernel in JupyterLab and run the notebook there."
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(notebook):
         try:
             NotebookClient(
@@ -51,10 +51,10 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
             raise CommandError(f"{location} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
         except CellTimeoutError:
             raise CommandError(
-                f"{location} took longer than {timeout} s.", "Give it more: --timeout 300"
+                f"{location} took longer than {timeout} s.", "Raise the time limit: --timeout 300"
             ) from None
         except DeadKernelError:
-            raise CommandError(f"{location} ended with its kernel.", hint) from None
+            raise CommandError(f"{location} caused the kernel to exit.", hint) from None
 
 
 def run_lesson(path: Path, timeout: int = 60) -> Any:
@@ -90,7 +90,9 @@ def store(path: Path, timeout: int) -> None:
     mtime = path.stat().st_mtime_ns if path.is_file() else None
     notebook = run_lesson(path, timeout)
     if not path.is_file() or path.stat().st_mtime_ns != mtime:
-        raise CommandError(f"{path} was changed while it ran, and stays so.", "Store it again.")
+        raise CommandError(
+            f"{path} changed during the run, so its outputs were not saved.", "Run `natslab store` again."
+        )
     write_notebook(path, notebook)
 
 
@@ -103,5 +105,5 @@ def write_notebook(path: Path, notebook: Any) -> None:
             out.write(f"{nbformat.writes(notebook)}\n".encode())  # type: ignore[no-untyped-call]
     except OSError as e:
         raise CommandError(
-            f"{path} cannot be written: {e.strerror}.", "Name a folder that is there, and yours."
+            f"{path} cannot be written: {e.strerror}.", "Choose an existing folder that you can write to."
         ) from None

@@ -17,11 +17,11 @@ def check_name(name: str) -> None:
     """Raise CommandError unless `name` is a valid lesson file name that no shipped lesson has."""
     if not course.LESSON_NAME.fullmatch(name):
         raise CommandError(
-            f"{name} is no name for a lesson.",
-            "Call it by two digits and words, with hyphens between them: 60-parking-garage.ipynb",
+            f"{name} is not a valid lesson name.",
+            "Use two digits followed by words, separated by hyphens: 60-parking-garage.ipynb",
         )
     if name in lessons.catalogue():
-        raise CommandError(f"natslab has a lesson {name} already.", "Give yours another name.")
+        raise CommandError(f"natslab already has a lesson called {name}.", "Choose another name for yours.")
 
 
 def read_lesson(path: Path) -> Any:
@@ -39,7 +39,10 @@ def read_lesson(path: Path) -> Any:
         (exercise.kind, exercise.id) for exercise in editions.find_exercises(notebook)
     ).items():
         if times > 1:
-            raise CommandError(f"{path.name} has {times} {kind}s called {name}.", "Give each its own name.")
+            raise CommandError(
+                f"{path.name} has {times} {editions.KIND_NAMES[kind]}s called {name}.",
+                "Give each of them a unique name.",
+            )
     number = path.name[:3] if course.LESSON_NAME.fullmatch(path.name) else ""
     notebook.nbformat_minor = max(notebook.nbformat_minor, 5)  # the first version with cell ids
     for cell in notebook.cells:
@@ -67,7 +70,7 @@ def check_distinct(name: str, notebook: Any, others: Mapping[str, Path]) -> None
         for exercise in exercises:
             if (exercise.kind, exercise.id) in keys:
                 raise CommandError(
-                    f"{name} and {other_name} have the same number, "
-                    f"and both a {exercise.kind} called {exercise.id}.",
-                    f"Give your {exercise.kind} another name, or your lesson another number.",
+                    f"{name} and {other_name} have the same number, and both have a "
+                    f"{editions.KIND_NAMES[exercise.kind]} called {exercise.id}.",
+                    f"Rename your {editions.KIND_NAMES[exercise.kind]}, or give your lesson another number.",
                 )

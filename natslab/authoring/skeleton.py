@@ -11,7 +11,7 @@ from natslab.errors import CommandError
 from natslab.learning.editions import BEGIN, CHECK, END, WRONG
 
 _BET = """%%natslab predict $name-bet
-Two clients listen to news, and one message is published. How many copies arrive?
+Two clients subscribe to news, and one message is published. How many copies arrive?
 - 1
 - 2"""
 _RUN = """ann = %nats sub news --as ann
@@ -21,21 +21,21 @@ lab.settle()
 %natslab picture routing"""
 _ANSWER = """%%natslab answer $name-bet '{=ann.count + ben.count}'
 {} copies arrived.
-1: One leaves the publisher. The server makes a copy for each listener."""
-_PROOF = """%%natslab proves Each listener gets a copy of its own.
+1: One message leaves the publisher, and the server sends a copy to each subscriber."""
+_PROOF = """%%natslab proves Each subscriber receives its own copy.
 assert (ann.count, ben.count) == (1, 1)"""
 _TASK = """## Your turn: only sport
 
 Subscribe as `fan` to the subject `sport`, then publish one message there."""
 _CHECK = """%%natslab check $name-task
-assert fan.count > 0, "fan has heard nothing"
-# done: a message reaches who listens at that moment
-# hint: Who listened when the message was published?
+assert fan.count > 0, "fan has not received a message"
+# done: a message reaches the clients that are subscribed when it is published
+# hint: Was fan subscribed when the message was published?
 # hint: Subscribe first: `fan = %nats sub sport --as fan`"""
 
 #: Id, type, tags and source.
 _CELLS = [
-    ("title", "markdown", [], "# $title\n\nSay here which question this lesson answers."),
+    ("title", "markdown", [], "# $title\n\nDescribe here which question this lesson answers."),
     ("up", "code", [], "%load_ext natslab\n%natslab up\nimport natslab\n\nlab = natslab.current()"),
     ("bet", "code", [], _BET),
     ("run", "code", [], _RUN),
@@ -56,7 +56,7 @@ def write_skeleton(name: Path) -> Path:
     path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
     rules.check_name(path.name)
     if path.exists():
-        raise CommandError(f"{path} is there already.", "Go on with it, or choose another name.")
+        raise CommandError(f"{path} already exists.", "Continue with that file, or choose another name.")
     number, _, slug = path.stem.partition("-")
     values = {"name": slug, "title": slug.replace("-", " ").capitalize()}
     v4: Any = nbformat.v4

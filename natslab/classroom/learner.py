@@ -74,7 +74,7 @@ class Learner(Member):
         """
         port, password = free_port(), secrets.token_hex(16)
         if not await self._broker.start(broker.leaf_config(self.ticket, port, password)):
-            raise ServerError("The leafnode for the class did not start.", "Run the line again.")
+            raise ServerError("The leafnode for the class did not start.", "Run the command again.")
         await self._connect_client(port, password)
         await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
@@ -93,10 +93,14 @@ class Learner(Member):
             return
         address = f"{self.ticket.host}:{self.ticket.port}"
         if logged(_REFUSED):
-            raise LabError(f"The class at {address} has another code.", "Compare it with the teacher's line.")
+            raise LabError(
+                f"The class at {address} rejected this code.",
+                "Compare it with the command on the teacher's card.",
+            )
         raise LabError(
-            f"No class answers at {address}.",
-            "Compare it with the teacher's line; on another machine, forward the port with ssh first.",
+            f"No class is reachable at {address}.",
+            "Compare the address with the teacher's card. If the teacher is on another machine, first "
+            "forward the port with ssh.",
         )
 
     def _on_broadcast(self, message: Broadcast) -> None:

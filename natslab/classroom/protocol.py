@@ -50,11 +50,15 @@ class Fault(msgspec.Struct, tag="fault"):
     def to_command(self) -> str:
         """Return the command that causes the fault. Raises CommandError for others; both ends check."""
         if self.verb not in FAULTS:
-            raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {join_names(FAULTS)}.")
+            raise CommandError(
+                f"{self.verb!r} is not a fault that can be pushed.",
+                f"The available faults are {join_names(FAULTS)}.",
+            )
         for word in self.words:
             if not _FAULT_WORD.fullmatch(word):
                 raise CommandError(
-                    f"{word!r} is neither a server nor a time.", "For example: %natslab class push kill n2"
+                    f"{word!r} is neither a server name nor a duration.",
+                    "For example: %natslab class push kill n2",
                 )
         return " ".join(["natslab", self.verb, *self.words])
 

@@ -49,7 +49,7 @@ class Teacher(Member):
         except UNREACHABLE:
             raise LabError(
                 f"The class cannot listen on port {self.ticket.port}.",
-                "Let natslab choose a free one: %natslab class open",
+                "Let natslab choose a free port: %natslab class open",
             ) from None
         self._ready_at = time.monotonic() + 3 * HEARTBEAT
         await self._subscribe(FROM_LEARNERS, Report, self.roster.add_report)
@@ -87,8 +87,8 @@ class Teacher(Member):
         """
         if not await wait_until(self._is_ready, 15):
             raise LabError(
-                f"The hub of the class does not come up on port {self.ticket.port}.",
-                "Begin anew: %natslab class close, then %natslab class open",
+                f"The hub server of the class did not start on port {self.ticket.port}.",
+                "Start again: run %natslab class close, then %natslab class open",
             )
         return self.roster.people()
 

@@ -57,6 +57,6 @@ def write(path: Path, ticket: Ticket) -> None:
             out.write(msgspec.json.encode(ticket))
     except OSError as e:
         raise LabError(
-            f"The login of the class cannot be kept in {path.parent}: {e.strerror}.",
-            "Set XDG_DATA_HOME to a folder that you may write to.",
+            f"The credentials for the class cannot be stored in {path.parent}: {e.strerror}.",
+            "Set XDG_DATA_HOME to a folder that you can write to.",
         ) from None

@@ -80,13 +80,14 @@ def parse_variants(source: str) -> list[Question]:
     match, parts = _HEADER.fullmatch(head.strip()), _SEPARATOR.split(rest)
     if match is None:
         raise CommandError(
-            f"{head!r} names no bet with its values.", "Begin with a line like: copies: for n in 3, 4, 7"
+            f"{head!r} does not name a prediction and its values.",
+            "Start the cell with a line such as: copies: for n in 3, 4, 7",
         )
     name = match[1]
     if len(parts) not in (2, 3) or not parts[1].strip():
         raise CommandError(
-            f"The question {name} that comes back has no lines that answer it.",
-            "Write them below the options, behind a line with ---",
+            f"The review question {name} has no code that computes its answer.",
+            "Add the code below the options, after a line with ---",
         )
     question, code, answer = [*parts, ""][:3]
     variants = []
@@ -113,7 +114,7 @@ def _loop_bindings(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
             bindings.append((assignment, names))
     except (SyntaxError, ValueError, TypeError):
         raise CommandError(
-            f"The values of {name} cannot be read: {loop}", "Write for example: for n in 3, 4, 7"
+            f"The values of {name} cannot be read: {loop}", "Write them like this: for n in 3, 4, 7"
         ) from None
     return bindings
 
@@ -127,7 +128,8 @@ def _interpolate(name: str, text: str, names: dict[str, Any]) -> str:
             return str(eval(match[1].strip(), names))
         except Exception as e:
             raise CommandError(
-                f"{match[0]} in the question {name} has no value: {e}.", "Use the names of its first line."
+                f"{match[0]} in the question {name} cannot be evaluated: {e}.",
+                "Use only the variables that the cell's first line defines.",
             ) from None
 
     return _PLACEHOLDER.sub(evaluate, text)
@@ -144,8 +146,8 @@ def _inherit_reasons(variant: Question, original: Question) -> Question:
     old, new = original.bet.options, variant.bet.options
     if len(old) != len(new):
         raise CommandError(
-            f"The question {variant.bet.id} comes back with {len(new)} options, and had {len(old)}.",
-            "Keep their number and order, or write reasons behind a second ---",
+            f"The review question {variant.bet.id} has {len(new)} options, but the original has {len(old)}.",
+            "Keep the number and order of the options, or add explanations after a second line with ---",
         )
     lines = []
     for line in original.answer.splitlines():

@@ -13,7 +13,7 @@ Kind = Literal["one", "several", "order", "number"]
 
 _OPTION = re.compile(r"\s*(?:(?P<tick>[-*] \[ ?\])|(?P<dash>[-*])|(?P<number>\d+[.)]))\s+(?P<text>.*\S)\s*")
 _KINDS: dict[str, Kind] = {"tick": "several", "dash": "one", "number": "order"}
-_FORMAT_HINT = "Write the question, then what can be said: a line each, beginning with a dash."
+_FORMAT_HINT = "Write the question first, then one option per line, each starting with a dash."
 _MAX_REASONS = 2  # explanations shown for a wrong guess
 
 
@@ -120,17 +120,22 @@ def parse_bet(name: str, body: str) -> Bet:
             options.append(match["text"])
         elif line.strip():
             if options:
-                raise CommandError(f"Behind the options stands {line.strip()!r}.", _FORMAT_HINT)
+                raise CommandError(
+                    f"The line {line.strip()!r} follows the options, but is not an option.", _FORMAT_HINT
+                )
             lines.append(line.strip())
     if not lines:
-        raise CommandError(f"The bet {name} has no question.", _FORMAT_HINT)
+        raise CommandError(f"The prediction {name} has no question.", _FORMAT_HINT)
     if len(kinds) > 1:
         raise CommandError(
-            "Some options are to be chosen, and some to be ticked or ordered.",
-            "Begin each alike: `- 5` to choose, `- [ ] billing` to tick, `1. sent` to order.",
+            "The options mix single choice, multiple choice and ordering.",
+            "Use one style for all: `- 5` for a single choice, `- [ ] billing` for multiple choice, or "
+            "`1. sent` for ordering.",
         )
     if len(options) == 1 or len(set(options)) < len(options):
-        raise CommandError(f"The bet {name} has fewer than two different options.", _FORMAT_HINT)
+        raise CommandError(
+            f"The prediction {name} needs at least two options, and they must all differ.", _FORMAT_HINT
+        )
     setting, question = _split_last_sentence(" ".join(lines))
     return Bet(name, question, setting, kinds.pop() if kinds else "number", options)
 
@@ -167,7 +172,9 @@ def _parse_band(text: str) -> tuple[float, float]:
     """Return the bounds of a range such as "40-60" or "40..60". Raises CommandError if it is malformed."""
     match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
     if match is None or float(match[1]) > float(match[2]):
-        raise CommandError(f"{text} is no band of numbers.", "Write from and to: --band 40-60")
+        raise CommandError(
+            f"{text} is not a valid range of numbers.", "Give the lower and upper bound: --band 40-60"
+        )
     return float(match[1]), float(match[2])
 
 

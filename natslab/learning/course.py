@@ -32,8 +32,8 @@ def read_selection(folder: Path) -> list[str] | None:
         fields = read_json(path, MB)
         if fields["format"] > FORMAT:
             raise CommandError(
-                f"{path} was written by a newer natslab (format {fields['format']}).",
-                "Bring natslab up to date: pip install --upgrade natslab",
+                f"{path} was written by a newer version of natslab (format {fields['format']}).",
+                "Upgrade natslab: pip install --upgrade natslab",
             )
         names: list[str] | None = msgspec.convert(fields["only"], list[str] | None)
         return names

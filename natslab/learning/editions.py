@@ -19,10 +19,11 @@ from natslab.learning.notebook_file import tags_of as tags_of
 BEGIN, END = "### BEGIN SOLUTION", "### END SOLUTION"
 GAP = marks.GAP
 MAX_WIDTH = 66  # characters of a line in JupyterLab at 1000 pixels
-RECALL = "%natslab recall  # asks again what you missed in other lessons"
+RECALL = "%natslab recall  # review questions that you got wrong in other lessons"
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
 AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
+KIND_NAMES = {"bet": "prediction", "task": "task"}  # as users read them
 
 _AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
 _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")

@@ -16,7 +16,7 @@ from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, wr
 from natslab._util.text import available_hint
 from natslab.errors import CommandError
 from natslab.learning import course, notebook_file, outline
-from natslab.learning.editions import RECALL, find_bet, find_exercises, learner_edition, source_of
+from natslab.learning.editions import find_bet, find_exercises, learner_edition, source_of
 from natslab.learning.sections import with_minutes
 
 MANIFEST = ".natslab-lessons.json"
@@ -60,7 +60,7 @@ def _is_author_edition(path: Path) -> bool:
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
         notebook = notebook_file.read(path)
         return bool(find_exercises(notebook)) and not any(
-            source_of(cell) == RECALL for cell in notebook["cells"]
+            source_of(cell).startswith("%natslab recall  #") for cell in notebook["cells"]
         )
     return False
 
@@ -116,7 +116,7 @@ def resolve_lesson(number: str, folder: Path | None = None) -> str:
     matches = match_lessons(number, lesson_names(folder) if folder else list(catalogue()))
     if len(matches) > 1:
         stems = " or ".join(name.removesuffix(".ipynb") for name in matches)
-        raise CommandError(f"More than one lesson begins with {number}.", f"Say which: {stems}")
+        raise CommandError(f"More than one lesson begins with {number}.", f"Specify one of them: {stems}")
     return matches[0]
 
 
@@ -128,7 +128,7 @@ def find_notebook(notebook: Path) -> Path:
     for candidate in (notebook.expanduser(), _shipped_path(notebook)):
         if candidate is not None and candidate.is_file():
             return candidate.absolute()
-    raise CommandError(f"There is no notebook {notebook}.", _lessons_hint())
+    raise CommandError(f"The notebook {notebook} does not exist.", _lessons_hint())
 
 
 def _shipped_path(notebook: Path) -> Path | None:
@@ -145,7 +145,7 @@ def _lessons_hint() -> str:
         names = sorted(p.name for p in shipped().glob("*.ipynb"))
     except CommandError:
         names = []
-    return f"Lessons: {', '.join(names)}" if names else "Name a file that ends in .ipynb."
+    return f"Lessons: {', '.join(names)}" if names else "Specify a file whose name ends in .ipynb."
 
 
 def read_author_edition(name: str, folder: Path | None = None) -> dict[str, Any] | None:
@@ -246,10 +246,13 @@ def reset_lesson(target: Path) -> Path | None:
     originals = catalogue(target.parent)
     lesson = originals.get(course.original_name(target))
     if lesson is None:
-        raise CommandError(f"There is no lesson {target.name}.", "Name one by its number: %natslab lesson 01")
+        raise CommandError(
+            f"There is no lesson {target.name}.", "Specify a lesson by its number: %natslab lesson 01"
+        )
     if target.resolve() == lesson.resolve():
         raise CommandError(
-            f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
+            f"{target.name} is the author's edition.",
+            "Work in your own copy, which this command creates: natslab lab",
         )
     fresh = _fresh_copy(lesson.name, selection(target.parent), originals)
     backup = None
@@ -306,7 +309,8 @@ def _read_manifest(folder: Path, problems: list[str]) -> dict[str, str]:
         return {}
     except (OSError, ValueError, AttributeError):
         problems.append(
-            f"{folder / MANIFEST} was damaged and is rebuilt. Copies that differ from their lesson are kept."
+            f"{folder / MANIFEST} was damaged and has been rebuilt. Copies that differ from the original "
+            "lesson were kept."
         )
         return {}
 
@@ -368,7 +372,7 @@ def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Pat
     except (ValueError, CommandError) as e:
         reason = e.what if isinstance(e, CommandError) else f"{e}."
         raise CommandError(
-            f"{original if isinstance(original, Path) else name} is damaged and was not handed out: {reason}",
+            f"{original if isinstance(original, Path) else name} is damaged and was not copied: {reason}",
             "Add it again: natslab lessons DIR --add FILE",
         ) from None
     metadata = notebook.setdefault("metadata", {}).setdefault("natslab", {})

@@ -16,7 +16,7 @@ from natslab.errors import CommandError
 from natslab.learning.notebook_file import source_of, tags_of
 
 SOLUTION, HIDDEN_TESTS, MARK_SCHEME = "SOLUTION", "HIDDEN TESTS", "MARK SCHEME"
-GAP = "# your lines here"
+GAP = "# your code here"
 TEXT_GAP = "*Your answer here*"
 
 #: A line that is meant as a mark. nbgrader ignores it unless it is spelled exactly, and hands out the region.
@@ -115,8 +115,8 @@ def without_regions(source: str, gap: str = GAP) -> str:
         if mark := _INTENDED_MARK.fullmatch(line):
             kind = SOLUTION if mark[2] else HIDDEN_TESTS if mark[3] else MARK_SCHEME
             raise CommandError(
-                f"A cell has the line {line.strip()[:60]!r}, which is not spelled as a mark.",
-                f"To hide a solution, test or mark scheme, write it exactly: ### {mark[1].upper()} {kind}",
+                f"A cell has the line {line.strip()[:60]!r}, which looks like a misspelled marker.",
+                f"To hide a solution, test or mark scheme, write exactly: ### {mark[1].upper()} {kind}",
             )
     return source
 
@@ -152,7 +152,7 @@ def _lines(source: str, kind: str) -> Iterator[tuple[str, bool]]:
 def _unpaired(mark: str, counterpart: str) -> CommandError:
     """Return the CommandError for a mark that lacks its counterpart."""
     return CommandError(
-        f"A cell has '### {mark}' without '### {counterpart}'.", "Write both, each on a line of its own."
+        f"A cell has '### {mark}' without '### {counterpart}'.", "Write both markers, each on its own line."
     )
 
 

@@ -79,9 +79,9 @@ def append_record(folder: Path, record: Record) -> str:
         header = json.dumps({"kind": "progress", "format": FORMAT})
         append_line(path, json.dumps(fields, ensure_ascii=False), header)
     except CommandError as e:
-        return f"Your progress is not kept: {e}"
+        return f"Your progress was not saved: {e}"
     except OSError as e:
-        return f"Your progress is not kept: {path} cannot be written: {e.strerror}."
+        return f"Your progress was not saved, because {path} cannot be written: {e.strerror}."
     return ""
 
 
@@ -98,18 +98,20 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
         return []
     except OSError as e:
         raise CommandError(
-            f"{path} cannot be read: {e.strerror}.", "Look who may read it, or take it away."
+            f"{path} cannot be read: {e.strerror}.", "Check the file's permissions, or remove it."
         ) from None
     except LimitError as e:
-        raise CommandError(f"{path} cannot be read: {e}.", "Take it away, or bring back a copy.") from None
+        raise CommandError(
+            f"{path} cannot be read: {e}.", "Remove the file, or restore it from a backup."
+        ) from None
     records = []
     damaged: list[int] = []
     for number, fields in _json_objects(text):
         if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
             if fields["format"] > FORMAT:
                 raise CommandError(
-                    f"{path} was written by a newer natslab (format {fields['format']}).",
-                    "Bring natslab up to date: pip install --upgrade natslab",
+                    f"{path} was written by a newer version of natslab (format {fields['format']}).",
+                    "Upgrade natslab: pip install --upgrade natslab",
                 )
         elif (record := _parse_record(fields)) is not None:
             records.append(record)
@@ -118,7 +120,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
         else:
             break
     if damaged and problems is not None:
-        rest = ", and all that follows" if len(damaged) == MAX_DAMAGED_LINES else ""
+        rest = ", and everything after that" if len(damaged) == MAX_DAMAGED_LINES else ""
         problems.append(f"{path} is damaged; skipped: {describe_lines(sorted(set(damaged)))}{rest}.")
     return records
 

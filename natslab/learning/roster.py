@@ -102,11 +102,11 @@ def read_roster(folders: Sequence[Path]) -> Roster:
     roster, all_homes = Roster(), set()
     for folder in folders:
         if not (homes := _find_homes(folder.expanduser(), 2)):
-            problem = "has no lessons that you may read" if os.path.isdir(folder) else "is no folder"
+            problem = "contains no readable lessons" if os.path.isdir(folder) else "is not a folder"
             roster.unread.append(f"{folder} {problem}.")
         all_homes |= {home.resolve() for home in homes}
     if not all_homes:
-        raise CommandError(roster.unread[0], "Name the learners' folders: natslab progress class/*")
+        raise CommandError(roster.unread[0], "Specify the learners' folders: natslab progress class/*")
     for home in sorted(all_homes, key=lambda home: natural_key(str(home))):
         roster.learners[_learner_name(home, all_homes)] = _read_work(home, roster.unread, roster.partly_read)
     return roster

@@ -70,8 +70,8 @@ def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
     for section in reversed(parts):  # so that the offsets of earlier headings in a cell stay valid
         line = f"About {section.minutes} min" + (" · can be skipped" if section.skippable else "")
         if section is parts[0] and len(parts) > 1:
-            line += f" to begin · the whole lesson {total} min"
-            line += f", {shortest} without what can be skipped" if shortest < total else ""
+            line += f" for the introduction · {total} min for the whole lesson"
+            line += f", or {shortest} without the optional sections" if shortest < total else ""
         number, end = section.heading
         text = cells[number]["source"]
         cells[number]["source"] = f"{text[:end]}\n\n*{line}*\n{text[end:]}"

@@ -36,7 +36,10 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
     the file cannot be written.
     """
     if output.suffix.lower() not in (".html", ".md"):
-        raise CommandError(f"{output} is neither HTML nor Markdown.", "Name another: -o summary.html")
+        raise CommandError(
+            f"{output} is neither HTML nor Markdown.",
+            "Choose a name that ends in .html or .md: -o summary.html",
+        )
     parts, failures = [], []
     for lesson in lessons:
         try:
@@ -50,7 +53,8 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
         problems += [failure.what for failure in failures]
     if not parts:
         raise CommandError(
-            'No lesson here has a table under "## At the terminal".', "Name others, or none for all."
+            'None of these lessons has a table under "## At the terminal".',
+            "Specify other lessons, or omit the argument to include all of them.",
         )
     text = "\n".join(["# NATS at the terminal\n", *parts])
     if output.suffix.lower() == ".html":
@@ -61,7 +65,9 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
         with rewriting(output) as out:
             out.write(text.encode(errors="replace"))
     except OSError as e:
-        raise CommandError(f"{output} cannot be written: {e.strerror}.", "Name another file.") from None
+        raise CommandError(
+            f"{output} cannot be written: {e.strerror}.", "Choose another output file."
+        ) from None
     return len(parts)
 
 
@@ -73,7 +79,9 @@ def _terminal_tables(lesson: Path) -> str:
             f"{marks.learner_source(cell)}\n\n" for cell in cells if cell["cell_type"] == "markdown"
         )
     except (OSError, ValueError, CommandError):
-        raise CommandError(f"{lesson} cannot be read as a notebook.", "Leave it out.") from None
+        raise CommandError(
+            f"{lesson} cannot be read as a notebook.", "Repair the file, or omit it from the command."
+        ) from None
     title = next(iter(re.findall(r"^# (.+)", text, re.MULTILINE)), lesson.stem)
     tables = [table for section in _SECTION.findall(text) for table in _TABLE.findall(section)]
     return "\n".join([f"## {title}\n", *tables]) if tables else ""

@@ -24,6 +24,7 @@ SIGNS: dict[State, str] = {"done": "[x]", "not yet": "[/]", "nothing tried": "[ 
 TRIES_BEFORE_SOLUTION = 2
 
 _DIRECTIVE = re.compile(r"^#[ \t]*(done|hint):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
+_RELEASED_GAP = "# your lines here"  # in copies made by 0.1.0
 _STREAM_NAME = re.compile(r"\b[A-Z][A-Z0-9_]{2,}\b")  # by convention, in capitals
 
 
@@ -57,10 +58,13 @@ def parse_task(name: str, body: str) -> Task:
         code = ast.parse(body)
     except SyntaxError as e:
         raise CommandError(
-            f"The check {name} is no Python: {e.msg}, line {e.lineno}.", "Write asserts."
+            f"The check {name} is not valid Python: {e.msg}, line {e.lineno}.",
+            "Write the check as Python assert statements.",
         ) from None
     if not any(isinstance(node, ast.Assert) for node in ast.walk(code)):
-        raise CommandError(f"The check {name} asserts nothing.", 'Write: assert CONDITION, "what is missing"')
+        raise CommandError(
+            f"The check {name} has no assert statement.", 'Add one: assert CONDITION, "what is missing"'
+        )
     directives = _DIRECTIVE.findall(body)
     done = " ".join(text for kind, text in directives if kind == "done")
     return Task(name, code, done, [text for kind, text in directives if kind == "hint"])
@@ -74,7 +78,7 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
     """
     namespace = dict(names)
     if _is_untouched(ran):
-        return Verdict("nothing tried", "the cell above has no lines of yours yet")
+        return Verdict("nothing tried", "you have not written any code in the cell above yet")
     for node in task.code.body:
         try:
             exec(compile(ast.Module([node], []), f"<check {task.id}>", "exec"), namespace)
@@ -84,9 +88,9 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
                 "not yet", str(e) or f"{ast.unparse(_assert_condition(node))} does not hold", values
             )
         except NameError as e:
-            return Verdict("nothing tried", f"there is no {e.name} yet")
+            return Verdict("nothing tried", f"{e.name} is not defined yet")
         except LabError as e:
-            return Verdict("no lab", "the lab is not up, so there is nothing to look at", e.hint)
+            return Verdict("no lab", "the lab is not running, so the task cannot be checked", e.hint)
         except NatslabError as e:
             return Verdict("not yet", e.what, e.hint)
         except Exception as e:
@@ -121,7 +125,7 @@ def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
 
 def _is_untouched(ran: Sequence[str]) -> bool:
     """Return whether the cell that ran before the check still has its gap, and no code."""
-    if len(ran) < 2 or GAP not in ran[-2]:
+    if len(ran) < 2 or not any(gap in ran[-2] for gap in (GAP, _RELEASED_GAP)):
         return False
     return not any(line.strip() and not line.lstrip().startswith("#") for line in ran[-2].splitlines())
 

@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 _PICTURE_ACTION = "\tpicture"  # no option begins with a tab
 
 _INSTRUCTIONS = {
-    "one": "Choose one, then run the next cell.",
-    "several": "Tick what you expect, then run the next cell.",
-    "order": "Press them in the order that you expect, then run the next cell.",
+    "one": "Choose one answer, then run the next cell.",
+    "several": "Select every answer that applies, then run the next cell.",
+    "order": "Select the options in the order that you expect, then run the next cell.",
     "number": "Type a number, then run the next cell.",
 }
 
@@ -213,13 +213,16 @@ class BetCards(dict[str, BetCard]):
 @NATSLAB.verb("predict", example="%%natslab predict copies", records="", takes_body=True)
 @click.argument("name")
 def predict(context: Context, name: str) -> BetCard:
-    """Ask for a bet before a run: the cell body is the question and, a line each, what can be said.
+    """Ask the learner to predict a result. The cell body has the question, then one option per line.
 
-    `- 5` is to be chosen, `- [ ] billing` to be ticked, `1. sent` to be put in order; without any, a number
-    is typed. Nobody has to answer, and nothing waits for it.
+    Write `- 5` for a single choice, `- [ ] billing` for multiple choice, or `1. sent` for options to put in
+    order. Without options, the learner types a number. Answering is optional, and the notebook does not wait
+    for it.
     """
     if context.body is None:
-        raise CommandError("A bet needs a question.", f"Write it as the cell body: %%natslab predict {name}")
+        raise CommandError(
+            "A prediction needs a question.", f"Write it as the cell body: %%natslab predict {name}"
+        )
     cards = context.session.state(BetCards)
     bet, previous = bets.parse_bet(name, context.body), cards.get(name)
     if previous is not None and previous.answer is None:
@@ -238,25 +241,29 @@ def _describe_position(name: str) -> str:
 @NATSLAB.verb("answer", example="%%natslab answer copies {=count}", records="", takes_body=True)
 @click.argument("name")
 @click.argument("seen", nargs=-1)
-@flag("--band", metavar="FROM-TO", help="of what chance decides: what is as good as right")
+@flag("--band", metavar="FROM-TO", help="the range of predictions that count as correct, for a random result")
 def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None) -> AnswerCard:
-    """Hold a bet against what was seen, which is a value or several, e.g. `{=view.state.last.receivers}`.
+    """Compare a prediction with the result, given as values such as `{=view.state.last.receivers}`.
 
-    The cell body may have a sentence in which {} stands for that, and for what people say a line with the
-    reason: `1: One copy leaves the publisher.`
+    The cell body may have a sentence in which {} is replaced by the result, followed by one explanation per
+    option: `1: One copy leaves the publisher.`
     """
     cards = context.session.state(BetCards)
     if name not in cards:
         raise CommandError(
-            f"There is no bet {name} in this kernel yet.",
-            f"Run the cell with %%natslab predict {name} first, and the ones below it.",
+            f"The prediction {name} has not been asked in this kernel yet.",
+            f"Run the cell with %%natslab predict {name} first, then the cells below it.",
         )
     card = cards[name]
     if _follows_bet_directly(name):
-        raise CommandError("Nothing has run since the bet.", "Run the cells between it and this one first.")
+        raise CommandError(
+            "No cell has run since the prediction.",
+            "First run the cells between the prediction and this one.",
+        )
     if not seen and card.bet.kind != "several":
         raise CommandError(
-            f"The answer of {name} has no value.", f"Write what was seen: %%natslab answer {name} {{=count}}"
+            f"No result was given for the prediction {name}.",
+            f"Pass the observed value: %%natslab answer {name} {{=count}}",
         )
     card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     card.has_answer_card = True

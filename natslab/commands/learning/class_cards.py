@@ -40,8 +40,11 @@ class ClassCard(Card):
     def text(self) -> str:
         """Return a fixed description for the teacher or the learner, without the code or any names."""
         if isinstance(self.member, Teacher):
-            return "The class is open. The live card shows the line to join, and who has."
-        return "You are in the class. The teacher sees your name and votes, and can push faults to your lab."
+            return "The class is open. The live card shows the command to join it, and who has joined."
+        return (
+            "You have joined the class. The teacher sees your name and votes, and can inject faults "
+            "into your lab."
+        )
 
     def json(self) -> dict[str, object]:
         """Return {"role": "teacher"} or {"role": "learner"}."""
@@ -80,8 +83,12 @@ class ClassCard(Card):
 
         The drawn picture is cached until the scene changes.
         """
-        state = self.text() if learner.connected else "Waiting for the teacher. Your votes are sent later."
-        pushed = f"<p>The teacher pushed <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
+        state = (
+            self.text()
+            if learner.connected
+            else "Waiting for the teacher. Your votes will be sent when the connection is back."
+        )
+        pushed = f"<p>The teacher ran <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         if (scene := learner.scene) != self._drawn[0]:
             self._drawn = scene, _picture_html(scene) if scene else ""
         head = heading_html("Class", _names_html([learner.ticket.name]))
@@ -122,7 +129,10 @@ def _picture_html(scene: Scene) -> str:
     except (ValueError, LookupError, ArithmeticError):
         svg = ""
     if not svg:
-        return "<p>This natslab cannot draw the teacher's picture. Install the teacher's version.</p>"
+        return (
+            "<p>This version of natslab cannot draw the teacher's picture. Install the version that "
+            "the teacher uses.</p>"
+        )
     # Without its own class and stylesheet, the SVG takes the card's theme.
     svg = re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
     return f'<div class="nl-proof" aria-live="off">{heading_html("From the teacher")}{svg}</div>'

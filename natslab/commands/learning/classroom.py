@@ -32,20 +32,29 @@ from natslab.loop import run
 from natslab.servers.process.ports import free_port
 from natslab.views import _contract as views
 
-CLASS = NATSLAB.group("class", help="A live class: votes, the teacher's picture, a fault for all labs.")
+CLASS = NATSLAB.group(
+    "class",
+    help="Run a live class: collect votes, share the teacher's view, and inject faults into every lab.",
+)
 
 _CODE_ALPHABET = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
-_COPY_HINT = "Copy the line from the teacher's card, with your name at its end."
+_COPY_HINT = "Copy the command from the teacher's card, and put your name at the end."
 
 
 @CLASS.verb("open", example="%natslab class open", records="")
-@flag("--port", type=Number(1024, 65535), help="where learners join, on 127.0.0.1; a free one if left out")
+@flag(
+    "--port",
+    type=Number(1024, 65535),
+    help="the port on 127.0.0.1 that learners connect to (default: any free port)",
+)
 def open_(context: Context, port: int | None) -> ClassCard:
-    """Open a class for the notebooks of this folder, and show the line with which learners join."""
+    """Open a class for the notebooks in this folder, and show the command that learners use to join."""
     if attendance.current_member() is not None:
         teacher = _require_teacher()
         if port not in (None, teacher.ticket.port):
-            raise LabError("The class is open on another port.", "End it first: %natslab class close")
+            raise LabError(
+                "The class is already open on another port.", "Close it first: %natslab class close"
+            )
         return ClassCard(teacher)
     code = "-".join("".join(secrets.choice(_CODE_ALPHABET) for _ in range(4)) for _ in range(3))
     password = secrets.token_hex(16)
@@ -60,23 +69,25 @@ def open_(context: Context, port: int | None) -> ClassCard:
 @click.argument("code")
 @click.argument("name", nargs=-1)
 def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> ClassCard:
-    """Join a class with all notebooks of this folder.
+    """Join a class with all the notebooks in this folder.
 
-    The teacher sees your name and votes, and can push faults to your lab.
+    The teacher sees your name and votes, and can inject faults into your lab.
     """
     full_name, code = " ".join(" ".join(name).split()), code.lower()
     match = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
     if match is None or not 0 < int(match[2]) < 65536:
-        raise CommandError("The address of a class is HOST:PORT, and comes first.", _COPY_HINT)
+        raise CommandError("The first argument must be the address of the class, as HOST:PORT.", _COPY_HINT)
     if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
-        raise CommandError("The code of a class is three groups of four characters.", _COPY_HINT)
+        raise CommandError("A class code consists of three groups of four characters.", _COPY_HINT)
     if full_name in ("", NAME_PLACEHOLDER):
         raise CommandError("Your name is missing.", _COPY_HINT)
     if len(full_name) > MAX_NAME_LENGTH:
-        raise CommandError(f"The name has more than {MAX_NAME_LENGTH} characters.", "Use a shorter one.")
+        raise CommandError(f"The name has more than {MAX_NAME_LENGTH} characters.", "Use a shorter name.")
     member = attendance.current_member()
     if isinstance(member, Teacher):
-        raise LabError("The notebooks of this folder teach a class.", "Join from one in another folder.")
+        raise LabError(
+            "This folder belongs to the teacher of a class.", "Join from a notebook in another folder."
+        )
     new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
     # the same learner, who must not get a second vote
     if member is not None and member.ticket.code == code:
@@ -91,9 +102,9 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
 
 @CLASS.verb("status", "follow", example="%natslab class follow", records="")
 def status(context: Context) -> ClassCard:
-    """Show the live card: to a learner the teacher's picture, to the teacher who is there."""
+    """Show the live class card: learners see the teacher's view, and the teacher sees who has joined."""
     if (member := attendance.current_member()) is None:
-        raise LabError("The notebooks of this folder are in no class.", _COPY_HINT)
+        raise LabError("The notebooks in this folder have not joined a class.", _COPY_HINT)
     return ClassCard(member)
 
 
@@ -101,15 +112,15 @@ def status(context: Context) -> ClassCard:
 @click.argument("view")
 @click.argument("of", nargs=-1)
 def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
-    """Show all learners a view of this notebook's lab, at the moment that you look at; `off` ends that."""
+    """Share a view of this lab with all learners, following your timeline position; `off` stops sharing."""
     teacher = _require_teacher()
     if view == "off":
         run(teacher.show(lambda: None))
-        return Text("The class sees no picture.")
+        return Text("No view is shared with the class.")
     views.load_view(view)
     context.lab.view(view, *of)
     run(teacher.show(lambda: _current_scene(context.session.lab, view, of)))
-    return Text(f"The class sees your {view} view, with: %natslab class follow")
+    return Text(f"Your {view} view is shared. Learners open it with: %natslab class follow")
 
 
 def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
@@ -132,10 +143,10 @@ def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scen
 @CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {join_names(FAULTS)}.")
 @click.argument("fault")
 @click.argument("words", nargs=-1)
-@flag("--isolate", metavar="SERVER", help="of a fault of wires: all wires of this server")
-@flag("--for", "for_", metavar="DURATION", help="of freeze: let it go on after so long")
+@flag("--isolate", metavar="SERVER", help="apply a link fault to all links of this server")
+@flag("--for", "for_", metavar="DURATION", help="resume a frozen server after this duration")
 def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | None, for_: str | None) -> Rows:
-    """Cause a fault in the lab of every learner; your own stays as it is."""
+    """Inject a fault into every learner's lab. Your own lab is not affected."""
     flags = [*(["--isolate", isolate] if isolate else []), *(["--for", for_] if for_ else [])]
     pushed = Fault(secrets.token_hex(8), fault, [*words, *flags])
     parse(pushed.to_command(), python=False)
@@ -154,37 +165,40 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
 
 @CLASS.verb("save", example="%natslab class save votes.json", records="")
 @click.argument("file")
-@switch("--force", "-f", help="replace the file")
+@switch("--force", "-f", help="overwrite the file if it exists")
 def save(context: Context, file: str, force: bool) -> Text:
-    """Write names and votes to a JSON file."""
+    """Write the learners' names and votes to a JSON file."""
     votes = {
         name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
         for name, person in run(_require_teacher().people()).items()
     }
     try:
         path = Path(file).expanduser()
-        require_force(force or not path.exists(), f"{file} exists.", "add -f to replace it.")
+        require_force(force or not path.exists(), f"{file} already exists.", "add -f to replace it.")
         with rewriting(path) as out:
             out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
     except OSError as e:
-        raise LabError(f"{file} cannot be written: {e.strerror}.", "Choose another place.") from None
+        raise LabError(f"{file} cannot be written: {e.strerror}.", "Choose another path.") from None
     return Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
 
 
 @CLASS.verb("leave", example="%natslab class leave", records="")
 def leave(context: Context) -> Text:
-    """Leave the class, and take your name and votes along."""
+    """Leave the class, and withdraw your name and votes."""
     if (member := attendance.current_member()) is None:
-        return Text("You are in no class.")
+        return Text("You have not joined a class.")
     if isinstance(member, Teacher):
-        raise LabError("You teach this class.", "End it for all: %natslab class close")
+        raise LabError(
+            "You are the teacher of this class, so you cannot leave it.",
+            "To end it for everyone, run: %natslab class close",
+        )
     run(member.leave())
     return Text("You have left the class.")
 
 
 @CLASS.verb("close", example="%natslab class close", records="")
 def close(context: Context) -> Text:
-    """End the class for all: its login, names and votes are gone."""
+    """End the class for everyone, and discard its credentials, names and votes."""
     if attendance.current_member() is None:
         return Text("No class is open.")
     run(_require_teacher().leave())

@@ -16,6 +16,8 @@ from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, progress
 from natslab.learning.progress import Standing
 
+_LABELS: dict[Standing, str] = {"sure": "correct", "shaky": "to review", "new": "new"}
+
 
 def current_author_edition() -> dict[str, Any]:
     """Return the author's edition of the running lesson as a notebook dict; without cells if none runs."""
@@ -33,7 +35,7 @@ def lesson_folder() -> Path:
 
 @NATSLAB.verb("progress", example="%natslab progress", records="")
 def show(context: Context) -> Rows:
-    """List the bets and tasks of the lessons that you are not sure of, and count the others."""
+    """List the predictions and tasks that you should review, and count the others."""
     folder = lesson_folder()
     standings = progress.standings(progress.read_records(folder, context.problems))
     rows, entries = [], []
@@ -42,7 +44,9 @@ def show(context: Context) -> Rows:
     for name in names:
         notebook = lessons.read_author_edition(name, folder)
         if notebook is None:
-            context.problems.append(f"The author's edition of {name} cannot be read; it is not counted.")
+            context.problems.append(
+                f"The author's edition of {name} cannot be read, so that lesson is not counted."
+            )
         for item in editions.find_exercises(notebook or {"cells": []}):
             key = name[:2], item.kind, item.id
             standing: Standing = standings[key][0] if key in standings else "new"
@@ -57,11 +61,11 @@ def show(context: Context) -> Rows:
                 }
             )
             if standing == "shaky":
-                rows.append([key[0], item.about, f"shaky {item.kind}"])
-    summary = ", ".join(f"{n} {standing}" for standing, n in counts.items())
+                rows.append([key[0], item.about, (editions.KIND_NAMES[item.kind])])
+    summary = ", ".join(f"{n} {_LABELS[standing]}" for standing, n in counts.items())
     return Rows(
         f"{pluralize(len(names), 'lesson')}: {summary}",
-        ["Lesson", "Question or task", "Standing"],
+        ["Lesson", "Question or task to review", "Kind"],
         rows,
         entries,
     )
@@ -69,23 +73,25 @@ def show(context: Context) -> Rows:
 
 @NATSLAB.verb("lesson", example="%natslab lesson 01 --start-over", records="")
 @click.argument("number", required=False)
-@switch("--start-over", help="put it back as it came; what you wrote is kept beside it")
+@switch("--start-over", help="restore the original lesson; your work is saved in a copy")
 def lesson(context: Context, number: str | None, start_over: bool) -> Text:
-    """Say what a lesson asks, or start it over; without a number it is the one that is open here.
+    """Count the predictions and tasks of a lesson, or start it over. The default is the open lesson.
 
-    Where two lessons share a number, say more of the name: `15-silence`.
+    If two lessons share a number, give more of the file name: `15-silence`.
     """
     path = _find_lesson(number)
     if not start_over:
         notebook = lessons.read_author_edition(course.original_name(path), path.parent)
         kinds = [item.kind for item in editions.find_exercises(notebook or {"cells": []})]
-        summary = f"{pluralize(kinds.count('bet'), 'bet')} and {pluralize(kinds.count('task'), 'task')}"
-        return Text(f"{path.name} asks for {summary}.")
+        summary = (
+            f"{pluralize(kinds.count('bet'), 'prediction')} and {pluralize(kinds.count('task'), 'task')}"
+        )
+        return Text(f"{path.name} has {summary}.")
     backup = lessons.reset_lesson(path)
-    lines = [f"Lesson {course.original_name(path)[:2]} is as it was on the first day."]
+    lines = [f"Lesson {course.original_name(path)[:2]} was restored to its original state."]
     if backup is not None:
-        lines.append(f"What you wrote lies beside it: {backup.name}. What you know stays known.")
-    lines.append("If it is open, load it again: File, Reload Notebook from Disk.")
+        lines.append(f"Your work was saved as {backup.name}, and your progress is unchanged.")
+    lines.append("If the lesson is open, choose File > Reload Notebook from Disk.")
     return Text("\n".join(lines), kept=backup.name if backup else None)
 
 
@@ -94,6 +100,8 @@ def _find_lesson(number: str | None) -> Path:
     running = progress.current_lesson()
     if number is None:
         if running is None:
-            raise CommandError("This notebook is no lesson.", "Name one by its number: %natslab lesson 01")
+            raise CommandError(
+                "This notebook is not a lesson.", "Specify a lesson by its number: %natslab lesson 01"
+            )
         return progress.current_notebook()
     return lesson_folder() / lessons.resolve_lesson(number, lesson_folder())

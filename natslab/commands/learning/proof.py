@@ -17,7 +17,7 @@ from natslab.errors import CommandError, NatslabError, NotProved
 from natslab.learning import tasks
 from natslab.session import current_session
 
-_RESTART_HINT = "Start the lesson over: restart the kernel, and run the cells from the top, each once."
+_RESTART_HINT = "Restart the kernel, then run the cells from the top, once each."
 
 
 class Proof(Result):
@@ -59,21 +59,24 @@ def _describe_failure(error: Exception, trace: TracebackType | None) -> str:
     if isinstance(error, AssertionError):
         return str(error)
     if isinstance(error, NameError) and error.name:
-        return f"There is no {error.name} yet: the cell that makes it has not run."
+        return f"{error.name} is not defined yet, because the cell that sets it has not run."
     frame, number = next(traceback.walk_tb(trace))
     line = linecache.getline(frame.f_code.co_filename, number).strip()
     return f"{line} fails: {type(error).__name__}: {error}"
 
 
-@NATSLAB.verb("proves", example="%%natslab proves A late listener gets nothing.", records="", takes_body=True)
+@NATSLAB.verb(
+    "proves", example="%%natslab proves A late subscriber receives nothing.", records="", takes_body=True
+)
 @click.argument("sentence")
 def proves(context: Context, sentence: str) -> Proof:
-    """Say what asserts show: the cell body runs as any cell does, and when all hold the sentence is printed.
+    """Verify a statement: run the cell body, and print the statement if all its asserts pass.
 
-    It is for what is true of NATS, and not for what a learner did: that is `check`.
+    Use it for facts about NATS. To test a learner's work, use `check`.
     """
     if not re.search(r"^[ \t]*assert\b", context.body or "", re.MULTILINE):
         raise CommandError(
-            "Nothing here proves that: there is no assert.", "Write as the cell body: assert CONDITION"
+            "The cell has no assert, so it does not prove the statement.",
+            "Add one to the cell body: assert CONDITION",
         )
     return Proof(sentence)

@@ -59,13 +59,16 @@ class RecallQuestion(BetCard):
         if not self.late:
             return ""  # the recall card has a heading
         setting = f"Lesson {self.note.lesson} asked: {self.original.bet.setting}"
-        return f'<p class="nl-soft">The run gave no answer in time. {inline_markdown(setting)}</p>'
+        return (
+            '<p class="nl-soft">The server did not produce a result in time, so this is the original '
+            f"question. {inline_markdown(setting)}</p>"
+        )
 
     def _instructions(self) -> str:
         """Return a sentence that says whether the answer comes from a new run or from the earlier one."""
         if self.run is None:
-            return "The server has answered it before."
-        return "The answer comes from the server, in a lab of its own."
+            return "The answer is the result that you saw in that lesson."
+        return "The answer will come from a server in a separate lab."
 
     def settle(self) -> str:
         """Wait up to 3 seconds for the run, set `answer`, and record any prediction in the progress file.
@@ -102,7 +105,7 @@ class RecallCard(Card):
 
     def text(self) -> str:
         """Return a line with the number of questions only, because they differ between learners."""
-        return f"Still know it? Questions from other lessons: {len(self.questions)}"
+        return f"Review questions from other lessons: {len(self.questions)}"
 
     def json(self) -> list[dict[str, object]]:
         """Return a list with each question's JSON."""
@@ -137,21 +140,21 @@ class RecallCard(Card):
         if not live:
             return f"<p>{html.escape(self.text())}</p>"
         if self.at >= len(self.questions):
-            return '<p class="nl-soft">That was all. On with the lesson.</p>'
+            return '<p class="nl-soft">That was the last question. Continue with the lesson.</p>'
         question = self.questions[self.at]
         is_last = self.at + 1 == len(self.questions)
-        row = _action_button(_NEXT, "Go on" if is_last else "Next question")
+        row = _action_button(_NEXT, "Continue" if is_last else "Next question")
         if question.answer is None:
             needs_submit = question.bet.kind in ("several", "order")
             row = (
                 _action_button(_ANSWER, "Answer")
                 if needs_submit
-                else _action_button(_ANSWER, "Just show me", "S")
+                else _action_button(_ANSWER, "Show the answer", "S")
             )
             row += _action_button(_SKIP, "Skip" if is_last else "Skip all", "Esc")
-        origin = "like one in" if question.question.cell else "from"
+        origin = "based on" if question.question.cell else "from"
         position = f"{self.at + 1} of {len(self.questions)}, {origin} lesson {question.note.lesson}"
-        return f'{heading_html("Still know it?", position)}{question.html(True)}<p class="nl-row">{row}</p>'
+        return f'{heading_html("Review", position)}{question.html(True)}<p class="nl-row">{row}</p>'
 
 
 def _action_button(action: str, label: str, key: str = "") -> str:
@@ -162,9 +165,9 @@ def _action_button(action: str, label: str, key: str = "") -> str:
 
 @NATSLAB.verb("recall", example="%natslab recall", records="")
 def recall(context: Context) -> RecallCard | Text | None:
-    """Ask up to three questions again that you missed in other lessons; without any it shows nothing.
+    """Ask up to three questions that you got wrong in other lessons. Shows nothing if there are none.
 
-    Most come back with other numbers, and a server of their own answers them.
+    Most questions return with different numbers, and a separate server provides the answer.
     """
     current = progress.current_lesson()
     if current is None:

@@ -7,10 +7,13 @@ from collections import Counter
 
 from natslab._util.text import pluralize
 from natslab.commands.common.results import format_table, one_line
+from natslab.learning.editions import KIND_NAMES
 from natslab.learning.progress import Record
 from natslab.learning.roster import Roster
 
-_LEGEND = "+ right or solved   x missed or not solved yet   s solved after a look at the solution   . not yet"
+_LEGEND = (
+    "+ correct or solved   x incorrect or unsolved   s solved after viewing the solution   . not attempted"
+)
 _MAX_SPLIT_BETS = 3
 _BAR_WIDTH = 20  # characters for all votes
 
@@ -23,10 +26,10 @@ def format_report(roster: Roster) -> str:
     if not roster.begun and roster.unread:
         return f"The readable files of {pluralize(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:
-        return f"Of {pluralize(len(roster.learners), 'learner')} nobody has begun."
+        return f"No progress yet from {pluralize(len(roster.learners), 'learner')}."
     parts = [*(_format_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]
     if split := roster.missed_bets()[:_MAX_SPLIT_BETS]:
-        parts += ["The bets that split the room most:", *map(_format_votes, split)]
+        parts += ["The predictions that divided the class most:", *map(_format_votes, split)]
     return "\n\n".join(parts)
 
 
@@ -48,9 +51,12 @@ def _format_lesson(roster: Roster, lesson: str) -> str:
     ]
     minutes = [work.minutes for work in works.values() if work.minutes is not None]
     title = f"Lesson {lesson}" + (f", median {statistics.median(minutes):.0f} min" if minutes else "")
-    header = [title, *(f"{kind}s: {', '.join(ids)}" for kind, ids in ids_by_kind.items() if ids)]
+    header = [title, *(f"{KIND_NAMES[kind]}s: {', '.join(ids)}" for kind, ids in ids_by_kind.items() if ids)]
     return "\n".join(
-        [*map(one_line, header), format_table(["Who", "Cells run", "Bets", "Tasks", "Minutes"], rows)]
+        [
+            *map(one_line, header),
+            format_table(["Learner", "Cells run", "Predictions", "Tasks", "Minutes"], rows),
+        ]
     )
 
 
@@ -66,5 +72,5 @@ def _format_votes(notes: list[Record]) -> str:
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
     for (prediction, right), votes in Counter((note.said, note.right) for note in notes).most_common():
         bar = "#" * max(1, round(_BAR_WIDTH * votes / len(notes)))
-        lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} said {prediction}{' (right)' if right else ''}")
+        lines.append(f"  {bar:{_BAR_WIDTH}} {votes:2} chose {prediction}{' (right)' if right else ''}")
     return "\n".join(one_line(line, 400) for line in lines)

@@ -68,13 +68,17 @@ class TaskCard(Card):
         if self.verdict.state == "no lab":
             with contextlib.suppress(LabError):
                 self._session.require_lab()
-                return Verdict("no lab", "the lab was not up, and now it is", "Run the lesson down to here.")
+                return Verdict(
+                    "no lab",
+                    "the lab has started since this check ran",
+                    "Run the lesson's cells down to this one.",
+                )
         return self.verdict
 
     def _next_step(self) -> str:
         """Return instructions if the learner has tried nothing yet; otherwise ""."""
         if self.verdict.state == "nothing tried":
-            return "Write your lines in the cell above, run it, then run this one again."
+            return "Write your code in the cell above and run it, then run this cell again."
         return ""
 
     def _hints(self) -> list[str]:
@@ -129,14 +133,14 @@ class TaskCards(dict[str, TaskCard]):
 @NATSLAB.verb("check", example="%%natslab check everything", records="", takes_body=True)
 @click.argument("name")
 def check(context: Context, name: str) -> TaskCard:
-    """Say how far a task is: the cell body is Python with asserts, each with what is missing when it fails.
+    """Check a task. The cell body is Python with asserts, whose messages explain what is missing.
 
-    It waits for what is on its way, changes nothing, and never ends a run. Comments say the rest:
-    `# done: what that showed`, and `# hint: …`, which come one at a time.
+    The check waits for messages in transit, changes nothing, and never stops the notebook. A `# done: …`
+    comment is shown on success, and `# hint: …` comments are revealed one at a time.
     """
     if context.body is None:
         raise CommandError(
-            "A check needs something to look at.", f"Write asserts as the cell body: %%natslab check {name}"
+            "A check needs a cell body.", f"Write its asserts below the line %%natslab check {name}"
         )
     task, cards = tasks.parse_task(name, context.body), context.session.state(TaskCards)
     if (previous := cards.get(name)) is not None:
@@ -202,7 +206,7 @@ def _get_card(name: str) -> TaskCard:
     cards = current_session().state(TaskCards)
     if name not in cards:
         raise CommandError(
-            f"The task {name} was not checked in this kernel yet.",
+            f"The task {name} has not been checked in this kernel yet.",
             f"Run the cell with %%natslab check {name} first.",
         )
     return cards[name]
@@ -211,7 +215,7 @@ def _get_card(name: str) -> TaskCard:
 @NATSLAB.verb("hint", example="%natslab hint everything", records="")
 @click.argument("name")
 def hint(context: Context, name: str) -> Text:
-    """Give the next hint for a task."""
+    """Show the next hint for a task."""
     card = _get_card(name)
     task = card.task
     if not task.hints:
@@ -224,15 +228,16 @@ def hint(context: Context, name: str) -> Text:
 @NATSLAB.verb("solution", example="%natslab solution everything", records="")
 @click.argument("name")
 def solution(context: Context, name: str) -> Text:
-    """Show a solution of a task that was tried twice, or is done."""
+    """Show the solution of a task, after you have solved it or made two attempts."""
     card = _get_card(name)
     task, done = card.task, card.verdict.state == "done"
     if not done and task.tries < tasks.TRIES_BEFORE_SOLUTION:
-        remaining = pluralize(tasks.TRIES_BEFORE_SOLUTION - task.tries, "more try", "more tries")
+        remaining = pluralize(tasks.TRIES_BEFORE_SOLUTION - task.tries, "more attempt", "more attempts")
         raise CommandError(
-            f"The solution of {name} comes after {remaining}.", f"A hint helps: %natslab hint {name}"
+            f"The solution of {name} becomes available after {remaining}.",
+            f"For a hint, run: %natslab hint {name}",
         )
     task.saw_solution = task.saw_solution or not done
     card.solution = editions.find_solution(current_author_edition(), name)
     card.again()
-    return Text(card.solution or f"There is no solution of {name} here.", task=name)
+    return Text(card.solution or f"No solution is available for {name}.", task=name)
